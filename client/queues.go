@@ -23,6 +23,7 @@ type Settings struct {
 	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0: sends with a key are refused
 	RetentionSeconds    *int       `json:"retentionSeconds,omitempty"`
 	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"` // zero: none
+	Paused              *bool      `json:"paused,omitempty"`        // true: receives find nothing, and all else goes on
 }
 
 // AppliedSettings are all settings of a queue, as they are.
@@ -33,6 +34,7 @@ type AppliedSettings struct {
 	RetentionSeconds          int        `json:"retentionSeconds"`
 	EffectiveRetentionSeconds int        `json:"effectiveRetentionSeconds"` // the spool may allow less
 	RecvRateLimit             *RateLimit `json:"recvRateLimit"`             // nil: none
+	Paused                    bool       `json:"paused,omitempty"`
 }
 
 // Queue is a queue as it is.

@@ -156,7 +156,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descFree, float64(c.n.room.disk.freeBytes.Load()))
 	gauge(descLog, float64(c.n.room.disk.logBytes.Load()))
 	c.members(gauge, flag)
-	c.queues(max(s.NowMs, c.n.NowMs()), gauge) // no entry may have come for long
+	c.queues(max(s.NowMs, c.n.NowMs()), gauge, flag) // no entry may have come for long
 }
 
 func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string), flag func(*prometheus.Desc, bool, ...string)) {

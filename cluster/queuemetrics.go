@@ -17,9 +17,10 @@ var (
 	descDepth   = desc("queue_messages", "Messages in a queue, by state. Every node tells the same ones: do not add them up.", "spool", "queue", "state")
 	descOldest  = desc("queue_oldest_message_age_seconds", "Age of the oldest message of a queue.", "spool", "queue")
 	descKeys    = desc("queue_dedup_keys", "Keys that a queue remembers.", "spool", "queue")
+	descPaused  = desc("queue_paused", "1 while a queue is paused, and delivers nothing.", "spool", "queue")
 	descOmitted = desc("queues_omitted", "Queues beyond the 1,000 that are reported one by one: those with the most failed messages, the most messages, and the oldest.")
 
-	queueDescs = []*prometheus.Desc{descSpoolDepth, descSpoolWaiting, descSpoolUsed, descDepth, descOldest, descKeys, descOmitted}
+	queueDescs = []*prometheus.Desc{descSpoolDepth, descSpoolWaiting, descSpoolUsed, descDepth, descOldest, descKeys, descPaused, descOmitted}
 )
 
 // maxQueuesReported bounds the series that a cluster with many queues makes.
@@ -30,6 +31,7 @@ type queueSample struct {
 	number      uint64
 	spool, name string
 	stats       fsm.Stats
+	paused      bool
 }
 
 // spoolSample is the sum over a spool's queues.
@@ -40,7 +42,7 @@ type spoolSample struct {
 	waitingMs int64 // of the message that has waited longest
 }
 
-func (c stateCollector) queues(nowMs int64, gauge func(*prometheus.Desc, float64, ...string)) {
+func (c stateCollector) queues(nowMs int64, gauge func(*prometheus.Desc, float64, ...string), flag func(*prometheus.Desc, bool, ...string)) {
 	image := c.n.replica.imageNow()
 	var spools []*spoolSample
 	named := make(map[string]*spoolSample)
@@ -51,7 +53,7 @@ func (c stateCollector) queues(nowMs int64, gauge func(*prometheus.Desc, float64
 	var queues []*queueSample
 	for q := range image.Queues() {
 		r, stats := q.Record(), q.Stats(nowMs)
-		queues = append(queues, &queueSample{r.Number, r.Spool, r.Name, stats})
+		queues = append(queues, &queueSample{r.Number, r.Spool, r.Name, stats, r.Settings.Paused})
 		s := named[r.Spool]
 		s.stats.Add(&stats)
 		s.queues++
@@ -80,6 +82,7 @@ func (c stateCollector) queues(nowMs int64, gauge func(*prometheus.Desc, float64
 	for _, q := range shown {
 		perState(&q.stats, func(state string, messages uint64) { gauge(descDepth, float64(messages), q.spool, q.name, state) })
 		gauge(descKeys, float64(q.stats.DedupKeys), q.spool, q.name)
+		flag(descPaused, q.paused, q.spool, q.name)
 		age := 0.0
 		if q.stats.OldestMs > 0 {
 			age = max(0, float64(nowMs-q.stats.OldestMs)/1000)

@@ -90,6 +90,32 @@ func TestWaitingReceiveWakesOnEveryNode(t *testing.T) {
 	}
 }
 
+// TestAPauseOutlivesItsLeader: a receive waits through it, and is woken by its end.
+func TestAPauseOutlivesItsLeader(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	makeQueue(t, c.nodes["a"], "q")
+	setPaused := func(paused bool) {
+		for _, n := range c.others() { // so that the answer travels too
+			r := retryUntilKnown(t, n, fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: paused}}})
+			if r.Code != fsm.CodeOK || r.Queue.Settings.Paused != paused {
+				t.Fatalf("%s: %+v", name(n), r)
+			}
+		}
+	}
+	setPaused(true)
+	sent := retryUntilKnown(t, c.nodes["a"], keyed("q", "k", "held back"))
+	old := c.leader()
+	lead(t, c, name(c.others(name(old))[0]))
+	c.settled()
+	ch := receiving(t.Context(), old, "q")
+	waiting(t, func() *Node { return c.leader() }, "q", 1)
+	setPaused(false)
+	if r := mustReceive(t, ch); r.ID != sent.ID || r.Retries != 0 {
+		t.Errorf("received %+v", r)
+	}
+}
+
 func TestEmptyReceiveLeavesNoEntry(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

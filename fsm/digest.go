@@ -26,6 +26,9 @@ func (h digest) text(s string) digest {
 }
 
 func (h digest) settings(s *Settings) digest {
+	if s.Paused { // others keep the digest that the first release has of them
+		h = h.word(1)
+	}
 	return h.word(uint64(s.LeaseTimeoutSeconds)).word(uint64(s.MaxRetries)).word(uint64(s.DedupWindowSeconds)).
 		word(uint64(s.RetentionSeconds)).word(s.RecvRateLimit.IntervalMicros).word(s.RecvRateLimit.Burst)
 }

@@ -89,14 +89,17 @@ func FuzzValidName(f *testing.F) {
 func FuzzPatch(f *testing.F) {
 	f.Add(uint8(31), uint32(30), uint32(5), uint32(0), uint32(345_600), uint64(1), uint64(1))
 	f.Add(uint8(31), uint32(43_201), uint32(1_001), uint32(604_801), uint32(59), uint64(0), uint64(1))
+	f.Add(uint8(64), uint32(0), uint32(0), uint32(0), uint32(0), uint64(0), uint64(0))
 	f.Add(uint8(32), uint32(0), uint32(0), uint32(0), uint32(1_209_601), uint64(3_600_000_001), uint64(1_000_001))
 	f.Fuzz(func(t *testing.T, set uint8, lease, retries, window, retention uint32, interval, burst uint64) {
 		p := fsm.Patch{Set: fsm.Field(set), To: fsm.Settings{
 			LeaseTimeoutSeconds: lease, MaxRetries: retries, DedupWindowSeconds: window, RetentionSeconds: retention,
-			RecvRateLimit: fsm.RateLimit{IntervalMicros: interval, Burst: burst},
+			RecvRateLimit: fsm.RateLimit{IntervalMicros: interval, Burst: burst}, Paused: burst%2 == 1,
 		}}
 		b := fsm.Batch{Commands: []fsm.Command{
 			{Op: fsm.OpInit, ClusterID: "c"},
+			{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "by-the-first-rules", Patch: p},
+			fsm.AdoptRules(fsm.LastVersion, false),
 			{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "created", Patch: p},
 			{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "updated"},
 			{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "updated", Patch: p},
@@ -110,7 +113,7 @@ func FuzzPatch(f *testing.F) {
 				t.Fatalf("%s: settings %s", show(b.Commands[i]), show(got[i].Queue.Settings))
 			}
 		}
-		if valid := want[1].Code == fsm.CodeOK; p.Valid() != valid {
+		if valid := want[3].Code == fsm.CodeOK; p.Valid() != valid {
 			t.Fatalf("%s: Valid is %v", show(p), p.Valid())
 		}
 	})

@@ -126,6 +126,7 @@ func laterCommands() []namedCommand {
 			Op: fsm.OpClaimAndSend, Spool: fsm.DefaultSpool, Queue: "wide", DelaySeconds: 604_800, Payload: "p", Trace: aTrace(2),
 			Name: "charges", Key: fsm.Fingerprint{3}, Owner: fsm.Owner{4}, WindowSeconds: 300, MaxKeys: 1_000,
 		}},
+		{"pause", fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "wide", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}}},
 	}
 }
 

@@ -242,6 +242,10 @@ func patch(t *rapid.T) fsm.Patch {
 			Burst:          oneOf[uint64](t, "burst", 1, 1, 2, 3, 1_000_000),
 		}
 	}
+	if seldom(t, "pause", 8) {
+		p.Set |= fsm.FieldPaused
+		p.To.Paused = oneOf(t, "paused", true, false)
+	}
 	if seldom(t, "odd setting", 40) {
 		oddSetting(t, &p.To)
 	}

@@ -63,6 +63,9 @@ func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 // deliver leases the message that has been visible longest, if it has no more
 // than maxBytes. The result's code says why there was none.
 func (q *queue) deliver(nowMs, maxBytes int64, work *int) (Delivery, Result) {
+	if q.settings.Paused {
+		return Delivery{}, Result{Code: CodeEmpty}
+	}
 	nextMicros, waitMicros := q.allowance(nowMs)
 	if waitMicros > 0 {
 		return Delivery{}, Result{Code: CodeRateLimited, RetryAfterMs: wholeMs(waitMicros)}
@@ -156,6 +159,9 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 	if !ok {
 		return Prospect{Code: CodeQueueNotFound}
 	}
+	if q.settings.Paused {
+		return q.emptyUntil(q.drainsAtMs())
+	}
 	if _, waitMicros := q.allowance(nowMs); waitMicros > 0 {
 		return Prospect{Code: CodeRateLimited, RetryAfterMs: wholeMs(waitMicros), Queue: q.number}
 	}
@@ -168,6 +174,10 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 			wakeAtMs = min(wakeAtMs, first.atMs)
 		}
 	}
+	return q.emptyUntil(wakeAtMs)
+}
+
+func (q *queue) emptyUntil(wakeAtMs int64) Prospect {
 	if wakeAtMs == never {
 		wakeAtMs = 0
 	}

@@ -11,7 +11,7 @@ func (c *Command) valid() bool {
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && len(c.Payload) > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
-		has&hasRules != 0 && c.Rules <= BaseVersion,
+		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&FieldPaused != 0), // a pause is no default
 		has&hasTime != 0 && c.AtMs < 0,
 		has&hasCount != 0 && (c.Count < 1 || c.Count > MaxReceiveCount),
 		has&hasMaxBytes != 0 && c.MaxBytes > MaxPayloadBytes,

@@ -32,6 +32,7 @@ const (
 	TraceContexts   Version = 26 // a message has its sender's
 	KeysInFiles     Version = 26 // that a node has a revoked key in its file
 	Histories       Version = 26 // nodes ask each other what queues were like
+	Pauses          Version = 26 // a queue can be paused
 )
 
 // laterOps has the version that brought each command since [BaseVersion].

@@ -209,7 +209,7 @@ func appendQueueInfo(dst []byte, q *QueueInfo) []byte {
 func (d *decoder) queueInfo() *QueueInfo {
 	q := &QueueInfo{Name: d.string(MaxNameBytes), UID: d.string(maxUIDBytes), CreatedAtMs: d.int63(), State: QueueState(d.byte())}
 	p := d.patch()
-	d.expect(p.Set == allFields)
+	d.expect(p == FullPatch(p.To))
 	q.Settings = p.To
 	q.EffectiveRetentionSeconds = d.uint32()
 	return q

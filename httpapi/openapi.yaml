@@ -1953,6 +1953,7 @@ components:
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "Of a new queue 0 where left out. 0: keyed sends are refused." }
         retentionSeconds: { type: integer, minimum: 60, maximum: 31536000, description: "Of a new queue 345600 where left out." }
         recvRateLimit: { $ref: "#/components/schemas/RecvRateLimit" }
+        paused: { type: boolean, description: "While true, receives find nothing, and wait as at an empty queue. Sends, settles and retention go on." }
     Settings:
       type: object
       additionalProperties: true
@@ -1964,6 +1965,7 @@ components:
         retentionSeconds: { type: integer }
         effectiveRetentionSeconds: { type: integer, format: int64, description: The smaller of the setting and the spool's limit. }
         recvRateLimit: { $ref: "#/components/schemas/RecvRateLimit" }
+        paused: { type: boolean, description: Absent unless the queue is paused. }
     Queue:
       type: object
       additionalProperties: true

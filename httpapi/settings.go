@@ -13,7 +13,7 @@ type setting struct {
 	name        string
 	field       fsm.Field
 	least, most uint64
-	put         func(s *fsm.Settings, n uint64) // nil: recvRateLimit
+	put         func(s *fsm.Settings, n uint64) // nil: it is no number
 }
 
 var settings = []setting{
@@ -22,6 +22,7 @@ var settings = []setting{
 	{"dedupWindowSeconds", fsm.FieldDedupWindow, 0, fsm.MaxDedupWindowSeconds, func(s *fsm.Settings, n uint64) { s.DedupWindowSeconds = uint32(n) }},
 	{"retentionSeconds", fsm.FieldRetention, fsm.MinRetentionSeconds, fsm.MaxRetentionSeconds, func(s *fsm.Settings, n uint64) { s.RetentionSeconds = uint32(n) }},
 	{"recvRateLimit", fsm.FieldRecvRateLimit, 0, 0, nil},
+	{"paused", fsm.FieldPaused, 0, 0, nil},
 }
 
 var settingNames = namesOf(settings, func(s *setting) string { return s.name })
@@ -32,8 +33,11 @@ func parseSettings(body string) (fsm.Patch, *problem) {
 	p := readBody(body, settingNames, func(member int, value string) *problem {
 		s := &settings[member]
 		patch.Set |= s.field
-		if s.put == nil {
+		switch s.field {
+		case fsm.FieldRecvRateLimit:
 			return readRate(value, &patch.To.RecvRateLimit)
+		case fsm.FieldPaused:
+			return readBool("setting paused", value, &patch.To.Paused)
 		}
 		n, ok := parseNumber(value, s.least, s.most)
 		if !ok {
@@ -83,6 +87,14 @@ func readRate(value string, rate *fsm.RateLimit) *problem {
 		return badRequest("The setting recvRateLimit must carry both intervalMicros and burst, both at least 1, or both 0 for no limit")
 	}
 	return p
+}
+
+func readBool(what, value string, to *bool) *problem {
+	if value != "true" && value != "false" {
+		return badRequest("The %s must be true or false", what)
+	}
+	*to = value == "true"
+	return nil
 }
 
 func problemNumber(what string, least, most uint64) *problem {

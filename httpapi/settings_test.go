@@ -178,3 +178,21 @@ func TestByteOrderMarks(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseFlow(t *testing.T) {
+	s := newTestServer(t, newLocalBroker())
+	newQueue(t, s, `{"paused":true}`)
+	paused := func() any { return fields(t, do(s, "GET", testQueue, ""))["settings"].(map[string]any)["paused"] }
+	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+	wantStatus(t, do(s, "POST", testQueue+"/recv?waitSeconds=0", ""), 204)
+	for _, value := range []string{`"false"`, "0", "null"} {
+		wantProblem(t, do(s, "PATCH", testQueue, `{"paused":`+value+`}`), 400, "")
+	}
+	if paused() != true {
+		t.Errorf("paused is %v", paused())
+	}
+	wantStatus(t, do(s, "PATCH", testQueue, `{"paused":false}`), 200)
+	if m := recv(t, s); m.payload != "x" || paused() != nil {
+		t.Errorf("received %+v, and paused is %v", m, paused())
+	}
+}

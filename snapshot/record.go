@@ -91,6 +91,9 @@ func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
 // withJobs is added to the state of a queue whose jobs follow. Version 3 has such.
 const withJobs = 16
 
+// paused is added to the state of a queue that is. Version 3 has such.
+const paused = 32
+
 func appendQueue(dst []byte, q fsm.QueueRecord) []byte {
 	dst = append(dst, recordQueue)
 	dst = appendUvarints(dst, q.Number)
@@ -100,6 +103,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord) []byte {
 	state := byte(q.State)
 	if len(q.Jobs) > 0 {
 		state += withJobs
+	}
+	if q.Settings.Paused {
+		state += paused
 	}
 	dst = appendSettings(append(dst, state), &q.Settings)
 	dst = appendUvarints(dst, q.NextMessage, uint64(q.RateMicros))
@@ -342,6 +348,10 @@ func (d *decoder) queue() fsm.QueueRecord {
 			Discarded: d.uvarint(),
 			Expired:   d.uvarint(),
 		},
+	}
+	if q.State > paused {
+		q.State -= paused
+		q.Settings.Paused = true
 	}
 	if q.State > withJobs {
 		q.State -= withJobs

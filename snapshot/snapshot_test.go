@@ -158,6 +158,7 @@ func adoptingMachine(t testing.TB) *fsm.Machine {
 	f.apply(job, fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "orders", Count: 2}, fsm.Command{Op: fsm.OpStopJob, Spool: fsm.DefaultSpool, Queue: "orders", Name: "away"})
 	job.Name, job.Action, job.State, job.To = "again", fsm.ActionRecover, fsm.StateFailed, ""
 	f.apply(job)
+	f.apply(fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "orders", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}})
 	return f.m
 }
 

@@ -258,6 +258,10 @@ var newFeatures = map[string]func(*testing.T, *api.Client) error{
 		_, err := c.OpenJob(t.Context(), "steps", api.Job{ID: "recover", Action: api.RecoverAll})
 		return err
 	},
+	"end of a pause": func(t *testing.T, c *api.Client) error {
+		_, err := c.UpdateQueue(t.Context(), "steps", api.Settings{Paused: new(false)})
+		return err
+	},
 	"long lease": func(t *testing.T, c *api.Client) error {
 		_, err := c.UpdateQueue(t.Context(), "leased", api.Settings{LeaseTimeoutSeconds: new(86_400)})
 		return err

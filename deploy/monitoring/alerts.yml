@@ -103,7 +103,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A message of {{ $labels.job }}'s spool {{ $labels.spool }} has waited {{ $value | humanizeDuration }} to be received"
-          description: Nobody receives from its queue, or too few do. `spoolraft_queue_oldest_message_age_seconds` and the console say which it is.
+          description: Its queue is paused, or too few receive from it. `spoolraft_queue_oldest_message_age_seconds` and the console say which it is.
 
       - alert: SpoolraftSpoolNearlyFull
         expr: max by (job, spool, cap) (spoolraft_spool_used_ratio) > 0.9

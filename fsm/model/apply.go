@@ -80,7 +80,7 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 
 // adopt begins to act by the rules of a later version.
 func (m *Model) adopt(c *fsm.Command) fsm.Result {
-	if c.Rules < 26 || !wellFormedPatch(c.Patch, true) {
+	if c.Rules < 26 || !wellFormedPatch(c.Patch, true) || c.Patch.Set&fsm.FieldPaused != 0 {
 		return refuse(fsm.CodeInvalidCommand)
 	}
 	if c.Rules > m.rules {
@@ -202,6 +202,9 @@ func change(s *fsm.Settings, p fsm.Patch) {
 	if p.Set&fsm.FieldRecvRateLimit != 0 {
 		s.RecvRateLimit = p.To.RecvRateLimit
 	}
+	if p.Set&fsm.FieldPaused != 0 {
+		s.Paused = p.To.Paused
+	}
 }
 
 func (m *Model) delete(c *fsm.Command) fsm.Result {
@@ -300,6 +303,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	q := m.queueNamed(c.Queue)
 	if q == nil {
 		return refuse(fsm.CodeQueueNotFound)
+	}
+	if q.settings.Paused {
+		return refuse(fsm.CodeEmpty)
 	}
 	if waitMs := m.rateWaitMs(q); waitMs > 0 {
 		return fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: waitMs}

@@ -47,7 +47,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 }
 
 // wellFormedPatch is about the settings of a queue, whose bounds are wide from version
-// 26 on.
+// 26 on, which brought the pause too.
 func wellFormedPatch(p fsm.Patch, wide bool) bool {
 	lease, retries, retention := uint64(43_200), uint64(1_000), uint64(1_209_600)
 	if wide {
@@ -58,7 +58,7 @@ func wellFormedPatch(p fsm.Patch, wide bool) bool {
 	}
 	rate := p.To.RecvRateLimit
 	noRate := rate == fsm.RateLimit{}
-	return p.Set < 32 &&
+	return (p.Set < 32 || wide && p.Set < 64) &&
 		within(fsm.FieldLeaseTimeout, uint64(p.To.LeaseTimeoutSeconds), 0, lease) &&
 		within(fsm.FieldMaxRetries, uint64(p.To.MaxRetries), 0, retries) &&
 		within(fsm.FieldDedupWindow, uint64(p.To.DedupWindowSeconds), 0, 604_800) &&

@@ -206,6 +206,7 @@ func settingsOf(p fsm.Patch) map[string]any {
 		{fsm.FieldDedupWindow, "dedupWindowSeconds", p.To.DedupWindowSeconds},
 		{fsm.FieldRetention, "retentionSeconds", p.To.RetentionSeconds},
 		{fsm.FieldRecvRateLimit, "recvRateLimit", map[string]uint64{"intervalMicros": p.To.RecvRateLimit.IntervalMicros, "burst": p.To.RecvRateLimit.Burst}},
+		{fsm.FieldPaused, "paused", p.To.Paused},
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 func queueCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "queue",
-		Short:   "Create, look at, change, empty and delete queues",
+		Short:   "Create, look at, change, pause, empty and delete queues",
 		GroupID: groupQueues,
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -23,7 +23,7 @@ func queueCommand() *cobra.Command {
   spoolraft queue list`,
 	}
 	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(),
-		queuePurgeCommand(), queueRecoverCommand(), queueMoveCommand(), queueJobsCommand(), queueStopCommand())
+		queuePauseCommand(), queueResumeCommand(), queuePurgeCommand(), queueRecoverCommand(), queueMoveCommand(), queueJobsCommand(), queueStopCommand())
 	return c
 }
 
@@ -148,7 +148,7 @@ func queueListCommand() *cobra.Command {
 				messages, failed = count(q.Stats.Total), count(q.Stats.Failed)
 			}
 			rows = append(rows, []string{
-				q.Name, q.State, span(q.Settings.LeaseTimeoutSeconds), count(q.Settings.MaxRetries), span(q.Settings.DedupWindowSeconds),
+				q.Name, queueState(q.Queue), span(q.Settings.LeaseTimeoutSeconds), count(q.Settings.MaxRetries), span(q.Settings.DedupWindowSeconds),
 				span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), messages, failed,
 			})
 		}
@@ -163,7 +163,7 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 	}
 	rows := [][]string{
 		{"Name", q.Name},
-		{"State", q.State},
+		{"State", queueState(q)},
 		{"UID", q.UID},
 		{"Created", q.CreatedAt.Format(time.RFC3339)},
 		{"Lease timeout", span(q.Settings.LeaseTimeoutSeconds)},
@@ -173,6 +173,17 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 		{"Recv rate limit", rate(q.Settings.RecvRateLimit)},
 	}
 	return table(c.OutOrStdout(), append(rows, further...))
+}
+
+// queueState is one word, for those who split a table's lines.
+func queueState(q client.Queue) string {
+	switch {
+	case !q.Settings.Paused:
+		return q.State
+	case q.State == "active":
+		return "paused"
+	}
+	return q.State + ",paused"
 }
 
 func effective(s client.AppliedSettings) string {

@@ -179,6 +179,7 @@ func differences(file fsm.Patch, now fsm.Settings) (names []string) {
 		{fsm.FieldDedupWindow, "dedupWindowSeconds", file.To.DedupWindowSeconds == now.DedupWindowSeconds},
 		{fsm.FieldRetention, "retentionSeconds", file.To.RetentionSeconds == now.RetentionSeconds},
 		{fsm.FieldRecvRateLimit, "recvRateLimit", file.To.RecvRateLimit == now.RecvRateLimit},
+		{fsm.FieldPaused, "paused", file.To.Paused == now.Paused},
 	} {
 		if file.Set&s.field != 0 && !s.same {
 			names = append(names, s.name)

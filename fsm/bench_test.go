@@ -223,3 +223,21 @@ func liveBytes() int64 {
 	runtime.ReadMemStats(&s)
 	return int64(s.HeapAlloc)
 }
+
+// BenchmarkListFailed measures a page of the one failed message among a million that wait.
+func BenchmarkListFailed(b *testing.B) {
+	m := started(b)
+	apply := func(c fsm.Command, times int) fsm.Result {
+		c.Spool = fsm.DefaultSpool
+		return m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: 1, Commands: slices.Repeat([]fsm.Command{c}, times)})[0]
+	}
+	for range 1000 {
+		apply(send("q", "x"), 1000)
+	}
+	apply(withLease(fsm.OpFail, apply(recv("q"), 1)), 1)
+	for b.Loop() {
+		if a := m.Read(1, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: "q", State: fsm.StateFailed, Limit: 50}); len(a.Messages) != 1 {
+			b.Fatalf("%+v", a)
+		}
+	}
+}

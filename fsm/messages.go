@@ -8,15 +8,16 @@ type messages struct {
 	untouched untouched
 	others    *btree.Map[uint64, message]
 	ready     *btree.BTreeG[timed] // those of the others that wait
+	failed    *btree.Set[uint64]   // and those that have failed
 }
 
 func newMessages(epoch uint64) messages {
-	return messages{untouched: newUntouched(epoch), others: new(btree.Map[uint64, message]), ready: newTree(lessTimed)}
+	return messages{untouched: newUntouched(epoch), others: new(btree.Map[uint64, message]), ready: newTree(lessTimed), failed: new(btree.Set[uint64])}
 }
 
 // fork returns messages that can change while m stays as it is.
 func (m *messages) fork(epoch uint64) messages {
-	return messages{untouched: m.untouched.fork(epoch), others: m.others.Copy(), ready: m.ready.Copy()}
+	return messages{untouched: m.untouched.fork(epoch), others: m.others.Copy(), ready: m.ready.Copy(), failed: m.failed.Copy()}
 }
 
 func (m *messages) len() int { return m.untouched.count + m.others.Len() }
@@ -28,16 +29,16 @@ func (m *messages) add(number uint64, x message) {
 		return
 	}
 	m.others.Load(number, x)
-	m.wait(number, &x)
+	m.index(number, &x)
 }
 
 // replace has a message become another.
 func (m *messages) replace(number uint64, was, x message) {
 	if !was.isUntouched() || !m.untouched.remove(number) {
-		m.unwait(number, &was)
+		m.unindex(number, &was)
 	}
 	m.others.Set(number, x)
-	m.wait(number, &x)
+	m.index(number, &x)
 }
 
 func (m *messages) remove(number uint64, x message) {
@@ -45,18 +46,24 @@ func (m *messages) remove(number uint64, x message) {
 		return
 	}
 	m.others.Delete(number)
-	m.unwait(number, &x)
+	m.unindex(number, &x)
 }
 
-func (m *messages) wait(number uint64, x *message) {
-	if x.state == StateVisible {
+func (m *messages) index(number uint64, x *message) {
+	switch x.state {
+	case StateVisible:
 		m.ready.Set(timed{x.dueMs, number})
+	case StateFailed:
+		m.failed.Insert(number)
 	}
 }
 
-func (m *messages) unwait(number uint64, x *message) {
-	if x.state == StateVisible {
+func (m *messages) unindex(number uint64, x *message) {
+	switch x.state {
+	case StateVisible:
 		m.ready.Delete(timed{x.dueMs, number})
+	case StateFailed:
+		m.failed.Delete(number)
 	}
 }
 
@@ -97,6 +104,22 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	})
 	for ; on && more; more = other.Next() {
 		on = yield(other.Key(), other.Value())
+	}
+}
+
+// ascendLikely is ascend without most of those that can't be in a state: a look at the few
+// that have failed, or are leased, does not walk the backlog.
+func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
+	switch state {
+	case AnyState, StateVisible:
+		m.ascend(from, yield)
+	case StateFailed:
+		m.failed.Ascend(from, func(number uint64) bool {
+			x, _ := m.others.Get(number)
+			return yield(number, x)
+		})
+	default:
+		m.others.Ascend(from, yield)
 	}
 }
 

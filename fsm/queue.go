@@ -32,7 +32,6 @@ type queue struct {
 	claims    claims
 	jobs      jobs
 	pending   uint64
-	failed    uint64
 	dataBytes uint64
 	content   uint64 // sum of the messages' digests
 
@@ -154,14 +153,11 @@ func (q *queue) index(number uint64, x message) {
 	if at := x.firstVisible(); at > x.createdAtMs {
 		q.late.Set(timed{at, number})
 	}
-	switch x.state {
-	case StatePending:
+	if x.state == StatePending {
 		q.pending++
 		if x.dueMs != 0 {
 			q.leases.Set(timed{x.dueMs, number})
 		}
-	case StateFailed:
-		q.failed++
 	}
 }
 
@@ -170,14 +166,11 @@ func (q *queue) unindex(number uint64, x message) {
 	if at := x.firstVisible(); at > x.createdAtMs {
 		q.late.Delete(timed{at, number})
 	}
-	switch x.state {
-	case StatePending:
+	if x.state == StatePending {
 		q.pending--
 		if x.dueMs != 0 {
 			q.leases.Delete(timed{x.dueMs, number})
 		}
-	case StateFailed:
-		q.failed--
 	}
 }
 

@@ -104,7 +104,7 @@ func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
 
 func (q *queue) stats(nowMs int64) Stats {
 	s := Stats{
-		Total: uint64(q.messages.len()), DataBytes: q.dataBytes, Pending: q.pending, Failed: q.failed,
+		Total: uint64(q.messages.len()), DataBytes: q.dataBytes, Pending: q.pending, Failed: uint64(q.messages.failed.Len()),
 		Visible: uint64(q.messages.visible(nowMs)), Totals: q.totals, DedupKeys: uint64(q.claims.len()),
 		SampledAtMs: nowMs, StartedAtMs: q.createdAtMs, AsOf: q.point(nowMs),
 	}
@@ -153,7 +153,7 @@ func (m *Machine) readMessages(nowMs int64, q *Query, a *Answer) {
 	if q.AfterMessage == math.MaxUint64 {
 		return
 	}
-	found.messages.ascend(q.AfterMessage+1, func(number uint64, x message) bool {
+	found.messages.ascendLikely(q.State, q.AfterMessage+1, func(number uint64, x message) bool {
 		info := found.describe(number, x, nowMs)
 		if q.State != AnyState && info.State != q.State {
 			return true

@@ -83,6 +83,11 @@ func (c *Client) FindKey(ctx context.Context, key string) ([]Found, error) {
 	return c.find(ctx, call{query: url.Values{"handle": {"true"}}, header: http.Header{headerDedupKey: {key}}})
 }
 
+// FindKeyHash is [Client.FindKey] for what was sent with a [Message.KeyHash].
+func (c *Client) FindKeyHash(ctx context.Context, hash string) ([]Found, error) {
+	return c.find(ctx, call{query: url.Values{"handle": {"true"}}, header: http.Header{headerDedupHash: {hash}}})
+}
+
 func (c *Client) find(ctx context.Context, k call) ([]Found, error) {
 	k.method, k.path = http.MethodGet, c.inSpool("/messages")
 	page, err := fetch[Page[Found]](ctx, c, k)

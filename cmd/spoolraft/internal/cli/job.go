@@ -2,7 +2,6 @@ package cli
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -144,47 +143,5 @@ func queueStopCommand() *cobra.Command {
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		return api.StopJob(c.Context(), args[0], args[1])
-	})
-}
-
-func findCommand() *cobra.Command {
-	var (
-		r   remote
-		key string
-	)
-	c := &cobra.Command{
-		Use:     "find ID | --dedup-key KEY",
-		Short:   "Find a message by its id, or by its dedup key in whatever queue",
-		GroupID: groupMessages,
-		Example: `  spoolraft find 7-1
-  spoolraft find --dedup-key order-1`,
-		Args: cobra.MaximumNArgs(1),
-	}
-	c.Flags().StringVar(&key, "dedup-key", "", "key that it was sent with")
-	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if (len(args) == 1) == (key != "") {
-			return usagef("give an id or a --dedup-key, one of them")
-		}
-		var found []client.Found
-		var err error
-		if key != "" {
-			found, err = api.FindKey(c.Context(), key)
-		} else {
-			found, err = api.Find(c.Context(), args[0])
-		}
-		switch {
-		case err != nil || r.json:
-			return r.printAnswer(c, err)
-		case len(found) == 0:
-			return Failure{errors.New("no queue of this spool knows of such a message")}
-		}
-		rows := [][]string{{"QUEUE", "ID", "STATE", "RETRIES", "CREATED", "VISIBLE", "LEASE ENDS", "FAILED", "EXPIRES", "HANDLE"}}
-		for _, m := range found {
-			rows = append(rows, []string{
-				m.Queue, m.ID, m.State, count(m.Retries), instant(m.CreatedAt, "-"), instant(m.VisibleAt, "-"), instant(m.LeaseExpiresAt, "-"),
-				failure(m.MessageInfo), instant(m.ExpiresAt, "-"), orDash(m.Handle),
-			})
-		}
-		return table(c.OutOrStdout(), rows)
 	})
 }

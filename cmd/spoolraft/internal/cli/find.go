@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+func findCommand() *cobra.Command {
+	var (
+		r    remote
+		sent client.Message
+	)
+	c := &cobra.Command{
+		Use:     "find ID | --dedup-key KEY",
+		Short:   "Find a message by its id, or by its dedup key in whatever queue",
+		GroupID: groupMessages,
+		Example: `  spoolraft find 7-1
+  spoolraft find --dedup-key order-1`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	c.Flags().StringVar(&sent.Key, "dedup-key", "", "key that it was sent with")
+	c.Flags().StringVar(&sent.KeyHash, "dedup-hash", "", "the same, as the first 16 bytes of the key's SHA-256 in hex")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return checkKey(c, &sent) }
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if (len(args) == 1) == (sent.Key+sent.KeyHash != "") {
+			return usagef("give an id or a --dedup-key, one of them")
+		}
+		var found []client.Found
+		var err error
+		switch hashKey(&sent); {
+		case sent.Key != "":
+			found, err = api.FindKey(c.Context(), sent.Key)
+		case sent.KeyHash != "":
+			found, err = api.FindKeyHash(c.Context(), sent.KeyHash)
+		default:
+			found, err = api.Find(c.Context(), args[0])
+		}
+		switch {
+		case err != nil || r.json:
+			return r.printAnswer(c, err)
+		case len(found) == 0:
+			return Failure{errors.New("no queue of this spool knows of such a message")}
+		}
+		rows := [][]string{{"QUEUE", "ID", "STATE", "RETRIES", "CREATED", "VISIBLE", "LEASE ENDS", "FAILED", "EXPIRES", "HANDLE"}}
+		for _, m := range found {
+			rows = append(rows, []string{
+				m.Queue, m.ID, m.State, count(m.Retries), instant(m.CreatedAt, "-"), instant(m.VisibleAt, "-"), instant(m.LeaseExpiresAt, "-"),
+				failure(m.MessageInfo), instant(m.ExpiresAt, "-"), orDash(m.Handle),
+			})
+		}
+		return table(c.OutOrStdout(), rows)
+	})
+}

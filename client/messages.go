@@ -19,6 +19,15 @@ type MessageInfo struct {
 	FailedAt       time.Time `json:"failedAt"`
 	FailedBy       string    `json:"failedBy"` // fail, nack or lease; "": it has not failed, or nobody noted why
 	Handle         string    `json:"handle"`   // where asked for
+	MovedFrom      Origin    `json:"movedFrom,omitzero"`
+}
+
+// Origin is where a message had failed before a [Job] moved it. It is zero for all others.
+type Origin struct {
+	Queue    string    `json:"queue"`
+	Retries  int       `json:"retries"`
+	FailedAt time.Time `json:"failedAt"`
+	FailedBy string    `json:"failedBy"`
 }
 
 // MessageList narrows a listing of messages. Zero values are left to the server.

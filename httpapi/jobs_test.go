@@ -81,6 +81,25 @@ func TestJobFlow(t *testing.T) {
 	}
 }
 
+func TestMovedMessagesTellTheirFailure(t *testing.T) {
+	b := newLocalBroker()
+	s := newTestServer(t, b)
+	newQueue(t, s, "")
+	wantStatus(t, do(s, "PUT", spoolURL+"/queues/parked", ""), 201)
+	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+	wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, recv(t, s).lease), 204)
+	wantStatus(t, do(s, "POST", spoolURL+"/fail", "", headerLease, recv(t, s).lease), 204)
+	wantStatus(t, do(s, "PUT", testQueue+"/jobs/park", `{"action":"move","to":"parked"}`), 201)
+	b.work(1)
+	want := map[string]any{"queue": "orders", "retries": 1.0, "failedAt": "2026-01-02T03:04:05.678Z", "failedBy": "fail"}
+	for _, path := range []string{"/queues/parked/messages", "/messages?id=2-1"} {
+		m := fields(t, do(s, "GET", spoolURL+path, ""))["items"].([]any)[0].(map[string]any)
+		if !reflect.DeepEqual(m["movedFrom"], want) || m["failedBy"] != nil {
+			t.Errorf("%s: %v", path, m)
+		}
+	}
+}
+
 func TestFindFlow(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)

@@ -52,20 +52,29 @@ type spoolStatsJSON struct {
 
 // messageJSON has its fields where they apply.
 type messageJSON struct {
-	ID             string `json:"id"`
-	State          string `json:"state"`
-	Retries        uint32 `json:"retries"`
-	CreatedAt      string `json:"createdAt,omitempty"`
-	VisibleAt      string `json:"visibleAt,omitempty"`
-	LeaseExpiresAt string `json:"leaseExpiresAt,omitempty"`
-	ExpiresAt      string `json:"expiresAt,omitempty"`
-	FailedAt       string `json:"failedAt,omitempty"`
-	FailedBy       string `json:"failedBy,omitempty"`
-	Handle         string `json:"handle,omitempty"`
+	ID             string      `json:"id"`
+	State          string      `json:"state"`
+	Retries        uint32      `json:"retries"`
+	CreatedAt      string      `json:"createdAt,omitempty"`
+	VisibleAt      string      `json:"visibleAt,omitempty"`
+	LeaseExpiresAt string      `json:"leaseExpiresAt,omitempty"`
+	ExpiresAt      string      `json:"expiresAt,omitempty"`
+	FailedAt       string      `json:"failedAt,omitempty"`
+	FailedBy       string      `json:"failedBy,omitempty"`
+	MovedFrom      *originJSON `json:"movedFrom,omitempty"`
+	Handle         string      `json:"handle,omitempty"`
+}
+
+// originJSON is where a message had failed before it was moved.
+type originJSON struct {
+	Queue    string `json:"queue"`
+	Retries  uint32 `json:"retries"`
+	FailedAt string `json:"failedAt,omitempty"`
+	FailedBy string `json:"failedBy,omitempty"`
 }
 
 // failureNames are what made messages fail, in answers.
-var failureNames = [...]string{fsm.FailedByCall: "fail", fsm.FailedByNack: "nack", fsm.FailedByLease: "lease"}
+var failureNames = map[fsm.Failure]string{fsm.FailedByCall: "fail", fsm.FailedByNack: "nack", fsm.FailedByLease: "lease"}
 
 // pageOf makes a page of what a query found. last is the key of an item.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {
@@ -130,9 +139,10 @@ func (c *call) messageOf(m *fsm.MessageInfo) messageJSON {
 		LeaseExpiresAt: formatOptionalTime(m.LeaseExpiresAtMs),
 		ExpiresAt:      formatOptionalTime(m.ExpiresAtMs),
 		FailedAt:       formatOptionalTime(m.FailedAtMs),
+		FailedBy:       failureNames[m.Failure],
 	}
-	if int(m.Failure) < len(failureNames) { // else of a later version
-		out.FailedBy = failureNames[m.Failure]
+	if o := m.Origin; o != nil {
+		out.MovedFrom = &originJSON{o.Queue, o.Retries, formatOptionalTime(o.FailedAtMs), failureNames[o.Failure]}
 	}
 	if c.query.handle {
 		out.Handle = c.sealer.Seal(fsm.Token{Sort: fsm.Handle, Queue: m.ID.Queue, Message: m.ID.Message, Moves: m.Moves})

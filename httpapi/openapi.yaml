@@ -2144,7 +2144,18 @@ components:
         expiresAt: { $ref: "#/components/schemas/Time" }
         failedAt: { $ref: "#/components/schemas/Time" }
         failedBy: { type: string, description: "What made it fail: `fail` is the call, `nack` one after the last retry, `lease` a lease that ended after the last retry." }
+        movedFrom: { $ref: "#/components/schemas/Origin" }
         handle: { $ref: "#/components/schemas/Token" }
+    Origin:
+      description: Where a message had failed before a job moved it, and what was said of it there.
+      type: object
+      additionalProperties: true
+      required: [queue, retries]
+      properties:
+        queue: { $ref: "#/components/schemas/Name" }
+        retries: { $ref: "#/components/schemas/Count" }
+        failedAt: { $ref: "#/components/schemas/Time" }
+        failedBy: { type: string }
     FoundMessage:
       description: A message that is gone has its id and its queue and, where it was looked for by its key, says when it was sent.
       type: object
@@ -2161,6 +2172,7 @@ components:
         expiresAt: { $ref: "#/components/schemas/Time" }
         failedAt: { $ref: "#/components/schemas/Time" }
         failedBy: { type: string }
+        movedFrom: { $ref: "#/components/schemas/Origin" }
         handle: { $ref: "#/components/schemas/Token" }
         dedupUntil: { type: string, format: date-time, description: Until then a send with the key is taken for a repeat. }
     FoundMessages:

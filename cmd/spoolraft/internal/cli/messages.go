@@ -53,12 +53,17 @@ func messagesCommand() *cobra.Command {
 	})
 }
 
-// failure says when and by what a message failed.
+// failure says when and by what a message failed: here, or else where it was moved from.
 func failure(m client.MessageInfo) string {
-	if m.FailedAt.IsZero() {
-		return "-"
+	switch from := m.MovedFrom; {
+	case !m.FailedAt.IsZero():
+		return instant(m.FailedAt, "") + " by " + m.FailedBy
+	case !from.FailedAt.IsZero():
+		return instant(from.FailedAt, "") + " by " + from.FailedBy + " in " + from.Queue
+	case from.Queue != "":
+		return "in " + from.Queue
 	}
-	return instant(m.FailedAt, "") + " by " + m.FailedBy
+	return "-"
 }
 
 func inspectCommand() *cobra.Command {
@@ -83,7 +88,7 @@ func (r *remote) printInspected(w io.Writer, m client.Inspected) error {
 	if r.json {
 		return printJSON(w, deliveryJSON{
 			ID: m.ID, State: m.State, Retries: m.Retries, CreatedAt: instant(m.CreatedAt, ""), VisibleAt: instant(m.VisibleAt, ""),
-			ExpiresAt: instant(m.ExpiresAt, ""), LeaseExpiresAt: instant(m.LeaseExpiresAt, ""),
+			ExpiresAt: instant(m.ExpiresAt, ""), LeaseExpiresAt: instant(m.LeaseExpiresAt, ""), Traceparent: m.Traceparent,
 		}.with(m.Payload))
 	}
 	rows := [][]string{{"Message", m.ID}, {"State", m.State}, {"Retries", strconv.Itoa(m.Retries)}}
@@ -91,7 +96,7 @@ func (r *remote) printInspected(w io.Writer, m client.Inspected) error {
 	rows = timed(rows, "Visible", m.VisibleAt)
 	rows = timed(rows, "Lease ends", m.LeaseExpiresAt)
 	rows = timed(rows, "Expires", m.ExpiresAt)
-	return printDelivery(w, rows, m.Payload)
+	return printDelivery(w, rows, m.Traceparent, m.Payload)
 }
 
 func recoverCommand() *cobra.Command {

@@ -134,6 +134,7 @@ func (r *recvFlags) print(w io.Writer, d *client.Delivery, n int) error {
 	case r.json:
 		return printJSON(w, deliveryJSON{
 			ID: d.ID, Retries: d.Retries, CreatedAt: instant(d.CreatedAt, ""), Lease: d.Lease, LeaseExpiresAt: instant(d.LeaseExpiresAt, ""),
+			Traceparent: d.Traceparent,
 		}.with(d.Payload))
 	}
 	if n > 0 {
@@ -143,7 +144,7 @@ func (r *recvFlags) print(w io.Writer, d *client.Delivery, n int) error {
 	if !r.ack {
 		rows = append(rows, []string{"Lease", d.Lease}, []string{"Lease ends", instant(d.LeaseExpiresAt, "never")})
 	}
-	return printDelivery(w, rows, d.Payload)
+	return printDelivery(w, rows, d.Traceparent, d.Payload)
 }
 
 // timed adds a row for a time that applies.
@@ -155,7 +156,10 @@ func timed(rows [][]string, name string, at time.Time) [][]string {
 }
 
 // printDelivery prints what is known of a message, and its payload below.
-func printDelivery(w io.Writer, rows [][]string, payload []byte) error {
+func printDelivery(w io.Writer, rows [][]string, traceparent string, payload []byte) error {
+	if traceparent != "" {
+		rows = append(rows, []string{"Traceparent", traceparent})
+	}
 	if err := table(w, rows); err != nil {
 		return err
 	}
@@ -173,6 +177,7 @@ type deliveryJSON struct {
 	ExpiresAt      string  `json:"expiresAt,omitempty"`
 	Lease          string  `json:"lease,omitempty"`
 	LeaseExpiresAt string  `json:"leaseExpiresAt,omitempty"`
+	Traceparent    string  `json:"traceparent,omitempty"`
 	Payload        *string `json:"payload,omitempty"`       // where it is text
 	PayloadBase64  []byte  `json:"payloadBase64,omitempty"` // where it is not
 }

@@ -1,7 +1,7 @@
 // What a message holds, to be read, copied and kept.
 
 import { glance, inspect, spool } from './api.js';
-import { bytes as sized, copyButton, count, dialog, h, notice, plural, set } from './ui.js';
+import { button, bytes as sized, copyButton, count, dialog, h, notice, plural, set } from './ui.js';
 
 const shownAtFirst = 64 << 10; // characters
 
@@ -28,24 +28,51 @@ export async function showPayload(message, queue, state) {
 
 /** Shows one of several views, the first that there is at first, and of a long one the beginning. */
 function viewer(views) {
-  const pre = h('pre', { tabindex: 0 });
-  const more = h('button', { type: 'button', onclick: () => show(Infinity) });
-  let text;
-  const show = length => {
-    set(pre, text.slice(0, length));
+  const pre = h('pre', { tabindex: 0, 'aria-live': 'off' });
+  const more = h('button', { type: 'button', onclick: () => { length = Infinity; show(); } });
+  let text, length;
+  const search = searcher(() => text, found => show(found));
+  const show = found => {
+    if (found) {
+      length = Math.max(length, found.to + shownAtFirst);
+      const mark = h('mark', {}, text.slice(found.from, found.to));
+      pre.replaceChildren(text.slice(0, found.from), mark, text.slice(found.to, length));
+      mark.scrollIntoView({ block: 'center' });
+    } else {
+      pre.replaceChildren(text.slice(0, length));
+    }
     more.hidden = text.length <= length;
     set(more, `Show all ${count(text.length)} characters`);
   };
   const choices = Object.entries(views).filter(([, view]) => view).map(([name, view], i) => {
     const choose = () => {
-      text = view();
+      [text, length] = [view(), shownAtFirst];
       pre.className = name;
-      show(shownAtFirst);
+      search.begin();
     };
     if (!i) choose();
     return h('label', {}, h('input', { type: 'radio', name: 'view', value: name, checked: !i, onchange: choose }), name);
   });
-  return [h('div', { class: 'tabs', role: 'radiogroup', 'aria-label': 'Shown as' }, choices), pre, more];
+  return [h('div', { class: 'tabs', role: 'radiogroup', 'aria-label': 'Shown as' }, choices), search.element, pre, more];
+}
+
+/** Searches all of a text, in any case: the browser would search only what is shown. show gets each place in turn, or nothing. */
+function searcher(text, show) {
+  const told = h('span', { class: 'soft', role: 'status' });
+  let places, at;
+  const go = step => {
+    at = (at + step + places.length) % places.length;
+    set(told, !input.value ? '' : places.length ? `${count(at + 1)} of ${count(places.length)}` : 'not found');
+    show(places.length > 0 && { from: places[at], to: places[at] + input.value.length });
+  };
+  const begin = () => {
+    const literal = new RegExp(input.value.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), 'gi');
+    [places, at] = [input.value ? Array.from(text().matchAll(literal), ({ index }) => index) : [], 0];
+    go(0);
+  };
+  const input = h('input', { name: 'search', class: 'grow', maxlength: 1000, placeholder: 'Search the payload', 'aria-label': 'Search the payload', autocomplete: 'off', spellcheck: 'false',
+    oninput: begin, onkeydown: ({ key, shiftKey }) => key === 'Enter' && go(shiftKey ? -1 : 1) });
+  return { begin, element: h('div', { class: 'row', role: 'search' }, input, button('Next', () => go(1)), told) };
 }
 
 /** The text that bytes are, or begin with where they are cut; null: they are none. */

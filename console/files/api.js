@@ -105,6 +105,7 @@ export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 
 export const cluster = signal => read('/v1/cluster', { signal });
 export const stats = (query, signal) => look(inSpool('/stats'), { query, signal });
+export const history = (query, signal) => read(inSpool('/history'), { query, signal });
 export const queueNames = async match => (await look(inSpool('/queues'), { query: { match, limit: 20 } })).items.map(({ name }) => name);
 export const createQueue = (name, settings) => call('PUT', queuePath(name), { body: JSON.stringify(settings) });
 export const changeQueue = (name, uid, settings) => call('PATCH', queuePath(name), { query: { uid }, body: JSON.stringify(settings) });
@@ -142,10 +143,23 @@ export async function glance(handle) {
   return { start, size: Number(answer.headers.get('Content-Length')) };
 }
 
+/** In hex. */
+export async function sha256(text) {
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text));
+  return Array.from(new Uint8Array(digest), byte => byte.toString(16).padStart(2, '0')).join('');
+}
+
+/** A key that no header can carry goes by its hash, as the commands send it. */
+async function keyHeader(text) {
+  if (/^[ -~]{1,256}$/.test(text)) return { 'Spooler-Dedup-String': text };
+  if (!crypto.subtle) throw new Error('Browsers can look for such a key only where the page came over HTTPS or from this machine. The command spoolraft find does it anywhere.');
+  return { 'Spooler-Dedup-Hash': (await sha256(text)).slice(0, 32) };
+}
+
 /** Finds the message of an id, and those that were sent with a key, of each queue that remembers it. */
 export async function find(what, signal) {
   const look = (query, headers) => read(inSpool('/messages'), { query: { handle: 'true', ...query }, headers, signal });
-  const found = await Promise.all([look({}, { 'Spooler-Dedup-String': what }), ...(/^[0-9]+-[0-9]+$/.test(what) ? [look({ id: what })] : [])]);
+  const found = await Promise.all([look({}, await keyHeader(what)), ...(/^[0-9]+-[0-9]+$/.test(what) ? [look({ id: what })] : [])]);
   return found.flatMap(({ items }) => items);
 }
 

@@ -1,4 +1,4 @@
-import { deleteKey, keys, putKey } from './api.js';
+import { deleteKey, keys, putKey, sha256 } from './api.js';
 import { button, confirm, copyButton, h, heading, moment, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { field } from './forms.js';
 
@@ -20,8 +20,7 @@ function termFields(now) {
 async function makeUp() {
   if (!crypto.subtle) throw new Error('Browsers make keys only where the page came over HTTPS or from this machine. The command spoolraft key create does it anywhere.');
   const key = `srk_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32)))).replace(/[+/=]/g, sign => ({ '+': '-', '/': '_' })[sign] ?? '')}`;
-  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(key));
-  return { key, id: Array.from(new Uint8Array(digest), byte => byte.toString(16).padStart(2, '0')).join('') };
+  return { key, id: await sha256(key) };
 }
 
 function askForKey() {

@@ -11,11 +11,16 @@ export const onlyLooks = () => !may('receive') && h('p', { class: 'soft looks' }
 
 const failures = { fail: 'given up by its receiver', nack: 'refused, no retry left', lease: 'lease ended, no retry left' };
 
-function stateOf(message) {
+const failure = (words, { failedAt, failedBy }) => [`${words} ${moment(failedAt)}`.trim(), failures[failedBy]].filter(Boolean).join(': ');
+
+/** How a message is, and below that why it had failed where it was moved from. */
+const stateOf = ({ movedFrom, ...message }) => stateHere(message) + (movedFrom ? `\n${failure(`had failed in ${movedFrom.queue}`, movedFrom)}` : '');
+
+function stateHere(message) {
   if (message.state === 'delayed') return `delayed, visible ${until(message.visibleAt)}`;
   if (message.leaseExpiresAt) return `pending, lease ends ${until(message.leaseExpiresAt)}`;
   if (message.state === 'gone') return 'gone: acknowledged, discarded or expired';
-  return message.failedAt ? [`failed ${moment(message.failedAt)}`, failures[message.failedBy]].filter(Boolean).join(': ') : message.state;
+  return message.failedAt ? failure('failed', message) : message.state;
 }
 
 /** A row of a table with these columns behind its own first one, which is left to the caller. */
@@ -24,7 +29,7 @@ export function messageRow(first, queue, refresh) {
   const row = { element, own, latest: null };
   const act = verb => () => settleAll(verb, [row.latest], queue).then(refresh);
   const recover = button('Recover', act('recover'));
-  const actions = h('span', {}, button('Inspect', () => showPayload(row.latest, queue, stateOf(row.latest))), recover, button('Discard', act('discard'), true));
+  const actions = h('span', {}, button('Inspect', () => showPayload(row.latest, queue, stateOf(row.latest).replace('\n', '; '))), recover, button('Discard', act('discard'), true));
   if (may('receive')) cells[6].append(actions);
   let looked = false;
   row.update = now => {

@@ -1,8 +1,9 @@
 import { linkTo, may, mayInSpools, messages, pageOf, spool, stats } from './api.js';
-import { Rate, button, chart, count, h, heading, plural, poll, problems, rate, rows, set, span, table } from './ui.js';
+import { button, count, h, heading, notice, plural, poll, problems, rate, rows, say, set, span, table } from './ui.js';
+import { Rate, chart, levels, periodChoice, rates, recalling } from './charts.js';
 import { jobButtons, jobList } from './jobs.js';
 import { columns, messageRow, onlyLooks, settleAll } from './message.js';
-import { askToChange, askToDelete } from './settings.js';
+import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { age } from './queues.js';
 
 const states = ['visible', 'delayed', 'pending', 'failed'];
@@ -10,12 +11,19 @@ const pick = ['', 'pick'];
 const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
-  const state = query.get('state') ?? '', after = query.get('after') ?? '';
-  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ state, ...change }).filter(([, v]) => v))}`;
+  const state = query.get('state') ?? '', after = query.get('after') ?? '', period = query.get('period') ?? '';
+  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ state, period, ...change }).filter(([, v]) => v))}`;
   const wrong = problems({ signal, refused, trouble });
-  const settings = h('p', { class: 'soft' });
-  const depth = chart('Messages'), oldest = chart('Oldest', span), sent = chart('Sent/s', rate), acked = chart('Acked/s', rate);
+  const settings = h('p', { class: 'soft' }), paused = h('div', { role: 'status' });
+  const depth = chart('Messages'), failed = chart('Failed'), oldest = chart('Oldest', span), sent = chart('Sent/s', rate), acked = chart('Acked/s', rate);
   const total = { sent: new Rate(), acked: new Rate() };
+  const recall = recalling(period, signal, past => past.queues.items.forEach(({ stats }) => {
+    depth.recall(levels(past, stats.total));
+    failed.recall(levels(past, stats.failed));
+    oldest.recall(levels(past, stats.oldestAgeSeconds));
+    sent.recall(rates(past, stats.addedTotal));
+    acked.recall(rates(past, stats.ackedTotal));
+  }));
   const tabs = ['', ...states].map(one => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, one || 'all'));
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
@@ -59,17 +67,22 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     };
   };
 
+  const pause = button('Pause…', () => askToPauseOrResume(queue).then(refresh));
   const actions = h('span', { class: 'row', hidden: true },
     may('send') && h('a', { class: 'button', href: linkTo(`/send?queue=${encodeURIComponent(name)}`) }, 'Send a message'),
-    mayInSpools('admin') && [button('Settings…', () => askToChange(queue).then(refresh)), button('Delete queue…', () => askToDelete(queue), true)]);
+    mayInSpools('admin') && [pause, button('Settings…', () => askToChange(queue).then(refresh)), button('Delete queue…', () => askToDelete(queue), true)]);
 
   const refresh = wrong.shown(async () => {
     const [page, all] = await Promise.all([messages(name, { state, after, limit: pageSize, handle: 'true' }, signal), stats({ queue: name }, signal)]);
     [queue] = all.queues.items;
     const now = queue.stats;
     set(settings, describe(queue));
+    set(pause, queue.settings.paused ? 'Resume…' : 'Pause…');
+    say(paused, ...queue.settings.paused ? [notice('warn', 'This queue is paused.', 'It stores what is sent, and delivers nothing.')] : []);
     actions.hidden = false;
+    recall([queue]);
     depth.push(now.total);
+    failed.push(now.failed);
     oldest.push(age(now) || 0);
     sent.push(total.sent.of(now.addedTotal));
     acked.push(total.acked.of(now.ackedTotal));
@@ -90,8 +103,8 @@ export function queuePage({ signal, query, refused, trouble }, name) {
 
   return [
     h('p', {}, h('a', { href: linkTo('/queues') }, `← All queues of ${spool.get()}`)),
-    heading(name, actions), settings, wrong.element,
-    h('div', { class: 'charts' }, [depth, oldest, sent, acked].map(({ element }) => element)),
+    heading(name, actions), paused, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), wrong.element,
+    h('div', { class: 'charts' }, [depth, failed, oldest, sent, acked].map(({ element }) => element)),
     h('nav', { class: 'tabs', 'aria-label': 'Messages by state' }, tabs),
     jobs.element, tools, onlyLooks(), listing.element, none,
     h('p', { class: 'row' }, after && h('a', { href: address({}) }, 'First page'), next),

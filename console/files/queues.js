@@ -1,5 +1,6 @@
 import { dedupHits, linkTo, mayInSpools, pageOf, serverNow, spool, stats } from './api.js';
-import { Line, Rate, bytes, button, chart, count, h, heading, plural, poll, problems, rate, rows, set, setNumber, span, table, tableRow } from './ui.js';
+import { bytes, button, count, h, heading, plural, poll, problems, rate, rows, set, setNumber, span, table, tableRow } from './ui.js';
+import { Line, Rate, chart, levels, periodChoice, rates, recalling } from './charts.js';
 import { askForQueue } from './settings.js';
 
 const pageSize = 25;
@@ -12,18 +13,18 @@ const columns = [['Queue', 'name two', ''], ['Messages', 'n', 'total'], ['Visibl
 /** How old the oldest message of a queue is, in seconds. */
 export const age = ({ oldestCreatedAt }) => oldestCreatedAt ? Math.max(0, (serverNow() - new Date(oldestCreatedAt)) / 1000) : NaN;
 
-const address = query => `${linkTo('/queues')}?${new URLSearchParams(Object.entries(query).filter(([, value]) => value))}`;
-
 function queueRow(queue) {
   const { element, cells } = tableRow(columns);
   const line = new Line(), sent = new Rate(), acked = new Rate();
-  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name));
-  if (queue.state !== 'active') cells[0].append(' ', h('span', { class: 'badge warn' }, queue.state));
+  const badge = h('span', { class: 'badge warn' });
+  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name), ' ', badge);
   const total = h('span', { class: 'beside' });
   cells[1].append(line.element, total);
   return {
-    element,
-    update({ stats }) {
+    element, line,
+    update({ state, settings, stats }) {
+      set(badge, [state !== 'active' && state, settings.paused && 'paused'].filter(Boolean).join(', '));
+      badge.hidden = !badge.textContent;
       line.push(stats.total);
       [stats.visible, stats.delayed, stats.pending, stats.failed].forEach((n, i) => setNumber(cells[i + 2], n));
       set(total, count(stats.total));
@@ -63,7 +64,8 @@ async function namesBy(most, match, signal) {
 }
 
 export function queuesPage({ signal, query, refused, trouble }) {
-  const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1);
+  const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
+  const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { class: 'soft' });
   const depth = chart('Messages'), failed = chart(h('a', { href: address({ most: 'failed' }) }, 'Failed')), sent = chart('Sent/s', rate), acked = chart('Acked/s', rate), hits = chart('Dedup hits/s', rate);
@@ -75,6 +77,14 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const search = event => { event?.preventDefault(); location.hash = address({ match: filter.value, most: order.value }); };
   const at = h('span', { class: 'soft' });
   const [previous, next] = [[page - 1, 'Previous page'], [page + 1, 'Next page']].map(([page, name]) => h('a', { hidden: true, class: 'button', href: address({ match, most, page }) }, name));
+
+  const recall = recalling(period, signal, past => {
+    depth.recall(levels(past, past.stats.total));
+    failed.recall(levels(past, past.stats.failed));
+    sent.recall(rates(past, past.stats.addedTotal));
+    acked.recall(rates(past, past.stats.ackedTotal));
+    for (const { uid, stats } of past.queues.items) queues.body.rowsByKey.get(uid)?.line.recall(levels(past, stats.total));
+  });
 
   let names = null, lookedAt = -Infinity; // where it takes all queues to know which come first
   const list = async () => {
@@ -99,6 +109,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
     set(summary, `${plural(now.queueCount, 'queue')} in the spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
     queues.element.hidden = !items.length;
     rows(queues.body, items, queue => queue.uid, queueRow);
+    recall(items);
     set(at, items.length < listed ? `${count(first + 1)} to ${count(first + items.length)} of ${count(listed)}` : '');
     previous.hidden = page === 1;
     next.hidden = page * pageSize >= listed;
@@ -108,7 +119,8 @@ export function queuesPage({ signal, query, refused, trouble }) {
   poll(signal, 5000, async () => hits.push(total.hits.of(await dedupHits(signal).catch(() => NaN))));
 
   return [
-    heading('Queues', mayInSpools('admin') && button('New queue…', askForQueue)), summary, wrong.element,
+    heading('Queues', mayInSpools('admin') && button('New queue…', askForQueue)),
+    h('div', { class: 'about' }, summary, periodChoice(period, period => address({ match, most, page, period }))), wrong.element,
     h('div', { class: 'charts' }, [depth, failed, sent, acked, hits].map(({ element }) => element)),
     h('form', { class: 'row', role: 'search', onsubmit: search },
       h('label', { class: 'grow' }, 'Names that match (a regular expression, in any case)', filter), h('label', { class: 'narrow' }, 'Order', order), h('button', { name: 'go' }, 'List')),

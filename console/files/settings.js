@@ -1,7 +1,7 @@
 // What a queue is made and changed with.
 
 import { changeQueue, createQueue, deleteQueue, linkTo, pageOf, spool } from './api.js';
-import { confirm, h, plural } from './ui.js';
+import { confirm, h, plural, span } from './ui.js';
 import { deliveries, duration, field, members, naming, whole } from './forms.js';
 
 const settings = [
@@ -42,6 +42,17 @@ export function askToChange({ name, uid, settings: now }) {
       const change = given();
       if (Object.keys(change).length) await changeQueue(name, uid, change);
     },
+  });
+}
+
+/** Pauses the queue that is shown, or resumes it where that is paused. */
+export function askToPauseOrResume({ name, uid, stats, settings: { paused, effectiveRetentionSeconds } }) {
+  const verb = paused ? 'Resume' : 'Pause';
+  return confirm({
+    title: `${verb} the queue ${name} in the spool ${spool.get()}?`, verb,
+    text: paused ? `Its receivers go on at once, with ${plural(stats.visible, 'visible message')}.`
+      : `Its receivers wait as if it were empty, and can settle what they have. Sends are stored. Messages still expire after ${span(effectiveRetentionSeconds)}.`,
+    act: () => changeQueue(name, uid, { paused: !paused }),
   });
 }
 

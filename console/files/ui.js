@@ -70,72 +70,7 @@ export function span(seconds) {
 export async function poll(signal, ms, step) {
   while (!signal.aborted) {
     if (!document.hidden) await step();
-    await new Promise(resolve => {
-      const timer = setTimeout(resolve, ms);
-      signal.addEventListener('abort', () => { clearTimeout(timer); resolve(); }, { once: true });
-    });
-  }
-}
-
-const samples = 90; // three minutes, where one is taken every two seconds
-
-/** A line of the last values, from 0 to the highest of them. */
-export class Line {
-  values = [];
-  times = [];
-  constructor() {
-    const make = (tag, attributes) => {
-      const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
-      for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
-      return element;
-    };
-    this.line = make('polyline', {});
-    this.area = make('polygon', {});
-    this.element = make('svg', { class: 'line', preserveAspectRatio: 'none', 'aria-hidden': 'true' });
-    this.element.append(this.area, this.line);
-  }
-  push(value) {
-    if (!Number.isFinite(value)) return;
-    this.values.push(value);
-    this.times.push(performance.now());
-    if (this.values.length > samples) { this.values.shift(); this.times.shift(); }
-    if (this.values.length < 2) return;
-    this.element.classList.toggle('idle', !this.peak);
-    const points = this.values.map((v, i) => `${i},${(98 - 94 * v / (this.peak || 1)).toFixed(1)}`);
-    this.line.setAttribute('points', points.join(' '));
-    this.area.setAttribute('points', `0,100 ${points.join(' ')} ${points.length - 1},100`);
-    this.element.setAttribute('viewBox', `0 0 ${points.length - 1} 100`);
-  }
-  get peak() { return Math.max(...this.values); }
-  get seconds() { return (this.times.at(-1) - this.times[0]) / 1000; }
-}
-
-/** A chart with a name, its latest value, and a line with its scale: how long it is and how high. */
-export function chart(name, format = count) {
-  const line = new Line();
-  const value = h('b', {}, '–'), length = h('span'), height = h('span');
-  const element = h('figure', { class: 'panel chart' }, h('figcaption', {}, name, value), line.element, h('div', { class: 'scale' }, length, height));
-  return {
-    element,
-    push(v) {
-      if (!Number.isFinite(v)) return;
-      set(value, format(v));
-      line.push(v);
-      if (line.values.length < 2) return;
-      set(length, `last ${span(line.seconds)}`);
-      set(height, `peak ${format(line.peak)}`);
-    },
-  };
-}
-
-/** Turns a total that only grows into a rate. A look right after another tells nothing new. */
-export class Rate {
-  of(total) {
-    const now = performance.now();
-    if (now - this.at < 1000) return this.rate;
-    const rate = this.at === undefined || total < this.total ? NaN : (total - this.total) * 1000 / (now - this.at);
-    Object.assign(this, { at: now, total, rate });
-    return rate;
+    await new Promise(resolve => setTimeout(resolve, ms));
   }
 }
 

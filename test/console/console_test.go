@@ -41,7 +41,7 @@ func TestConsole(t *testing.T) {
 	}
 
 	b.open("#/spools/default/queues", "10,004 queues")
-	b.await("a few points of a line", `document.querySelector('.chart polyline').points.length > 2`)
+	b.await("a few points of a line", `document.querySelector('.chart .stroke').getAttribute('d')?.split('L').length > 2`)
 	b.see("orders")
 	b.await("dedup hits of other nodes", `[...document.querySelectorAll('.chart')].some(chart => /^Dedup hits.s\s+[1-9]/.test(chart.innerText))`)
 	b.shoot("queues")

@@ -19,34 +19,28 @@ const queueCount = 10_000
 // with caps, and channels of which one is in quarantine.
 func seed(t *testing.T, c, team *client.Client) {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	queue := func(c *client.Client, name string, s client.Settings, messages int) {
 		t.Helper()
 		_, err := c.CreateQueue(t.Context(), name, s)
-		must(err)
+		must(t, err)
 		for first := 0; first < messages; first += 1000 {
 			var batch []client.Message
 			for i := first; i < min(first+1000, messages); i++ {
 				batch = append(batch, client.Message{Payload: fmt.Appendf(nil, `{"order": %d, "items": ["two lamps"]}`, 1000+i)})
 			}
 			_, err := c.SendBatch(t.Context(), name, batch)
-			must(err)
+			must(t, err)
 		}
 	}
 	queue(c, "orders", client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0), LeaseTimeoutSeconds: new(0)}, 60)
 	deliveries, err := c.ReceiveBatch(t.Context(), "orders", 12, 0)
-	must(err)
+	must(t, err)
 	for _, d := range deliveries[:10] { // without retries, a nack fails it
-		must(c.Nack(t.Context(), d.Lease))
+		must(t, c.Nack(t.Context(), d.Lease))
 	}
 	for range 3 {
 		_, err := c.Send(t.Context(), "orders", client.Message{Payload: []byte("later"), Delay: time.Hour})
-		must(err)
+		must(t, err)
 	}
 	queue(c, "emails", client.Settings{DedupWindowSeconds: new(3600)}, 0)
 	queue(c, "exports", client.Settings{}, 25_000)
@@ -57,14 +51,14 @@ func seed(t *testing.T, c, team *client.Client) {
 		"refunds":  `{"deduplication": {"header": "Refund", "connector": "store"}, "steps": [{"enqueue": {"queue": "orders"}}]}`, // there is no such connector
 	} {
 		_, err := c.PutChannel(t.Context(), name, json.RawMessage(config))
-		must(err)
+		must(t, err)
 	}
 	for name, settings := range map[string]client.SpoolSettings{
 		"archive": {Suspended: new(true)},
 		"team-a":  {MaxMessages: new(int64(1000)), MaxDataBytes: new(int64(1 << 30)), MaxQueues: new(int64(50))},
 	} {
 		_, err := c.CreateSpool(t.Context(), name, settings)
-		must(err)
+		must(t, err)
 	}
 	queue(team, "thumbnails", client.Settings{}, 960)
 
@@ -98,4 +92,11 @@ func traffic(ctx context.Context, c *client.Client) {
 		}
 	}()
 	_ = (&client.Consumer{Client: c, Queue: queue, Handle: func(context.Context, *client.Delivery) error { return nil }}).Run(ctx)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// TestChartsOfThePast: backlogs that had come and gone before the page was opened are in
+// its lines, one of them in those of the day alone.
+func TestChartsOfThePast(t *testing.T) {
+	clock := filepath.Join(t.TempDir(), "offset")
+	t.Setenv("SPOOLRAFT_TEST_CLOCK_OFFSET_FILE", clock)
+	node, c, _ := startNode(t)
+	var ahead time.Duration
+	pass := func(d time.Duration) {
+		t.Helper()
+		ahead += d
+		then := time.Now().Add(ahead - time.Second)
+		must(t, os.WriteFile(clock+".new", fmt.Append(nil, ahead.Milliseconds()), 0o600))
+		must(t, os.Rename(clock+".new", clock))
+		await.Until(t, "the node has taken a sample", func() bool {
+			past, err := c.History(t.Context(), client.Hour)
+			return err == nil && len(past.SampledAt) > 0 && past.SampledAt[len(past.SampledAt)-1].After(then)
+		})
+	}
+	backlog := func(step time.Duration, sends ...int) {
+		t.Helper()
+		for _, n := range sends {
+			_, err := c.SendBatch(t.Context(), "orders", make([]client.Message, n))
+			must(t, err)
+			pass(step)
+		}
+		_, err := c.OpenJob(t.Context(), "orders", client.Job{ID: step.String(), Action: client.DiscardAll})
+		must(t, err)
+		await.Until(t, "the queue is empty", func() bool {
+			q, err := c.QueueCounts(t.Context(), "orders")
+			return err == nil && q.Stats.Total == 0
+		})
+		pass(step)
+	}
+	fill(t, c, "orders", 0)
+	fill(t, c, "bills", 5)
+	pass(10 * time.Minute)
+	backlog(10*time.Minute, 100, 800)
+	pass(2 * time.Hour)
+	backlog(16*time.Second, 20, 80, 200)
+
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("#/queues", "Your key")
+	b.write("", "dev"+kb.Enter)
+	b.see("peak 305")
+	b.await("a line of each queue", `document.querySelectorAll('td svg:not(.idle)').length === 2`)
+	b.press("orders")
+	b.see("peak 300")
+	b.await("a rate of sends", `/Sent.s\s+0\s+last .*\s+peak [1-9]/.test(document.body.innerText)`)
+	b.shoot("past-hour")
+
+	b.write("period", kb.ArrowDown)
+	b.see("peak 900")
+	b.press("failed 0")
+	b.see("No failed messages.")
+	do(b, "reload", chromedp.Reload())
+	b.see("peak 900")
+	b.await("no line where the node took no samples", `document.querySelector('.chart .stroke').getAttribute('d').match(/M/g).length === 2`)
+	b.shoot("past-day")
+	b.click("(//figure)[1]")
+	b.await("the time and the value under the pointer", `/:\d\d\s+0$/.test(document.querySelector('.scale').innerText)`)
+}

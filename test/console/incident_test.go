@@ -1,0 +1,67 @@
+package console
+
+import (
+	"encoding/hex"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// TestPauseAndPark: a queue is paused, what failed in it is moved aside and still says why,
+// and the queue goes on.
+func TestPauseAndPark(t *testing.T) {
+	node, c, _ := startNode(t)
+	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600)})
+	must(t, err)
+	fill(t, c, "parked", 0)
+	hash := fsm.FingerprintOf("für Müller")
+	const trace = "0af7651916cd43dd8448eb211c80319c"
+	_, err = c.SendBatch(t.Context(), "orders", []client.Message{
+		{Payload: []byte("a lamp"), KeyHash: hex.EncodeToString(hash[:]), Traceparent: "00-" + trace + "-b7ad6b7169203331-01"}, {Payload: []byte("a chair")},
+	})
+	must(t, err)
+	receive := func() *client.Delivery {
+		d, err := c.Receive(t.Context(), "orders", 0)
+		must(t, err)
+		return d
+	}
+	must(t, c.Fail(t.Context(), receive().Lease))
+
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("#/queues", "Your key")
+	b.write("", "dev"+kb.Enter)
+	b.see("2 queues")
+	b.write("find", "für Müller"+kb.Enter)
+	b.see("1 message of für Müller")
+	b.open("#/queues/orders?state=failed", "failed 1")
+	b.press("Pause")
+	b.see("Pause the queue orders in the spool default?")
+	b.click("dialog button.main")
+	b.see("This queue is paused.")
+	b.shoot("paused")
+	if d := receive(); d != nil {
+		t.Fatalf("a paused queue delivers %+v", d)
+	}
+
+	b.press("Move all failed")
+	b.write("to", "parked"+kb.Enter)
+	b.see("No failed messages.")
+	b.open("#/queues", "orders paused")
+	b.open("#/queues/parked", "had failed in orders")
+	b.see("given up by its receiver")
+	b.shoot("parked")
+	b.press("Inspect")
+	b.see("Sent in the trace " + trace)
+
+	b.open("#/queues/orders", "This queue is paused.")
+	b.press("Resume")
+	b.see("with 1 visible message.")
+	b.click("dialog button.main")
+	b.see("Pause…")
+	if d := receive(); d == nil || string(d.Payload) != "a chair" {
+		t.Errorf("the queue goes on with %+v", d)
+	}
+}

@@ -25,10 +25,6 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// elsewhere are the alerts that no incident of a sound build brings about. Their metrics are
-// held by cluster.TestDivergenceIsNoticed and TestUpgrade, the alerts by alerts_test.yml.
-var elsewhere = []string{"SpoolraftNodeOutdated", "SpoolraftStatesDiffer"}
-
 // passing are awaited as their incidents go on.
 var passing = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
 
@@ -56,7 +52,13 @@ func TestEveryAlertFires(t *testing.T) {
 		t.Fatal(err)
 	}
 	binary := parts.Build(t)
+	parts.NeedRelease(t)
+	released, err := parts.BuildRelease(t.TempDir())
+	must(t, err)
+	buggy := buildWithBug(t)
 	incidents := []incident{
+		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(binary), []string{"SpoolraftNodeOutdated"}},
+		{"spoolraft-bug", parts.StartClusterOf(t, binary, 3), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
 		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes, []string{"SpoolraftUnknownOutcomes", "SpoolraftNoLeader"}},
 		{"spoolraft-split", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), joinClusters, []string{"SpoolraftClusterSplit"}},
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},
@@ -65,7 +67,7 @@ func TestEveryAlertFires(t *testing.T) {
 			[]string{"SpoolraftMessagesFailed", "SpoolraftBacklogOld", "SpoolraftSpoolNearlyFull", "SpoolraftCertificateExpires"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels, []string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelTopicUnread"}},
 	}
-	jobs, held := map[string][]string{}, slices.Concat(elsewhere, passing)
+	jobs, held := map[string][]string{}, slices.Clone(passing)
 	for _, i := range incidents {
 		jobs[i.job], held = parts.URLs(i.nodes), append(held, i.alerts...)
 	}

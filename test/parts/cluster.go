@@ -28,7 +28,7 @@ type Node struct {
 }
 
 // Start begins the process, again after a Kill. It ends with the test.
-func (n *Node) Start(t *testing.T) {
+func (n *Node) Start(t testing.TB) {
 	t.Helper()
 	n.process = exec.Command(n.Binary, append(slices.Clone(n.flags), n.Flags...)...)
 	n.process.Env, n.process.Stderr = append(os.Environ(), n.Env...), t.Output()
@@ -49,24 +49,13 @@ const patience = time.Minute
 
 // StartCluster builds the binary and starts a cluster of it, whose nodes are n1, n2
 // and so on. They take any key and these further flags, and end with the test.
-func StartCluster(t *testing.T, size int, flags ...string) []*Node {
+func StartCluster(t testing.TB, size int, flags ...string) []*Node {
 	t.Helper()
 	return StartClusterOf(t, Build(t), size, flags...)
 }
 
-// Build returns the binary, which is there as long as the test runs.
-func Build(t *testing.T) string {
-	t.Helper()
-	binary := filepath.Join(t.TempDir(), "spoolraft")
-	build := exec.Command("go", "build", "-o", binary, "github.com/spoolraft/spoolraft/cmd/spoolraft")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return binary
-}
-
 // StartClusterOf is StartCluster with a binary that is there already.
-func StartClusterOf(t *testing.T, binary string, size int, flags ...string) []*Node {
+func StartClusterOf(t testing.TB, binary string, size int, flags ...string) []*Node {
 	t.Helper()
 	dir := t.TempDir()
 	gossip := make([]string, size)
@@ -89,7 +78,7 @@ func StartClusterOf(t *testing.T, binary string, size int, flags ...string) []*N
 	return nodes
 }
 
-func (n *Node) awaitReady(t *testing.T) {
+func (n *Node) awaitReady(t testing.TB) {
 	t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		answer, err := http.Get(n.URL + "/readyz")

@@ -1,0 +1,71 @@
+package monitoring
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+// rollBackAfter upgrades a cluster to a binary, and then puts one machine back as it was
+// before, with its program and its directory.
+func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
+	return func(t *testing.T, nodes []*parts.Node, _ server) {
+		c := clientOf(t, nodes...)
+		_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
+		must(t, err)
+		for _, n := range nodes {
+			n.Kill()
+		}
+		last := nodes[2]
+		released, older := last.Binary, last.Data+"-older"
+		must(t, os.CopyFS(older, os.DirFS(last.Data)))
+		for _, n := range nodes {
+			n.Binary = binary
+			n.Start(t)
+		}
+		await.Until(t, "the cluster takes what the release does not know", func() bool {
+			_, err := c.UpdateQueue(t.Context(), "orders", client.Settings{Paused: new(true)})
+			return err == nil
+		})
+		last.Kill()
+		must(t, os.RemoveAll(last.Data))
+		must(t, os.Rename(older, last.Data))
+		last.Binary = released
+		last.Start(t)
+	}
+}
+
+// buildWithBug returns a binary whose queues number their messages from 2 on.
+func buildWithBug(t *testing.T) string {
+	t.Helper()
+	path, err := filepath.Abs("../../fsm/queue.go")
+	must(t, err)
+	sound, err := os.ReadFile(path)
+	must(t, err)
+	buggy := bytes.Replace(sound, []byte("nextMessage: 1,"), []byte("nextMessage: 2,"), 1)
+	if bytes.Equal(sound, buggy) {
+		t.Fatalf("the place for the bug is not in %s any more", path)
+	}
+	dir := t.TempDir()
+	source, overlay := filepath.Join(dir, "queue.go"), filepath.Join(dir, "overlay.json")
+	must(t, os.WriteFile(source, buggy, 0o600))
+	must(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, path, source), 0o600))
+	return parts.Build(t, "-overlay", overlay)
+}
+
+// runOnOneNode has one node apply the making of a queue with another binary.
+func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
+	return func(t *testing.T, nodes []*parts.Node, _ server) {
+		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})
+		must(t, err)
+		nodes[2].Kill()
+		nodes[2].Binary = binary
+		nodes[2].Start(t)
+	}
+}

@@ -1,0 +1,58 @@
+package parts
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Build returns the binary, which is there as long as the test runs. The flags are go build's.
+func Build(t testing.TB, flags ...string) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "spoolraft")
+	if out, err := goBuild(binary, flags).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return binary
+}
+
+func goBuild(binary string, flags []string) *exec.Cmd {
+	return exec.Command("go", slices.Concat([]string{"build", "-o", binary}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft"})...)
+}
+
+// release is the latest one, and the oldest version beside which today's nodes run: a
+// cluster is upgraded from it node by node.
+const release = "72eb2f24125355ec6c245366af96919baf112615"
+
+// NeedRelease ends the test where the history lacks the latest release.
+func NeedRelease(t testing.TB) {
+	t.Helper()
+	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
+		missing := t.Skipf
+		if os.Getenv("CI") != "" {
+			missing = t.Fatalf
+		}
+		missing("the version to upgrade from is built from the history, and the commit %s is missing here (%v): clone the whole repository, or run git fetch --unshallow", release, err)
+	}
+}
+
+// BuildRelease unpacks the latest release into dir, and builds its binary there.
+func BuildRelease(dir string, flags ...string) (binary string, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	unpack := exec.Command("sh", "-c", `cd "$(git rev-parse --show-toplevel)" && git archive "$0" | tar -x -C "$1"`, release, dir)
+	binary = filepath.Join(dir, "spoolraft")
+	build := goBuild(binary, flags)
+	build.Dir = dir
+	for _, cmd := range []*exec.Cmd{unpack, build} {
+		if text, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("the version %s does not build: %s: %w\n%s", release, strings.Join(cmd.Args, " "), err, text)
+		}
+	}
+	return binary, nil
+}

@@ -59,13 +59,14 @@ func buildWithBug(t *testing.T) string {
 	return parts.Build(t, "-overlay", overlay)
 }
 
-// runOnOneNode has one node apply the making of a queue with another binary.
+// runOnOneNode has one node of two apply the making of a queue with another binary. Of three
+// it would end as the odd one, in rare cases before another has seen its state.
 func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
 		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})
 		must(t, err)
-		nodes[2].Kill()
-		nodes[2].Binary = binary
-		nodes[2].Start(t)
+		nodes[1].Kill()
+		nodes[1].Binary = binary
+		nodes[1].Start(t)
 	}
 }

@@ -58,7 +58,7 @@ func TestEveryAlertFires(t *testing.T) {
 	buggy := buildWithBug(t)
 	incidents := []incident{
 		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(binary), []string{"SpoolraftNodeOutdated"}},
-		{"spoolraft-bug", parts.StartClusterOf(t, binary, 3), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
+		{"spoolraft-bug", parts.StartClusterOf(t, binary, 2), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
 		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes, []string{"SpoolraftUnknownOutcomes", "SpoolraftNoLeader"}},
 		{"spoolraft-split", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), joinClusters, []string{"SpoolraftClusterSplit"}},
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},

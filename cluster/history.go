@@ -96,6 +96,9 @@ func (n *Node) ownHistory(ctx context.Context, q history.Query) (history.Answer,
 
 // tellHistory answers another node.
 func (n *Node) tellHistory(ctx context.Context, q history.Query) adminAnswer {
+	if q.Period > history.Day { // of a later version
+		return adminAnswer{Verdict: adminElsewhere}
+	}
 	a, err := n.ownHistory(ctx, q)
 	if err != nil {
 		return adminAnswer{Verdict: adminElsewhere}

@@ -48,6 +48,10 @@ func TestHistory(t *testing.T) {
 		}
 	}
 
+	if a := c.nodes["a"].tellHistory(within(t), history.Query{Spool: fsm.DefaultSpool, Period: history.Day + 1}); a.History != nil {
+		t.Errorf("a period that there is not: %+v", a.History)
+	}
+
 	c.stop("c")
 	c.start("c")
 	c.settled()

@@ -15,7 +15,8 @@ import (
 func TestExamplesAreTaken(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	stub := "#!/bin/sh\nfor a; do printf '%s\\0' \"$a\"; done >> lines; printf '\\n\\0' >> lines; echo '{\"lease\": \"l\"}'\n"
+	// A file for each call, since examples run some side by side.
+	stub := "#!/bin/sh\nprintf '%s\\0' \"$@\" > \"$(mktemp call.XXXXXX)\"; echo '{\"lease\": \"l\"}'\n"
 	for name, content := range map[string]string{"spoolraft": stub, "jq": "#!/bin/sh\necho l\n", "payments.json": "", "dedup-store.json": ""} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o700); err != nil {
 			t.Fatal(err)
@@ -26,20 +27,24 @@ func TestExamplesAreTaken(t *testing.T) {
 		for _, sub := range c.Commands() {
 			run(sub)
 		}
-		shell := exec.CommandContext(t.Context(), "bash", "-c", c.Example)
+		shell := exec.CommandContext(t.Context(), "bash", "-c", c.Example+"\nended=$?; wait; exit $ended")
 		shell.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "HANDLE=h", "LEASE=l", "JOB=j", "KEY=k")
 		if out, err := shell.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", c.CommandPath(), err, out)
 		}
 	}
 	run(newRoot())
-	lines, err := os.ReadFile("lines")
+	calls, err := filepath.Glob("call.*")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tried := 0
-	for line := range strings.SplitSeq(strings.TrimSuffix(string(lines), "\n\x00"), "\n\x00") {
-		args := strings.Split(strings.TrimSuffix(line, "\x00"), "\x00")
+	for _, call := range calls {
+		line, err := os.ReadFile(call)
+		if err != nil {
+			t.Fatal(err)
+		}
+		args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
 		if args[0] == "dev" || args[0] == "serve" { // not of this package
 			continue
 		}

@@ -150,7 +150,12 @@ export function problems({ signal, refused, trouble }) {
 /** Opens a dialog and returns it. It is gone once it is closed. */
 export function dialog(title, ...children) {
   const heading = h('h2', { id: 'dialog-title' }, title);
-  const element = h('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => { element.remove(); element.opener.focus({ preventScroll: true }); } }, heading, children);
+  const onclose = () => {
+    element.remove();
+    // This comes a moment after the closing: who has gone on by then keeps the focus.
+    if (document.activeElement === document.body) element.opener.focus({ preventScroll: true });
+  };
+  const element = h('dialog', { 'aria-labelledby': 'dialog-title', onclose }, heading, children);
   element.opener = document.activeElement;
   document.body.append(element);
   element.showModal();

@@ -160,4 +160,7 @@ func TestFocus(t *testing.T) {
 		b.write("", kb.Enter)
 	}
 	b.see("Discard the visible message 1-3")
+
+	do(b, "go on before the page has heard that the dialog is closed", chromedp.Evaluate[bool](`document.querySelector('dialog').close(), document.querySelector('[name=find]').focus(), true`))
+	b.await("the focus where it was put", `!document.querySelector('dialog') && document.activeElement.name === 'find'`)
 }

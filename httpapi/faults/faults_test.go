@@ -215,6 +215,7 @@ func TestTargets(t *testing.T) {
 		{"a queue, a call without one", `{"fault":"503","queue":"orders"}`, "POST", "/v1/spools/default/ack", nil, false},
 		{"the queue of the header", `{"fault":"503","operation":"ack_and_send","queue":"orders"}`, "POST", "/v1/spools/default/ack-and-send", []string{"Spooler-Queue", "orders"}, true},
 		{"the spool", `{"fault":"503","spool":"default"}`, "POST", "/v1/spools/default/ack", nil, true},
+		{"a spool, as the commands name one, and a call of none", `{"fault":"503","operation":"deliver","spool":"default"}`, "POST", "/v1/channels/hooks/deliver", nil, true},
 		{"another spool", `{"fault":"503","spool":"other"}`, "POST", sendPath, nil, false},
 	}
 	for _, tt := range tests {
@@ -226,6 +227,16 @@ func TestTargets(t *testing.T) {
 				t.Errorf("answered %+v (%v), struck is to be %v", got, err, tt.struck)
 			}
 		})
+	}
+}
+
+// TestRulesByKeysNeedKeys: one that could never strike is refused.
+func TestRulesByKeysNeedKeys(t *testing.T) {
+	s := newServer(t)
+	for _, rule := range []string{`{"fault":"409","operation":"deliver"}`, `{"fault":"drop","firstOfKey":1,"operation":"send_batch"}`} {
+		if got := s.mustCall("POST", rulesPath, rule, 400); !strings.Contains(got.body, "would never strike") {
+			t.Errorf("%s: %s", rule, got.body)
+		}
 	}
 }
 

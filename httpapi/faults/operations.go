@@ -24,6 +24,12 @@ func (o *operation) stores() bool {
 	return false
 }
 
+// inSpool reports whether a call names a spool.
+func (o *operation) inSpool() bool { return strings.HasPrefix(o.path, spoolPath) }
+
+// keyed reports whether a call stores under the one dedup key of its headers.
+func (o *operation) keyed() bool { return o.name == "send" || o.name == "ack_and_send" }
+
 const (
 	spoolPath = "/v1/spools/:spool"
 	queuePath = spoolPath + "/queues/:queue"
@@ -135,7 +141,7 @@ func targetOf(r *http.Request) target {
 			continue
 		}
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")} // one of them at most
-		if strings.HasPrefix(op.path, spoolPath) {
+		if op.inSpool() {
 			t.spool = names[0]
 		}
 		switch {

@@ -88,6 +88,9 @@ type rule struct {
 // and strike in chains. The spool has no part in it, since the commands always name one
 // and other programs seldom do.
 func newRule(id uint64, s spec) *rule {
+	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
+		s.Spool = "" // with which it would never strike
+	}
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue) // never fails
 	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[string]uint64)}
@@ -212,6 +215,9 @@ func (s *spec) checkTarget() error {
 		}
 		if s.Queue != "" && !op.queue {
 			return fmt.Errorf("the operation %s names no queue, so the rule would never strike: leave the queue out", s.Operation)
+		}
+		if (s.Fault == fault409 || s.FirstOfKey > 0) && !op.keyed() {
+			return fmt.Errorf("409 and firstOfKey go by the dedup key of a send or an ack_and_send, so the rule would never strike %s: use another fault, with count or probability", s.Operation)
 		}
 	}
 	if s.Spool != "" && !fsm.ValidName(s.Spool) || s.Queue != "" && !fsm.ValidName(s.Queue) {

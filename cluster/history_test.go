@@ -16,6 +16,7 @@ func TestHistory(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "orders")
 	makeQueue(t, c.nodes["a"], "bills")
+	c.settled()
 	past := func(n *Node) history.Answer {
 		t.Helper()
 		a, err := n.History(within(t), history.Query{Spool: fsm.DefaultSpool, Queues: []string{"orders", "none"}})

@@ -1,6 +1,10 @@
 package parts
 
 import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -50,28 +54,46 @@ func pattern(want string) *regexp.Regexp {
 
 // RunPage gives the commands of a page to a shell and compares what they print with
 // what the page says. The page has at least so many; local puts this run's addresses
-// and folders in place of the page's.
+// and folders in place of the page's. It ends at the first difference, so that logs end
+// with its cause.
 func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *strings.Replacer) {
 	t.Helper()
 	all := steps(t, page)
 	if len(all) < atLeast {
 		t.Fatalf("the page has only %d commands", len(all))
 	}
-	const mark = "--- end of output ---"
-	var script strings.Builder
-	script.WriteString("trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n")
-	for _, s := range all {
-		script.WriteString(local.Replace(s.command) + "echo '" + mark + "'\n")
+	in, inErr := shell.StdinPipe()
+	out, outErr := shell.StdoutPipe()
+	shell.Stderr = os.Stderr
+	if err := errors.Join(inErr, outErr, shell.Start()); err != nil {
+		t.Fatal(err)
 	}
-	shell.Stdin, shell.Stderr = strings.NewReader(script.String()), os.Stderr
-	out, err := shell.Output()
-	if err != nil {
+	printed := bufio.NewReader(out)
+	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
+	for _, s := range all {
+		fmt.Fprintf(in, "%secho '%s'\n", local.Replace(s.command), mark) // a shell that is gone prints no mark
+		got, whole := untilMark(printed)
+		if want := local.Replace(s.want); !whole || !pattern(want).MatchString(got) {
+			t.Errorf("$ %sprints\n%s\nthe page says\n%s", s.command, got, want)
+			break
+		}
+	}
+	in.Close()
+	_, err := io.Copy(io.Discard, printed) // ends when the shell's jobs have
+	if err := errors.Join(err, shell.Wait()); err != nil {
 		t.Error(err)
 	}
-	got := strings.Split(string(out), mark+"\n")
-	for i, s := range all {
-		if want := local.Replace(s.want); i >= len(got)-1 || !pattern(want).MatchString(got[i]) {
-			t.Errorf("$ %sprints\n%s\nthe page says\n%s", s.command, got[min(i, len(got)-1)], want)
+}
+
+const mark = "--- end of output ---"
+
+// untilMark reads what one command prints.
+func untilMark(r *bufio.Reader) (text string, whole bool) {
+	for {
+		line, err := r.ReadString('\n')
+		line, whole = strings.CutSuffix(line, mark+"\n")
+		if text += line; whole || err != nil {
+			return text, whole
 		}
 	}
 }

@@ -67,7 +67,8 @@ func printsWhatItSays(t *testing.T, name string, commands int) {
 }
 
 // otherPorts replaces the first digits of ports by those of ports that nothing
-// uses, from below those that the kernel gives to outgoing connections.
+// uses: below those that the kernel gives to outgoing connections, and above those
+// of other tests, which could take one before its node is started.
 func otherPorts(t *testing.T, prefixes ...string) *strings.Replacer {
 	t.Helper()
 	var pairs []string
@@ -75,7 +76,7 @@ func otherPorts(t *testing.T, prefixes ...string) *strings.Replacer {
 	for _, prefix := range prefixes {
 		first := 0
 		for try := 0; first == 0 && try < 1000; try++ {
-			if decade := 1600 + rand.IntN(1300); !taken[decade] && free(decade*10) {
+			if decade := 3000 + rand.IntN(276); !taken[decade] && free(decade*10) {
 				first, taken[decade] = decade, true
 			}
 		}

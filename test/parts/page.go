@@ -71,7 +71,8 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	printed := bufio.NewReader(out)
 	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
 	for _, s := range all {
-		fmt.Fprintf(in, "%secho '%s'\n", local.Replace(s.command), mark) // a shell that is gone prints no mark
+		// The shell's input is not the command's. A shell that is gone prints no mark.
+		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'\n", local.Replace(s.command), mark)
 		got, whole := untilMark(printed)
 		if want := local.Replace(s.want); !whole || !pattern(want).MatchString(got) {
 			t.Errorf("$ %sprints\n%s\nthe page says\n%s", s.command, got, want)

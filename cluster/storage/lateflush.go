@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -172,7 +171,6 @@ type lateFS struct {
 	log  hclog.Logger
 
 	removing sync.Mutex
-	recent   recentSegments
 }
 
 // Delete implements types.VFS. The WAL removes the files of a cut log while
@@ -200,9 +198,6 @@ func (s *lateFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 			}
 		}
 		return f, err
-	}
-	if old := s.recent.add(filepath.Join(dir, name)); old != "" {
-		s.late.removals.Go(func() { dropCachedPages(old) })
 	}
 	f, err := create()
 	if IsNoSpace(err) {

@@ -1,16 +1,15 @@
 package storage
 
 import (
-	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-// dropCachedPages advises the kernel that a file will not be read soon. It never discards
+// dropCachedPages advises the kernel that part of a file will not be read soon. It never discards
 // unwritten data, and a failure costs only memory.
-func dropCachedPages(path string) {
-	if f, err := os.Open(path); err == nil {
-		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
-		f.Close()
+func dropCachedPages(f syscall.Conn, offset, length int64) {
+	if raw, err := f.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), offset, length, unix.FADV_DONTNEED) })
 	}
 }

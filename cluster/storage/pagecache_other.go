@@ -2,4 +2,6 @@
 
 package storage
 
-func dropCachedPages(string) {}
+import "syscall"
+
+func dropCachedPages(syscall.Conn, int64, int64) {}

@@ -82,7 +82,7 @@ type Tuning struct {
 }
 
 func DefaultTuning() Tuning {
-	return Tuning{StoreSlow: 5 * time.Second, StoreDead: 15 * time.Second, ProbeDisk: writeThrough, Files: walFiles(), Segment: 32 << 20}
+	return Tuning{StoreSlow: 5 * time.Second, StoreDead: 15 * time.Second, ProbeDisk: writeThrough, Files: segmentFS{walFiles()}, Segment: 32 << 20}
 }
 
 // complete fills in what may be left out and refuses what cannot work.

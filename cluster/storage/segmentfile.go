@@ -1,0 +1,100 @@
+package storage
+
+import (
+	"io/fs"
+	"syscall"
+
+	"github.com/hashicorp/raft-wal/types"
+)
+
+const (
+	// A write of less than smallWriteBytes is followed by zeroAheadBytes of zeros, unless they are there.
+	smallWriteBytes = 32 << 10
+	zeroAheadBytes  = 256 << 10
+	// dropStepBytes is a multiple of the kernel's largest pages, because it drops none in part.
+	dropStepBytes = 2 << 20
+)
+
+var zeros [smallWriteBytes]byte
+
+// segmentFS opens the WAL's files as [segmentFile].
+type segmentFS struct{ types.VFS }
+
+// Create implements types.VFS.
+func (s segmentFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	return newSegmentFile(s.VFS.Create(dir, name, size))
+}
+
+// OpenWriter implements types.VFS.
+func (s segmentFS) OpenWriter(dir, name string) (types.WritableFile, error) {
+	return newSegmentFile(s.VFS.OpenWriter(dir, name))
+}
+
+// osFile is what the WAL's file system returns.
+type osFile interface {
+	types.WritableFile
+	syscall.Conn
+	Stat() (fs.FileInfo, error)
+}
+
+// segmentFile makes appending to a segment cheaper, and does not change what the segment holds.
+//
+//   - The first write to a preallocated block changes the file's metadata, which the fsync must then
+//     write too. So it writes zeros ahead of small entries, and one fsync does that for many.
+//   - It drops what is fsynced from the kernel's page cache, because only a follower that is far
+//     behind needs it. The kernel then reuses a few pages, which is much cheaper than claiming new
+//     ones on a virtual machine. Dropping a whole segment at once would delay the sends.
+//
+// The WAL only appends, and starts no write before the last one is fsynced.
+type segmentFile struct {
+	osFile
+	size    int64 // as preallocated
+	end     int64 // of the last write
+	zeroed  int64 // the end of the zeros
+	dropped int64
+}
+
+func newSegmentFile(f types.WritableFile, err error) (types.WritableFile, error) {
+	if err != nil {
+		return nil, err
+	}
+	file := f.(osFile)
+	info, err := file.Stat()
+	if err != nil {
+		file.Close()
+		return nil, err
+	}
+	return &segmentFile{osFile: file, size: info.Size()}, nil
+}
+
+// WriteAt implements types.WritableFile.
+func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
+	n, err := f.osFile.WriteAt(b, off)
+	f.end = off + int64(n)
+	if err == nil && n < smallWriteBytes && f.end > f.zeroed {
+		f.zeroAhead()
+	}
+	return n, err
+}
+
+// zeroAhead ignores a failed write, which leaves the zeros that the preallocation stands for.
+func (f *segmentFile) zeroAhead() {
+	f.zeroed = min(f.end+zeroAheadBytes, f.size)
+	for at := f.end; at < f.zeroed; at += smallWriteBytes {
+		if _, err := f.osFile.WriteAt(zeros[:min(smallWriteBytes, f.zeroed-at)], at); err != nil {
+			return
+		}
+	}
+}
+
+// Sync implements types.WritableFile.
+func (f *segmentFile) Sync() error {
+	if err := f.osFile.Sync(); err != nil {
+		return err
+	}
+	if to := f.end - f.end%dropStepBytes; to > f.dropped {
+		dropCachedPages(f, f.dropped, to-f.dropped)
+		f.dropped = to
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft-wal/types"
+)
+
+// TestASegmentHoldsOnlyWhatWasWritten appends entries of all sizes, reopens the segment now and
+// then, and writes past its end as a last entry does.
+func TestASegmentHoldsOnlyWhatWasWritten(t *testing.T) {
+	const size = 2*dropStepBytes + 1000
+	dir, files, source := t.TempDir(), segmentFS{walFiles()}, rand.NewChaCha8([32]byte{1})
+	f, err := files.Create(dir, "segment", size)
+	var written []byte
+	for random := rand.New(source); err == nil && len(written) < size; {
+		entry := make([]byte, 1+random.IntN(2*smallWriteBytes))
+		_, _ = source.Read(entry)
+		mustAppend(t, f, entry, len(written))
+		if written = append(written, entry...); random.IntN(20) == 0 {
+			f.Close()
+			f, err = files.OpenWriter(dir, "segment")
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if got, err := os.ReadFile(filepath.Join(dir, "segment")); err != nil || !bytes.Equal(got, written) {
+		t.Errorf("the file has %d bytes, which are not the %d that were written: %v", len(got), len(written), err)
+	}
+}
+
+func TestOnlySmallWritesAreFollowedByZeros(t *testing.T) {
+	const size = 2 * zeroAheadBytes
+	path := filepath.Join(t.TempDir(), "segment")
+	if err := os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600); err != nil { // The ones show what is overwritten.
+		t.Fatal(err)
+	}
+	f, err := segmentFS{walFiles()}.OpenWriter(filepath.Split(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	end := 0
+	for _, step := range []struct{ entry, zeros int }{
+		{smallWriteBytes, 0}, {10, zeroAheadBytes}, {10, zeroAheadBytes - 10}, {zeroAheadBytes, 0},
+		{10, size - zeroAheadBytes - smallWriteBytes - 30},
+	} {
+		mustAppend(t, f, bytes.Repeat([]byte{2}, step.entry), end)
+		end += step.entry
+		got, err := os.ReadFile(path)
+		if zeros := bytes.Count(got, []byte{0}); err != nil || zeros != step.zeros || len(got) != size {
+			t.Errorf("after byte %d, the file has %d bytes and %d zeros, want %d zeros: %v", end, len(got), zeros, step.zeros, err)
+		}
+	}
+}
+
+func mustAppend(t *testing.T, f types.WritableFile, entry []byte, at int) {
+	t.Helper()
+	if _, err := f.WriteAt(entry, int64(at)); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Sync(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -39,6 +39,8 @@ type batcher struct {
 	mayOverlap func() bool          // whether the cluster's version allows several entries in flight
 	roundTrip  func() time.Duration // of the network between this node and a quorum
 
+	noticed *noticedEntries
+
 	mostBytes int // that queue may have, but for a single command
 
 	mu        sync.Mutex
@@ -58,7 +60,6 @@ type batcher struct {
 	timer        *time.Timer
 	timerSet     bool
 	networkDelay time.Duration // the last value of roundTrip
-	entryCost    time.Duration // the average time of an entry beyond that
 
 	room []fsm.Command // for those of the next entry: of whoever proposes it
 
@@ -118,7 +119,11 @@ func refuse(items []*item, err error) {
 }
 
 // submit queues commands, or settles at once those that it refuses.
-func (b *batcher) submit(items ...*item) {
+func (b *batcher) submit(items ...*item) { b.submitAfter(b.noticed.pending(), items) }
+
+// submitAfter is submit. If a follower may have answered entries up to noticed, a key may only seem
+// to be in flight, so its command is submitted once more when those have ended.
+func (b *batcher) submitAfter(noticed uint64, items []*item) {
 	noRoom := b.noRoom()
 	type refusal struct {
 		item   *item
@@ -126,6 +131,7 @@ func (b *batcher) submit(items ...*item) {
 		err    error
 	}
 	var refused []refusal
+	var early []*item
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -135,14 +141,19 @@ func (b *batcher) submit(items ...*item) {
 			refused = append(refused, refusal{item: i, err: noRoom})
 		case !b.queue.fits(i, b.mostBytes):
 			refused = append(refused, refusal{item: i, err: errBusy})
-		case !b.keys.enter(i):
-			refused = append(refused, refusal{item: i, result: fsm.Result{Code: fsm.CodeDedupInFlight}})
-		default:
+		case b.keys.enter(i):
 			b.queue.push(i)
+		case noticed > 0:
+			early = append(early, i)
+		default:
+			refused = append(refused, refusal{item: i, result: fsm.Result{Code: fsm.CodeDedupInFlight}})
 		}
 	}
 	b.mu.Unlock()
 	b.step()
+	if len(early) > 0 {
+		b.noticed.after(noticed, func(bool) { b.submitAfter(0, early) })
+	}
 	for _, r := range refused {
 		if r.item.take() {
 			r.item.settle(r.result, r.err)
@@ -215,12 +226,17 @@ func (b *batcher) propose(p *proposal) {
 	}
 	b.mu.Lock()
 	p.stampMs = b.stamp()
+	ticketed := b.worthTickets(p)
 	b.mu.Unlock()
+	var tickets []byte
+	if ticketed {
+		tickets = encodeTickets(ticketsOf(p.items))
+	}
 	data := encode(p.stampMs, cmds, size)
 	clear(cmds)
 	b.room = cmds
 	p.entry.Store(&data[0])
-	f := b.enter(r, data)
+	f := b.enter(r, raft.Log{Data: data, Extensions: tickets})
 	b.mu.Lock()
 	p.future = f
 	running := b.running
@@ -242,7 +258,7 @@ func (b *batcher) committedLate() {
 
 // enter puts an entry into the log. One that was committed late has its keys remembered
 // from then on, before log time goes on.
-func (b *batcher) enter(r *raft.Raft, entry []byte) raft.ApplyFuture {
+func (b *batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	b.mu.Lock()
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
 	b.lateMs = 0
@@ -250,7 +266,7 @@ func (b *batcher) enter(r *raft.Raft, entry []byte) raft.ApplyFuture {
 	if resume.AtMs != 0 && b.early(&resume) == nil {
 		r.Apply(fsm.AppendBatch(nil, fsm.Batch{Commands: []fsm.Command{resume}}), enqueueTimeout)
 	}
-	return r.Apply(entry, enqueueTimeout)
+	return r.ApplyLog(entry, enqueueTimeout)
 }
 
 // look has the futures of the entries in flight awaited. The machine tells of an
@@ -332,7 +348,7 @@ func (b *batcher) end(p *proposal, a *appliedBatch, err error) {
 		b.lateMs = b.nowMs()
 	}
 	b.flying = slices.DeleteFunc(b.flying, func(other *proposal) bool { return other == p })
-	b.learn(len(p.items), took)
+	b.learn(len(p.items))
 	b.mu.Unlock()
 	b.step()
 }
@@ -362,7 +378,7 @@ func (b *batcher) commit(entry []byte) (*appliedBatch, error) {
 	if r == nil {
 		return nil, errNotLeader
 	}
-	return b.outcome(b.enter(r, entry))
+	return b.outcome(b.enter(r, raft.Log{Data: entry}))
 }
 
 func (b *batcher) outcome(f raft.ApplyFuture) (*appliedBatch, error) {

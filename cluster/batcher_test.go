@@ -36,6 +36,7 @@ func testBatcher() *batcher {
 	b.checkClock = func() error { return nil }
 	b.noRoom = func() error { return nil }
 	b.roundTrip = func() time.Duration { return 0 }
+	b.noticed = &noticedEntries{last: func() uint64 { return 0 }}
 	b.serve(true)
 	return b
 }

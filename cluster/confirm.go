@@ -13,13 +13,15 @@ import (
 // confirmer verifies that this node still leads: it asks the voters for their
 // term. A voter whose term is still the leader's has voted for no later leader,
 // so if a majority answers so after a read arrived, no later leader had
-// committed anything before it arrived, and this node's state is current.
+// committed anything before it arrived. This node's state is then current, once it
+// has applied what followers may have answered ahead of it.
 //
 // One round serves everybody who came before it began.
 type confirmer struct {
 	leadership func() *leadership
 	voters     func() []member.ID // without this node
 	link       func(member.ID) *peer.Link
+	noticed    *noticedEntries
 	timeout    time.Duration
 
 	mu      sync.Mutex
@@ -56,6 +58,7 @@ type round struct {
 	c          *confirmer
 	leadership *leadership
 	waiting    []func(bool)
+	noticed    uint64 // the entry that this node must apply first
 
 	mu    sync.Mutex
 	timer *time.Timer
@@ -66,7 +69,7 @@ type round struct {
 
 func (c *confirmer) round() {
 	c.mu.Lock()
-	r := &round{c: c, leadership: c.leadership(), waiting: c.waiting}
+	r := &round{c: c, leadership: c.leadership(), waiting: c.waiting, noticed: c.noticed.pending()}
 	c.waiting = nil
 	c.mu.Unlock()
 	if r.leadership == nil {
@@ -111,7 +114,7 @@ func (r *round) vote(yes bool) {
 	}
 }
 
-// finish answers everybody of the round and starts the next one.
+// finish ends the vote.
 func (r *round) finish(leads bool) {
 	r.mu.Lock()
 	over := r.over
@@ -123,6 +126,15 @@ func (r *round) finish(leads bool) {
 	if over {
 		return
 	}
+	if leads {
+		r.c.noticed.after(r.noticed, r.respond)
+	} else {
+		r.respond(false)
+	}
+}
+
+// respond calls everybody of the round and starts the next one.
+func (r *round) respond(leads bool) {
 	leads = leads && r.c.leadership() == r.leadership
 	for _, then := range r.waiting {
 		then(leads)

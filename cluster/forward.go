@@ -30,12 +30,18 @@ type forwarder struct {
 	sent        func(commands int)
 	mu          sync.Mutex
 	queue       commandQueue
-	out         int // frames without a response
+	out         int // frames with commands that are not settled
 	outBytes    int // of the frames that were sent in turn
 	outCommands int
 	roundTrip   time.Duration // to the leader
 	pumping     bool
 	yielding    bool // a caller is about to pump
+
+	frames map[uint64]*sentFrame // those in out, by request id
+}
+
+func newForwarder(leader func() *peer.Link, sent func(commands int)) *forwarder {
+	return &forwarder{leader: leader, sent: sent, frames: make(map[uint64]*sentFrame)}
 }
 
 func (f *forwarder) submit(items ...*item) {
@@ -106,65 +112,45 @@ func (f *forwarder) due() bool {
 }
 
 func (f *forwarder) send(l *peer.Link, b batch) {
-	items := b.items
-	f.sent(len(items))
-	left := len(items)
-	typ, payload := peer.FramePropose, []byte(nil)
-	if ts := tracesOf(items); ts != nil && l.Supports(peer.FrameTracedPropose) {
-		typ, payload = peer.FrameTracedPropose, appendTraces(nil, ts)
+	f.sent(len(b.items))
+	fr := &sentFrame{batch: b, left: len(b.items)}
+	typ := peer.FramePropose
+	if ts := tracesOf(b.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
+		typ, fr.payload = peer.FrameTracedPropose, appendTraces(nil, ts)
 	}
-	payload = appendProposal(payload, items)
-	l.Request(typ, payload, func(fr peer.Frame, err error) (last bool) {
-		if err == nil {
-			left, err = f.answered(fr, items, left)
+	fr.payload = appendProposal(fr.payload, b.items)
+	id := l.Request(typ, fr.payload, func(response peer.Frame, err error) (last bool) {
+		if fr.onResponse(response, err) {
+			f.release(fr)
 		}
-		if err == nil && left > 0 {
-			return false
-		}
-		if err == nil {
-			peer.Recycle(payload)
-		}
-		f.abort(items, err)
+		return fr.complete()
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !fr.complete() {
+		fr.id, f.frames[id] = id, fr
+	}
+}
+
+// applied settles the commands that an entry has tickets for, unless the leader has already.
+func (f *forwarder) applied(tickets []byte, results []fsm.Result) {
+	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()
-		f.out--
-		f.outBytes -= b.bytes
-		f.outCommands -= len(b.items)
+		fr := f.frames[t.request]
 		f.mu.Unlock()
-		f.pump()
-		return true
+		if fr != nil && t.position+t.count <= len(results) && fr.onApplied(t.slot, results[t.position:][:t.count]) {
+			f.release(fr)
+		}
 	})
 }
 
-// answered settles what a frame answers and returns how much is left.
-func (f *forwarder) answered(fr peer.Frame, items []*item, left int) (int, error) {
-	if fr.Type != peer.FrameResults {
-		return left, peer.ErrBadFrame
-	}
-	first, outs, err := decodeResults(fr.Payload)
-	if err != nil || first+len(outs) > len(items) {
-		return left, peer.ErrBadFrame
-	}
-	for n, o := range outs {
-		i := items[first+n]
-		if i == nil {
-			return left, peer.ErrBadFrame
-		}
-		items[first+n] = nil
-		left--
-		i.settle(o.Result, o.Err)
-	}
-	return left, nil
-}
-
-// abort settles what got no answer.
-func (f *forwarder) abort(items []*item, err error) {
-	as := unknown("the connection to the leader broke")
-	if err == peer.ErrNotSent {
-		as = errNotLeader
-	}
-	for _, i := range items {
-		if i != nil {
-			i.settle(fsm.Result{}, as)
-		}
-	}
+// release makes room for the next frame after all commands of one are settled.
+func (f *forwarder) release(fr *sentFrame) {
+	f.mu.Lock()
+	delete(f.frames, fr.id)
+	f.out--
+	f.outBytes -= fr.bytes
+	f.outCommands -= len(fr.items)
+	f.mu.Unlock()
+	f.pump()
 }

@@ -16,7 +16,7 @@ func TestSmallCommandsAreForwardedPastLargeOnes(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)
 	defer l.Close()
-	f, o := &forwarder{leader: func() *peer.Link { return l }, sent: func(int) {}}, new(outcomes)
+	f, o := newForwarder(func() *peer.Link { return l }, func(int) {}), new(outcomes)
 	large := strings.Repeat("x", maxForwardedBytes)
 	for slot, payload := range []string{large, large, "small"} {
 		f.submit(o.item(slot, keyed("q", key(slot), payload)))
@@ -45,7 +45,7 @@ func TestSmallCommandsDoNotStarveALargeOne(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)
 	defer l.Close()
-	f, o := &forwarder{leader: func() *peer.Link { return l }, sent: func(int) {}}, new(outcomes)
+	f, o := newForwarder(func() *peer.Link { return l }, func(int) {}), new(outcomes)
 	large, small := strings.Repeat("x", maxForwardedBytes), strings.Repeat("x", smallCommandBytes/2)
 	items := []*item{o.item(0, keyed("q", key(0), large)), o.item(1, keyed("q", key(1), large))}
 	for len(items)*len(small) < 2*maxForwardedBytes {

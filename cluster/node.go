@@ -42,6 +42,7 @@ type Node struct {
 	servers   serverSet
 
 	// The path of a request.
+	noticed    *noticedEntries
 	forwarder  *forwarder
 	admission  *admission
 	batcher    *batcher

@@ -19,6 +19,12 @@ const (
 
 	// slowRoundTrip is the network delay from which waiting for an entry costs more than another entry.
 	slowRoundTrip = 700 * time.Microsecond
+	// overlapBytes is the size from which that is so on any network.
+	overlapBytes = 128 << 10
+	// The commands in flight are divided into about minEntryShares entries, plus one for each
+	// entryShareTime of the round trip.
+	minEntryShares = 2
+	entryShareTime = 4 * time.Millisecond
 	// The window of bytes in flight keeps the network, the disks and the state machine busy. It is no
 	// larger, because every later command waits behind it.
 	baseWindowBytes  = 2 * maxBatchBytes
@@ -36,13 +42,16 @@ func (b *batcher) next() *proposal {
 		return nil
 	}
 	blocked := b.windowFull()
+	if !blocked && b.yields() {
+		return nil
+	}
 	var commands batch
 	if (blocked || full && b.queue.hasLarge() && !b.overtook) && b.overtaking() < maxOvertaking {
 		commands = b.queue.takeSmall()
 	}
 	overtakes := len(commands.items) > 0
 	if !overtakes {
-		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.spaced()); !due {
+		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry()); !due {
 			return nil
 		}
 		commands = b.queue.take()
@@ -62,6 +71,25 @@ func (b *batcher) next() *proposal {
 // outage, and [fsm.OpResume] would not cover them all.
 func (b *batcher) mayAddEntry() bool {
 	return !b.storing && len(b.flying) < maxEntriesInFlight && b.mayOverlap() && b.nowMs()-b.flying[0].stampMs <= fsm.MaxOverlapMs
+}
+
+// yields reports whether the next command is larger than an entry should be, and waits for the small
+// ones that overtook it. It would delay them in every disk and processor. On a slow network, waiting
+// would leave the window empty.
+func (b *batcher) yields() bool {
+	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
+		len(b.queue.items) > 0 && b.queue.items[0].bytes() > maxBatchBytes
+}
+
+// worthTickets reports whether followers should answer an entry's commands themselves. For a lone
+// command on a fast network, the commit notices would take longer than the leader's response.
+func (b *batcher) worthTickets(p *proposal) bool {
+	return b.mayOverlap() && (len(p.items) > 1 || b.networkDelay >= slowRoundTrip)
+}
+
+// overlapsSmallEntries reports whether the network is slow and the cluster's version can make up for it.
+func (b *batcher) overlapsSmallEntries() bool {
+	return b.networkDelay >= slowRoundTrip && b.mayOverlap()
 }
 
 func (b *batcher) overtaking() (entries int) {
@@ -85,28 +113,26 @@ func (b *batcher) windowFull() bool {
 	return bytes >= min(window, maxBytesInFlight, b.mostBytes)
 }
 
-// spaced reports whether the network is slow and the last entry is far enough ahead. The spacing is
-// half of what an entry costs in disks and processors, and nearly all of it when they rather than
-// the network are the limit. If only that time is missing, spaced sets the timer.
-func (b *batcher) spaced() bool {
-	if b.networkDelay < slowRoundTrip {
+// worthAnEntry reports whether the queue should follow the entries in flight instead of waiting
+// for them. It must be a fair share of their commands, so that a busy cluster makes larger entries
+// and not more of them. If it is not, a new command or the end of an entry changes that.
+func (b *batcher) worthAnEntry() bool {
+	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false
 	}
-	wait := max(b.entryCost/2, b.entryCost-b.networkDelay/2) - time.Since(b.flying[len(b.flying)-1].begun)
-	if wait > 0 {
-		b.setTimer(wait)
+	commands := 0
+	for _, p := range b.flying {
+		commands += len(p.items)
 	}
-	return wait <= 0
+	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
 }
 
-// learn updates the estimates from an entry that took so long. On a fast network it then holds the
-// next entry until about as many commands have arrived, so that the callers share one again. A
-// lone caller is never held.
-func (b *batcher) learn(commands int, took time.Duration) {
+// learn notes the end of an entry with so many commands. On a fast network it then holds the next
+// entry until about as many have arrived, so that the callers share one again. A lone caller is
+// never held.
+func (b *batcher) learn(commands int) {
 	b.networkDelay = b.roundTrip()
-	cost := min(max(took-b.networkDelay, 0), 8*b.networkDelay) // One stall must not end the overlap for long.
-	b.entryCost += (cost - b.entryCost) / 8
-	if len(b.flying) == 0 && commands > 1 && (b.networkDelay < slowRoundTrip || !b.mayOverlap()) {
+	if len(b.flying) == 0 && commands > 1 && !b.overlapsSmallEntries() {
 		b.wanted = commands - commands/8
 		b.setTimer(holdTime)
 	}

@@ -54,7 +54,7 @@ func (p *planner) expect(t *testing.T, why string, want ...int) {
 	}
 }
 
-func TestOnlyFullEntriesOverlapOnAFastNetwork(t *testing.T) {
+func TestOnlyLargeEntriesOverlapOnAFastNetwork(t *testing.T) {
 	p := newPlanner(t, 0)
 	p.add(0, 10)
 	p.expect(t, "nothing is in flight", 0)
@@ -64,19 +64,50 @@ func TestOnlyFullEntriesOverlapOnAFastNetwork(t *testing.T) {
 	p.add(0, maxBatchBytes/3, maxBatchBytes/3, maxBatchBytes/3)
 	p.expect(t, "a full entry does not wait", 2, 3)
 	p.expect(t, "the rest waits")
+	p.add(0, 10)
+	p.expect(t, "a fair share does not wait if it is large enough", 4, 5)
+}
+
+func TestAnEntryBehindOthersHasAFairShare(t *testing.T) {
+	p := newPlanner(t, 2*time.Millisecond)
+	p.add(0, 10, 10, 10, 10)
+	p.expect(t, "nothing is in flight", 0, 1, 2, 3)
+	p.add(0, 10, 10)
+	p.expect(t, "two commands wait behind four")
+	p.add(0, 10)
+	p.expect(t, "three do not", 4, 5, 6)
+	p.add(0, 10, 10)
+	p.expect(t, "two commands wait behind seven")
+	p.flying = p.flying[1:]
+	p.expect(t, "the end of an entry makes room", 7, 8)
+	p.add(0, 10, 10)
+	p.networkDelay = 10 * time.Millisecond
+	p.expect(t, "a slower network has more shares", 9, 10)
+}
+
+func TestALargeCommandWaitsForThoseThatOvertookIt(t *testing.T) {
+	const large = baseWindowBytes
+	p := newPlanner(t, 0)
+	p.add(0, large, large, 10)
+	p.expect(t, "small commands go first", 2)
+	p.expect(t, "the large command waits")
+	p.add(0, 10)
+	p.expect(t, "further small commands do not prolong its wait")
+	p.flying = nil
+	p.expect(t, "it is the turn of the large command", 0)
+	p.expect(t, "small commands need no room in the window", 3)
+	p.flying = p.flying[1:]
+	p.expect(t, "the next large command waits although the window is empty")
+	p.networkDelay = slowRoundTrip
+	p.expect(t, "on a slow network it does not", 1)
 }
 
 func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
-	p := newPlanner(t, 10*time.Millisecond)
+	p := newPlanner(t, maxEntriesInFlight*entryShareTime)
 	p.add(0, 10)
 	p.expect(t, "nothing is in flight", 0)
 	p.add(0, 10)
-	p.entryCost = time.Hour
-	p.expect(t, "the last entry still occupies the disks")
-	if !p.timerSet {
-		t.Error("nothing would propose the waiting command")
-	}
-	p.entryCost, p.storing = 0, true
+	p.storing = true
 	p.expect(t, "the leader's fsync is in progress")
 	p.storing = false
 	p.mayOverlap = func() bool { return false }
@@ -97,7 +128,7 @@ func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
 
 func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	const large = baseWindowBytes * 3 / 4
-	p := newPlanner(t, 0)
+	p := newPlanner(t, slowRoundTrip)
 	p.add(0, large, large, large)
 	p.expect(t, "nothing is in flight", 0)
 	p.add(7, 10, large, 10)
@@ -137,7 +168,7 @@ func overlapAt(t *testing.T, n *Node) *overlapping {
 	defer b.mu.Unlock()
 	o.now.Store(b.nowMs())
 	b.nowMs, b.roundTrip = o.now.Load, func() time.Duration { return time.Hour }
-	b.networkDelay, b.entryCost = time.Hour, 0
+	b.networkDelay = time.Hour
 	return o
 }
 

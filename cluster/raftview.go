@@ -29,6 +29,14 @@ func newRaftView() *raftView {
 // serving reports whether this node is the leader and has applied an entry of its own term.
 func (v *raftView) serving() bool { return v.leadership.Load() != nil }
 
+// currentLeadership is nil also if Raft has seen a later term, and service is about to close.
+func (v *raftView) currentLeadership() *leadership {
+	if l := v.leadership.Load(); l != nil && l.term == v.term() {
+		return l
+	}
+	return nil
+}
+
 // Leads reports whether this node is the serving leader, which forwards no requests.
 func (n *Node) Leads() bool { return n.raft.serving() }
 

@@ -24,7 +24,7 @@ type replica struct {
 	fatal     func(error)
 	flushed   func(index uint64)                    // waits until an entry of the log is on this node's disk
 	applied   func(*fsm.Batch, *appliedBatch)       // after each batch, without the lock
-	answered  func(entry []byte, a *appliedBatch)   // after applied
+	answered  func(*raft.Log, *appliedBatch)        // after applied
 	pace      pace                                  // of writing snapshots
 	persisted func(bytes int64, took time.Duration) // after each snapshot
 	hashes    hashRing
@@ -112,7 +112,7 @@ func (r *replica) Apply(l *raft.Log) any {
 	a := &appliedBatch{l.Index, l.Term, committed, results, r.late}
 	r.late = r.elected(l.Term)
 	r.applied(b, a)
-	r.answered(l.Data, a)
+	r.answered(l, a)
 	r.moved.fire()
 	clear(b.Commands) // the room must not keep payloads
 	return a
@@ -275,6 +275,13 @@ func (r *replica) imageNow() *fsm.Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.m.ImageAt(r.nowMs())
+}
+
+// answer settles the commands of an applied entry that wait at this node.
+func (n *Node) answer(l *raft.Log, a *appliedBatch) {
+	n.batcher.applied(l.Data, a)
+	n.forwarder.applied(l.Extensions, a.results)
+	n.noticed.onEnded(l.Index)
 }
 
 // applied sees to what follows from a batch. Its dedup hits are counted unless the log

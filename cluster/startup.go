@@ -31,7 +31,7 @@ func (n *Node) open() error {
 		return err
 	}
 	n.transport = peer.NewTransport(peer.TransportConfig{
-		Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftLogger(n.log).Named("transport"), Stop: n.life.tasks.stop,
+		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftLogger(n.log).Named("transport"), Stop: n.life.tasks.stop,
 		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,

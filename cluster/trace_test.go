@@ -17,7 +17,7 @@ func TestTracesGoToWhoKnowsThem(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)
 	defer l.Close()
-	f := &forwarder{leader: func() *peer.Link { return l }, sent: func(int) {}}
+	f := newForwarder(func() *peer.Link { return l }, func(int) {})
 	_, span := sdktrace.NewTracerProvider().Tracer("").Start(t.Context(), "forward")
 	forward := func() peer.Frame {
 		t.Helper()

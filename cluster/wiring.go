@@ -56,7 +56,7 @@ func (n *Node) wireRequests(payloads *backlog.Store) {
 	n.replica = &replica{
 		m: fsm.New(), backlog: payloads, toDisk: make(chan struct{}, 1),
 		clusterID: n.identity.clusterID, clock: steady.now, log: n.log, fatal: n.life.fail,
-		flushed: n.store.Log.Late.Await, holds: n.versions.onEntry, applied: n.applied, answered: n.batcher.applied,
+		flushed: n.store.Log.Late.Await, holds: n.versions.onEntry, applied: n.applied, answered: n.answer,
 		pace: pace{dataDir: n.cfg.DataDir, stop: n.life.tasks.stop}, persisted: n.metrics.snapshotted, crowded: n.crowded,
 		elected: func(term uint64) bool { return n.raft.isLeader() && term < n.raft.term() },
 	}
@@ -70,9 +70,11 @@ func (n *Node) wireRequests(payloads *backlog.Store) {
 	n.batcher.noRoom, n.batcher.early, n.batcher.checkClock = n.leader.checkDiskSpace, n.versions.check, n.clock.check
 	n.batcher.roundTrip = func() time.Duration { return n.transport.RoundTrip() }
 	n.batcher.mayOverlap = func() bool { return n.Rules() >= fsm.OverlappingEntries }
-	n.forwarder = &forwarder{leader: n.mesh.leaderLink, sent: func(k int) { n.metrics.forwardedOut.Add(float64(k)) }}
+	n.noticed = &noticedEntries{last: n.lastNoticed, timeout: t.confirmTimeout}
+	n.batcher.noticed = n.noticed
+	n.forwarder = newForwarder(n.mesh.leaderLink, func(k int) { n.metrics.forwardedOut.Add(float64(k)) })
 	n.waits = waits.New(n.replica.receivable, t.turnTimeout)
-	n.confirmer = &confirmer{leadership: n.raft.leadership.Load, voters: n.raft.peerVoters, link: n.mesh.link, timeout: t.confirmTimeout}
+	n.confirmer = &confirmer{leadership: n.raft.currentLeadership, voters: n.raft.peerVoters, link: n.mesh.link, noticed: n.noticed, timeout: t.confirmTimeout}
 	n.admission = &admission{versions: n.versions, capacity: n.capacity, replica: n.replica, batcher: n.batcher, confirmer: n.confirmer}
 }
 

@@ -53,9 +53,11 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 // mergedAppend is consecutive requests that go to Raft as one.
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
-	requests uint64
+	requests uint64 // without the commit notices
 	bytes    int
 	arrived  time.Time // of the last request
+
+	notice *raft.AppendEntriesRequest // came before the entries, and need not wait for their fsync
 }
 
 // extend adds next if it continues m and fits.
@@ -65,11 +67,17 @@ func (m *mergedAppend) extend(next *mergedAppend) bool {
 		m.bytes+next.bytes > maxMergedBytes || len(m.Entries)+len(next.Entries) > maxStreamEntries {
 		return false
 	}
+	if m.requests == 0 && len(next.Entries) > 0 {
+		notice := *m.AppendEntriesRequest
+		m.notice = &notice
+	}
 	m.Entries = append(m.Entries, next.Entries...)
 	m.LeaderCommitIndex = max(m.LeaderCommitIndex, next.LeaderCommitIndex)
-	m.requests += next.requests
 	m.bytes += next.bytes
-	m.arrived = next.arrived
+	if next.requests > 0 {
+		m.requests += next.requests
+		m.arrived = next.arrived
+	}
 	return true
 }
 
@@ -84,11 +92,11 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 		i.deliverAppends(waiting, bufio.NewWriterSize(conn, 64))
 	}()
 	for r := newStreamReader(from, appendBufferBytes); ; {
-		a, err := r.request()
+		a, notice, err := r.request()
 		if err != nil {
 			return
 		}
-		next := &mergedAppend{a, 1, dataBytes(a.Entries), time.Now()}
+		next := &mergedAppend{AppendEntriesRequest: a, requests: bit(!notice), bytes: dataBytes(a.Entries), arrived: time.Now()}
 		select {
 		case earlier := <-waiting:
 			if earlier.extend(next) {
@@ -110,22 +118,32 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 	responses := make(chan raft.RPCResponse, 1)
 	for m := range waiting {
-		select {
-		case i.requests <- raft.RPC{Command: m.AppendEntriesRequest, RespChan: responses}:
-		case <-i.stop:
+		if m.notice != nil && i.deliver(m.notice, responses) == nil {
 			return
 		}
-		select {
-		case r := <-responses:
-			a, ok := r.Response.(*raft.AppendEntriesResponse)
-			if !ok || r.Error != nil {
-				return
-			}
-			if (appendResponse{m.requests, a.Success, a.Term, time.Since(m.arrived)}).write(w) != nil || !a.Success {
-				return
-			}
-		case <-i.stop:
+		a := i.deliver(m.AppendEntriesRequest, responses)
+		if a == nil {
+			return
+		}
+		if m.requests > 0 && (appendResponse{m.requests, a.Success, a.Term, time.Since(m.arrived)}).write(w) != nil || !a.Success {
 			return
 		}
 	}
+}
+
+// deliver returns Raft's response to a request, or nil after an error or when the node stops.
+func (i *inbox) deliver(a *raft.AppendEntriesRequest, responses chan raft.RPCResponse) *raft.AppendEntriesResponse {
+	select {
+	case i.requests <- raft.RPC{Command: a, RespChan: responses}:
+	case <-i.stop:
+		return nil
+	}
+	select {
+	case r := <-responses:
+		if response, ok := r.Response.(*raft.AppendEntriesResponse); ok && r.Error == nil {
+			return response
+		}
+	case <-i.stop:
+	}
+	return nil
 }

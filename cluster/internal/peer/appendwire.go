@@ -14,12 +14,12 @@ import (
 // Numbers are unsigned varints, and a string is its length followed by its bytes.
 //
 //	stream:   appendStreamMark, request...
-//	request:  protocol version, id, address, term, previous index, previous term, commit index,
-//	          number of entries, entry...
-//	entry:    term, type, time appended in Unix nanoseconds or 0, data
+//	request:  1 for a commit notice or 0, protocol version, id, address, term, previous index,
+//	          previous term, commit index, number of entries, entry...
+//	entry:    term, type, time appended in Unix nanoseconds or 0, extensions, data
 //	response: number of requests answered, success, term, nanoseconds since the last one arrived
 //
-// Entries have no extensions here, because only the log store uses that field.
+// A commit notice gets no response, and does not count as a request in one.
 
 // appendStreamMark is none of the request types with which the library starts a connection.
 const appendStreamMark = 0x80
@@ -30,8 +30,8 @@ const (
 )
 
 // writeAppend leaves any error to w.Flush.
-func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest) {
-	writeNumbers(w, uint64(a.ProtocolVersion))
+func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest, notice bool) {
+	writeNumbers(w, bit(notice), uint64(a.ProtocolVersion))
 	writeString(w, a.ID)
 	writeString(w, a.Addr)
 	writeNumbers(w, a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex, uint64(len(a.Entries)))
@@ -41,8 +41,16 @@ func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest) {
 			appended = e.AppendedAt.UnixNano()
 		}
 		writeNumbers(w, e.Term, uint64(e.Type), uint64(appended))
+		writeString(w, e.Extensions)
 		writeString(w, e.Data)
 	}
+}
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 func writeNumbers(w *bufio.Writer, numbers ...uint64) {
@@ -94,8 +102,8 @@ func (s *streamReader) string(limit uint64) (b []byte) {
 	return b
 }
 
-func (s *streamReader) request() (*raft.AppendEntriesRequest, error) {
-	a := new(raft.AppendEntriesRequest)
+func (s *streamReader) request() (a *raft.AppendEntriesRequest, notice bool, err error) {
+	a, notice = new(raft.AppendEntriesRequest), s.upTo(1) == 1
 	a.ProtocolVersion = raft.ProtocolVersion(s.upTo(uint64(raft.ProtocolVersionMax)))
 	a.ID, a.Addr = s.string(maxNameLen), s.string(maxNameLen)
 	a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex = s.number(), s.number(), s.number(), s.number()
@@ -104,12 +112,13 @@ func (s *streamReader) request() (*raft.AppendEntriesRequest, error) {
 		if appended := s.number(); appended != 0 {
 			e.AppendedAt = time.Unix(0, int64(appended))
 		}
+		e.Extensions = s.string(MaxAppendBytes)
 		if e.Data = s.string(maxFrameBytes); s.err != nil {
 			break
 		}
 		a.Entries = append(a.Entries, e)
 	}
-	return a, s.err
+	return a, notice, s.err
 }
 
 // appendResponse answers the oldest requests that have no response yet.
@@ -121,11 +130,7 @@ type appendResponse struct {
 }
 
 func (r appendResponse) write(w *bufio.Writer) error {
-	var success uint64
-	if r.success {
-		success = 1
-	}
-	writeNumbers(w, r.requests, success, r.term, uint64(r.held))
+	writeNumbers(w, r.requests, bit(r.success), r.term, uint64(r.held))
 	return w.Flush()
 }
 

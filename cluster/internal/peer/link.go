@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -33,7 +34,7 @@ type Link struct {
 
 	mu      sync.Mutex
 	closed  bool
-	nextID  uint64
+	nextID  uint64 // It starts at random, so that an id names a request among those of all links.
 	pending map[uint64]ResponseFunc
 }
 
@@ -53,7 +54,7 @@ type ResponseFunc func(Frame, error) (last bool)
 func NewLink(peer member.ID, conn net.Conn) *Link {
 	l := &Link{
 		Peer: peer, conn: conn, w: newFrameWriter(conn), done: make(chan struct{}),
-		pending: make(map[uint64]ResponseFunc),
+		pending: make(map[uint64]ResponseFunc), nextID: rand.Uint64() / 2,
 	}
 	l.lastFrame.Store(time.Now().UnixNano())
 	go func() {

@@ -27,6 +27,7 @@ type pipeline struct {
 	answered chan raft.AppendFuture
 	closed   chan struct{}
 	close    sync.Once
+	rejected bool // by the follower; the lock of [notices] guards it
 
 	mu      sync.Mutex
 	pending []*sentAppend // the oldest first
@@ -88,7 +89,7 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEnt
 		index, term := lastOf(a)
 		if len(rest) == 0 {
 			if index >= end {
-				return nil, nil
+				return nil, p.notify(a)
 			}
 			var err error
 			if rest, err = p.read(index+1, end, a.Term); err != nil {
@@ -128,7 +129,7 @@ func (p *pipeline) send(a raft.AppendEntriesRequest) error {
 		p.awaitOldest()
 	}
 	p.mu.Unlock()
-	writeAppend(p.w, &a)
+	writeAppend(p.w, &a, false)
 	return p.w.Flush() // If it blocks, the read deadline ends it by closing the connection.
 }
 
@@ -151,6 +152,9 @@ func (p *pipeline) readResponses() {
 		if err != nil {
 			return
 		}
+		if !response.success {
+			p.retractNotices()
+		}
 		s := p.pop(response.requests)
 		if s == nil {
 			return
@@ -165,6 +169,14 @@ func (p *pipeline) readResponses() {
 		if !response.success {
 			return
 		}
+	}
+}
+
+func (p *pipeline) retractNotices() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.pending) > 0 {
+		p.t.notices.retract(p, &p.pending[0].request)
 	}
 }
 

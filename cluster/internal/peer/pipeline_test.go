@@ -34,7 +34,7 @@ func encoded(requests ...*raft.AppendEntriesRequest) []byte {
 	var b bytes.Buffer
 	w := bufio.NewWriter(&b)
 	for _, a := range requests {
-		writeAppend(w, a)
+		writeAppend(w, a, false)
 	}
 	w.Flush()
 	return b.Bytes()
@@ -42,15 +42,15 @@ func encoded(requests ...*raft.AppendEntriesRequest) []byte {
 
 // TestAppendStreamFormat holds the bytes that nodes of different versions must agree on.
 func TestAppendStreamFormat(t *testing.T) {
-	const request, response = "\x03\x03a/1\x03a/1\x03\x07\x03\x07\x01\x03\x00\x05\x04data", "\x02\x01\x03\x09"
+	const request, response = "\x00\x03\x03a/1\x03a/1\x03\x07\x03\x07\x01\x03\x00\x05\x00\x04data", "\x02\x01\x03\x09"
 	if got := string(encoded(appendAfter(7, 1))); got != request {
 		t.Errorf("a request is written as %q", got)
 	}
-	if a, err := newStreamReader(strings.NewReader(request), 16).request(); err != nil || !reflect.DeepEqual(a, appendAfter(7, 1)) {
+	if a, notice, err := newStreamReader(strings.NewReader(request), 16).request(); err != nil || notice || !reflect.DeepEqual(a, appendAfter(7, 1)) {
 		t.Errorf("a request is read as %+v, %v", a, err)
 	}
 	for n := range len(request) {
-		if _, err := newStreamReader(strings.NewReader(request[:n]), 16).request(); err == nil {
+		if _, _, err := newStreamReader(strings.NewReader(request[:n]), 16).request(); err == nil {
 			t.Errorf("the first %d bytes are read as a request", n)
 		}
 	}
@@ -67,11 +67,11 @@ func TestAppendStreamFormat(t *testing.T) {
 func FuzzAppendStream(f *testing.F) {
 	f.Add(encoded(appendAfter(7, 2)))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		a, err := newStreamReader(bytes.NewReader(data), 16).request()
+		a, _, err := newStreamReader(bytes.NewReader(data), 16).request()
 		if err != nil {
 			return
 		}
-		if again, err := newStreamReader(bytes.NewReader(encoded(a)), 16).request(); err != nil || !reflect.DeepEqual(a, again) {
+		if again, _, err := newStreamReader(bytes.NewReader(encoded(a)), 16).request(); err != nil || !reflect.DeepEqual(a, again) {
 			t.Errorf("%+v became %+v, %v", a, again, err)
 		}
 	})

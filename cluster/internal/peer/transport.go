@@ -17,6 +17,7 @@ const appendRetryInterval = 100 * time.Millisecond
 
 // TransportConfig is what a [Transport] needs.
 type TransportConfig struct {
+	Self     raft.ServerAddress
 	Dialer   *Dialer
 	Acceptor *Acceptor // already started
 	Timeout  time.Duration
@@ -50,6 +51,8 @@ type Transport struct {
 	stream *streamLayer
 	inbox  *inbox
 	delays delays
+
+	notices notices
 }
 
 // NewTransport returns a transport. It delivers requests to Raft while [Transport.Run] runs.

@@ -1,0 +1,96 @@
+package peer
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// A commit notice is a request without entries whose commit index is ahead of the leader's own. It
+// says that the leader has fsynced an entry of its term, and that the leader and this follower are
+// a quorum. Raft accepts it only if the follower has stored that entry too, which is then committed.
+// The follower can therefore apply it a round trip before the leader could tell it so.
+
+// notify sends a commit notice after a request whose entries have extensions, because a follower
+// waits for the results of those.
+func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
+	index, term := lastOf(a)
+	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
+	if !awaited || term != a.Term || index <= a.LeaderCommitIndex || !p.t.isQuorumWith(p.follower) {
+		return nil
+	}
+	if p.t.config.FsyncedUpTo(index) < index {
+		p.t.config.AwaitFsync()
+	}
+	p.t.notices.add(p, term, index)
+	writeAppend(p.w, &raft.AppendEntriesRequest{RPCHeader: a.RPCHeader, Term: term, PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index}, true)
+	return p.w.Flush()
+}
+
+// isQuorumWith reports whether this node and one follower are a quorum of the latest configuration.
+func (t *Transport) isQuorumWith(follower raft.ServerID) bool {
+	voters, agreeing := 0, 0
+	for _, s := range t.config.Raft.Load().GetConfiguration().Configuration().Servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		if voters++; s.ID == follower || s.Address == t.config.Self {
+			agreeing++
+		}
+	}
+	return 2*agreeing > voters
+}
+
+// notices remembers how far the followers may have committed without the leader's knowledge.
+type notices struct {
+	furthest atomic.Pointer[notice]
+
+	mu   sync.Mutex
+	term uint64
+	upTo map[raft.ServerID]uint64
+}
+
+type notice struct{ term, index uint64 }
+
+// add records a notice before it is sent.
+func (n *notices) add(p *pipeline, term, index uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if term > n.term {
+		n.term, n.upTo = term, make(map[raft.ServerID]uint64)
+	}
+	if term == n.term && !p.rejected {
+		n.upTo[p.follower] = max(n.upTo[p.follower], index)
+		n.publish()
+	}
+}
+
+// retract forgets the notices that follow a request which the follower has rejected, because it
+// reads no further. Otherwise followers with full disks would hold up the leader's reads.
+func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p.rejected = true
+	if rejected.Term == n.term {
+		n.upTo[p.follower] = min(n.upTo[p.follower], rejected.PrevLogEntry)
+		n.publish()
+	}
+}
+
+func (n *notices) publish() {
+	furthest := notice{term: n.term}
+	for _, index := range n.upTo {
+		furthest.index = max(furthest.index, index)
+	}
+	n.furthest.Store(&furthest)
+}
+
+// Noticed is the last entry that a commit notice of the term may have made a follower apply, or 0.
+func (t *Transport) Noticed(term uint64) uint64 {
+	if n := t.notices.furthest.Load(); n != nil && n.term == term {
+		return n.index
+	}
+	return 0
+}

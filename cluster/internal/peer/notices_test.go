@@ -1,0 +1,138 @@
+package peer
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// newNoticeStream is a stream from a/1 to b/1 in a cluster with these voters and non-voters.
+func newNoticeStream(t *testing.T, voters, nonVoters []string) *testStream {
+	var members raft.Configuration
+	for suffrage, ids := range map[raft.ServerSuffrage][]string{raft.Voter: voters, raft.Nonvoter: nonVoters} {
+		for _, id := range ids {
+			members.Servers = append(members.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+		}
+	}
+	log, snapshots, config := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), raft.DefaultConfig()
+	config.LocalID, config.Logger = "a/1", hclog.NewNullLogger()
+	_, network := raft.NewInmemTransport("a/1")
+	if err := raft.BootstrapCluster(config, log, log, snapshots, network, members); err != nil {
+		t.Fatal(err)
+	}
+	r, err := raft.NewRaft(config, new(raft.MockFSM), log, log, snapshots, network)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Shutdown().Error() })
+	s := newTestStream(t, time.Hour)
+	s.t.config.Self = "a/1"
+	s.t.config.Raft.Store(r)
+	return s
+}
+
+var threeVoters = []string{"a/1", "b/1", "c/1"}
+
+// awaitedAfter is a request with one entry whose results a follower waits for.
+func awaitedAfter(prev uint64) *raft.AppendEntriesRequest {
+	a := appendAfter(prev, 1)
+	a.Entries[0].Extensions = []byte("ticket")
+	return a
+}
+
+// accept answers the next request that reaches the follower's Raft, and returns it.
+func (s *testStream) accept() *raft.AppendEntriesRequest {
+	rpc := <-s.inbox.requests
+	rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+	return rpc.Command.(*raft.AppendEntriesRequest)
+}
+
+func TestANoticeFollowsTheLeadersFsync(t *testing.T) {
+	s := newNoticeStream(t, threeVoters, nil)
+	fsynced, sent := make(chan struct{}), make(chan error, 1)
+	s.t.config.FsyncedUpTo = func(index uint64) uint64 { return min(index, 7) }
+	s.t.config.AwaitFsync = func() { <-fsynced }
+	go func() {
+		_, err := s.AppendEntries(awaitedAfter(7), nil)
+		sent <- err
+	}()
+	if got, _ := s.respond(true); !reflect.DeepEqual(got, awaitedAfter(7)) {
+		t.Errorf("the entry arrived as %+v", got)
+	}
+	if got := s.t.Noticed(3); got != 0 {
+		t.Errorf("entry %d was noticed before its fsync", got)
+	}
+	fsynced <- struct{}{}
+	if got := s.accept(); !reflect.DeepEqual(got, appendAfter(8, 0)) {
+		t.Errorf("the notice arrived as %+v", got)
+	}
+	if err := <-sent; err != nil || s.t.Noticed(3) != 8 || s.t.Noticed(4) != 0 {
+		t.Errorf("noticed %d in this term and %d in the next: %v", s.t.Noticed(3), s.t.Noticed(4), err)
+	}
+	s.mustSend(t, appendAfter(8, 1))
+	if _, answered := s.respond(true); answered.Request().PrevLogEntry != 8 {
+		t.Errorf("the response after the notice answers %+v", answered.Request())
+	}
+}
+
+func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
+	earlier := awaitedAfter(7)
+	earlier.Term++
+	for name, c := range map[string]struct {
+		voters, nonVoters []string
+		request           *raft.AppendEntriesRequest
+		want              uint64
+	}{
+		"two voters":          {[]string{"a/1", "b/1"}, nil, awaitedAfter(7), 8},
+		"three and a joiner":  {threeVoters, []string{"d/1"}, awaitedAfter(7), 8},
+		"four voters":         {[]string{"a/1", "b/1", "c/1", "d/1"}, nil, awaitedAfter(7), 0},
+		"to a non-voter":      {[]string{"a/1", "c/1"}, []string{"b/1"}, awaitedAfter(7), 0},
+		"from a removed node": {[]string{"b/1", "c/1"}, nil, awaitedAfter(7), 0},
+		"an earlier term":     {threeVoters, nil, earlier, 0},
+		"nobody waits for it": {threeVoters, nil, appendAfter(7, 1), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newNoticeStream(t, c.voters, c.nonVoters)
+			s.mustSend(t, c.request)
+			if got := max(s.t.Noticed(3), s.t.Noticed(4)); got != c.want {
+				t.Errorf("noticed entry %d, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestANoticeDoesNotWaitForLaterEntries(t *testing.T) {
+	notice := &mergedAppend{AppendEntriesRequest: appendAfter(8, 0)}
+	if !notice.extend(&mergedAppend{AppendEntriesRequest: appendAfter(8, 2), requests: 1}) {
+		t.Fatal("entries do not continue a notice")
+	}
+	if !reflect.DeepEqual(notice.notice, appendAfter(8, 0)) || len(notice.Entries) != 2 || notice.requests != 1 {
+		t.Errorf("merged into %+v after %+v", notice, notice.notice)
+	}
+}
+
+// TestARejectionRetractsLaterNotices keeps what the follower may have applied before it.
+func TestARejectionRetractsLaterNotices(t *testing.T) {
+	s := newNoticeStream(t, threeVoters, nil)
+	s.mustSend(t, appendAfter(6, 1))
+	s.respond(true)
+	s.mustSend(t, awaitedAfter(7))
+	s.respond(false)
+	s.t.notices.add(s.pipeline, 3, 9) // The sender may not have seen the rejection yet.
+	if got := s.t.Noticed(3); got != 7 {
+		t.Errorf("the follower may have applied up to %d, want 7", got)
+	}
+}
+
+func TestALostConnectionRetractsNoNotice(t *testing.T) {
+	s := newNoticeStream(t, threeVoters, nil)
+	s.mustSend(t, awaitedAfter(7))
+	s.Close()
+	s.t.notices.add(&pipeline{follower: "c/1"}, 2, 20)
+	if got := s.t.Noticed(3); got != 8 {
+		t.Errorf("the follower may have applied up to %d, want 8", got)
+	}
+}

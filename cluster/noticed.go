@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// noticedEntries lets the leader wait for the entries that followers may have applied and answered
+// before it, after a commit notice. Until then its state may lack a change that a client knows of.
+type noticedEntries struct {
+	last    func() uint64 // the index of the last one, or 0
+	timeout time.Duration
+
+	ended atomic.Uint64 // the last entry that is applied and whose keys are no longer in flight
+	moved broadcast
+}
+
+// lastNoticed is the last entry of this node's leadership that a follower may have applied first.
+func (n *Node) lastNoticed() uint64 {
+	if l := n.raft.leadership.Load(); l != nil {
+		return n.transport.Noticed(l.term)
+	}
+	return 0
+}
+
+func (e *noticedEntries) onEnded(index uint64) {
+	e.ended.Store(index)
+	e.moved.fire()
+}
+
+// pending returns the index to wait for, or 0 if the leader has caught up.
+func (e *noticedEntries) pending() uint64 {
+	if index := e.last(); index > e.ended.Load() {
+		return index
+	}
+	return 0
+}
+
+// after calls then once the entry has ended, or when the timeout has passed. It never blocks.
+func (e *noticedEntries) after(index uint64, then func(ended bool)) {
+	if e.ended.Load() >= index {
+		then(true)
+		return
+	}
+	go func() { then(e.await(index)) }()
+}
+
+func (e *noticedEntries) await(index uint64) bool {
+	timeout := time.NewTimer(e.timeout)
+	defer timeout.Stop()
+	for {
+		moved := e.moved.wait()
+		if e.ended.Load() >= index {
+			return true
+		}
+		select {
+		case <-moved:
+		case <-timeout.C:
+			return false
+		}
+	}
+}

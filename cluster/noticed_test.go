@@ -1,0 +1,175 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// pipelineCount counts a leader's open pipelines from its log.
+type pipelineCount struct{ atomic.Int64 }
+
+func (p *pipelineCount) Write(line []byte) (int, error) {
+	switch {
+	case bytes.Contains(line, []byte("pipelining replication")):
+		p.Add(1)
+	case bytes.Contains(line, []byte("aborting pipeline replication")):
+		p.Add(-1)
+	}
+	return len(line), nil
+}
+
+// noticingCluster is led by a, which sends commit notices for every forwarded send. No timeout
+// ends a pipeline or a wait.
+type noticingCluster struct {
+	*testCluster
+	disks map[string]*gatedFS
+	logs  map[string]*refusingLog
+}
+
+func newNoticingCluster(t *testing.T) *noticingCluster {
+	c, pipelines := &noticingCluster{disks: make(map[string]*gatedFS), logs: make(map[string]*refusingLog)}, new(pipelineCount)
+	c.testCluster = newCluster(t, 3, func(name string, cfg *Config) {
+		c.disks[name], c.logs[name] = newGatedFS(cfg.tuning.Files), new(refusingLog)
+		cfg.tuning.Files = c.disks[name]
+		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
+			c.logs[name].LogStore = s
+			return c.logs[name]
+		}
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.rpcTimeout, cfg.tuning.confirmTimeout, cfg.tuning.peerTimeout = patience, patience, patience
+		if name == "a" {
+			cfg.Logger = slog.New(slog.NewTextHandler(pipelines, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}
+	})
+	lead(t, c.testCluster, "a")
+	makeQueue(t, c.nodes["a"], "q")
+	await.Until(t, "both followers have a pipeline", func() bool { return pipelines.Load() == 2 })
+	c.settled()
+	overlapAt(t, c.nodes["a"])
+	return c
+}
+
+// sendAtB starts a keyed send at b, and returns the index of its entry once a has written it.
+func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
+	log, outcome := c.nodes["a"].raft.Load(), make(chan fsm.Outcome, 1)
+	index = log.LastIndex() + 1
+	go func() {
+		cmd := keyed("q", "k", "x")
+		r, err := c.nodes["b"].Do(within(c.t), &cmd)
+		outcome <- fsm.Outcome{Result: r, Err: err}
+	}()
+	await.Until(c.t, "the leader has the entry", func() bool { return log.LastIndex() >= index })
+	return index, outcome
+}
+
+// answerAheadOfTheLeader has b acknowledge a send that a cannot commit: a no longer hears b, and
+// c's fsync hangs until release is called.
+func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release func()) {
+	<-c.disks["b"].gate
+	<-c.disks["c"].gate
+	index, outcome := c.sendAtB()
+	c.fabric.cut("b", "a")
+	c.disks["b"].gate <- nil
+	o := <-outcome
+	if applied := c.nodes["a"].replica.index.Load(); o.Err != nil || o.Result.Code != fsm.CodeOK || applied >= index {
+		c.t.Errorf("b answered %+v, and a has applied %d of %d", o, applied, index)
+	}
+	return o.Result, func() { c.disks["c"].gate <- nil }
+}
+
+func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
+	t.Parallel()
+	do := func(cmd fsm.Command, want fsm.Code) func(*testing.T, *Node, fsm.Result) {
+		return func(t *testing.T, a *Node, sent fsm.Result) {
+			if r, err := a.attempt(within(t), &cmd); err != nil || r.Code != want || r.ID != sent.ID {
+				t.Errorf("got %+v, %v, want code %d for message %v", r, err, want, sent.ID)
+			}
+		}
+	}
+	for name, check := range map[string]func(t *testing.T, a *Node, sent fsm.Result){
+		"a retry is a duplicate":      do(keyed("q", "k", "x"), fsm.CodeDuplicate),
+		"a receive finds the message": do(fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}, fsm.CodeOK),
+		"a read counts the message": func(t *testing.T, a *Node, _ fsm.Result) {
+			got, err := a.readOnce(within(t), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"q"}, Limit: 1})
+			if err != nil || len(got.Queues) != 1 || got.Queues[0].Stats.Total != 1 {
+				t.Errorf("got %+v, %v", got.Queues, err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newNoticingCluster(t)
+			a := c.nodes["a"]
+			sent, release := c.answerAheadOfTheLeader()
+			var checked atomic.Bool
+			go func() {
+				defer checked.Store(true)
+				check(t, a, sent)
+			}()
+			await.Until(t, "the request waits or has ended", func() bool {
+				a.noticed.moved.mu.Lock()
+				defer a.noticed.moved.mu.Unlock()
+				return a.noticed.moved.ch != nil || checked.Load()
+			})
+			release()
+			await.Until(t, "the request has ended", checked.Load)
+			c.fabric.heal()
+		})
+	}
+}
+
+func TestAFollowersAnswerSurvivesTheLeader(t *testing.T) {
+	t.Parallel()
+	c := newNoticingCluster(t)
+	c.fabric.cut("a", "c") // Only b gets the entry.
+	sent, release := c.answerAheadOfTheLeader()
+	c.fabric.isolate("a", "b", "c")
+	release()
+	if r := retryUntilKnown(t, c.leader("a"), keyed("q", "k", "x")); r.Code != fsm.CodeDuplicate || r.ID != sent.ID {
+		t.Errorf("the next leader answers %+v to a retry of message %v", r, sent.ID)
+	}
+	c.fabric.heal()
+	c.settled()
+}
+
+func TestAFollowerAnswersOnlyAfterTheLeadersFsync(t *testing.T) {
+	t.Parallel()
+	c := newNoticingCluster(t)
+	<-c.disks["a"].gate
+	index, outcome := c.sendAtB()
+	await.Until(t, "a majority has the entry", func() bool { return c.nodes["a"].raft.commitIndex() >= index })
+	if got := c.nodes["a"].lastNoticed(); got >= index || len(outcome) > 0 {
+		t.Errorf("entry %d of %d was noticed, and %d sends were answered", got, index, len(outcome))
+	}
+	c.disks["a"].gate <- nil
+	if o := <-outcome; o.Err != nil {
+		t.Error(o.Err)
+	}
+}
+
+func TestFollowersWithFullDisksHoldUpNoRead(t *testing.T) {
+	t.Parallel()
+	c := newNoticingCluster(t)
+	c.logs["b"].full.Store(true)
+	c.logs["c"].full.Store(true)
+	index, outcome := c.sendAtB()
+	await.Until(t, "both followers have rejected the entry twice", func() bool {
+		return c.logs["b"].refused.Load() > 1 && c.logs["c"].refused.Load() > 1
+	})
+	if got := c.nodes["a"].lastNoticed(); got >= index {
+		t.Errorf("reads wait for entry %d, which nobody could store", got)
+	} else if s := stats(t, c.nodes["a"], "q"); s.Total != 0 {
+		t.Errorf("%d messages", s.Total)
+	}
+	c.logs["b"].full.Store(false)
+	if o := <-outcome; o.Err != nil && !errors.Is(o.Err, fsm.ErrUnknown) {
+		t.Error(o.Err)
+	}
+}

@@ -33,6 +33,7 @@ type raftFSM struct {
 	*replica
 	snapshots func() ([]*raft.SnapshotMeta, error) // the newest first
 	dropped   func(member.ID)                      // told of every server that has left
+	ended     func(index uint64)                   // told of every configuration's entry, which the replica never sees
 	committed *atomic.Pointer[configuration]
 }
 
@@ -45,6 +46,7 @@ func (f *raftFSM) StoreConfiguration(index uint64, c raft.Configuration) {
 			f.dropped(id)
 		}
 	}
+	f.ended(index)
 	f.documents.fire() // also after a snapshot was restored
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -172,4 +174,32 @@ func TestFollowersWithFullDisksHoldUpNoRead(t *testing.T) {
 	if o := <-outcome; o.Err != nil && !errors.Is(o.Err, fsm.ErrUnknown) {
 		t.Error(o.Err)
 	}
+}
+
+// TestAMembershipChangeHoldsUpNoRead makes a configuration the last entry that b may have applied.
+// The state machine never sees that entry.
+func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
+	t.Parallel()
+	c := newNoticingCluster(t)
+	a, b := c.nodes["a"], c.nodes["b"]
+	change := a.raft.Load().AddVoter(raft.ServerID(b.self), raft.ServerAddress(b.self), 0, 0)
+	if err := change.Error(); err != nil {
+		t.Fatal(err)
+	}
+	for _, follower := range []string{"b", "c"} {
+		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.commitIndex() >= change.Index() })
+		c.logs[follower].full.Store(true)
+	}
+	c.logs["b"].pause.Lock() // The notice leaves before b rejects the entry.
+	index, outcome := c.sendAtB()
+	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
+	c.logs["b"].pause.Unlock()
+	await.Until(t, "the notice is retracted", func() bool { return a.lastNoticed() < index })
+	if got := a.noticed.pending(); got != 0 {
+		t.Errorf("reads wait for entry %d, and the configuration is entry %d", got, change.Index())
+	} else if s := stats(t, a, "q"); s.Total != 0 {
+		t.Errorf("%d messages", s.Total)
+	}
+	c.logs["b"].full.Store(false)
+	<-outcome
 }

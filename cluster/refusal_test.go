@@ -3,6 +3,7 @@ package cluster
 import (
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -18,10 +19,13 @@ type refusingLog struct {
 	storage.LogStore
 	full    atomic.Bool
 	refused atomic.Int64
+	pause   sync.Mutex // A refusal waits while it is held.
 }
 
 func (r *refusingLog) StoreLogs(logs []*raft.Log) error {
 	if r.full.Load() {
+		r.pause.Lock()
+		defer r.pause.Unlock()
 		r.refused.Add(1)
 		return &os.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 	}

@@ -18,7 +18,7 @@ import (
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
-	if !awaited || term != a.Term || index <= a.LeaderCommitIndex || !p.t.isQuorumWith(p.follower) {
+	if !awaited || term != a.Term || index <= a.LeaderCommitIndex || !p.t.isQuorumWith(p.follower, term) {
 		return nil
 	}
 	if p.t.config.FsyncedUpTo(index) < index {
@@ -30,9 +30,10 @@ func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 }
 
 // isQuorumWith reports whether this node and one follower are a quorum of the latest configuration.
-func (t *Transport) isQuorumWith(follower raft.ServerID) bool {
-	voters, agreeing := 0, 0
-	for _, s := range t.config.Raft.Load().GetConfiguration().Configuration().Servers {
+// It reads the current term afterwards, because a later leader's configuration does not apply to term.
+func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
+	r, voters, agreeing := t.config.Raft.Load(), 0, 0
+	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
@@ -40,7 +41,7 @@ func (t *Transport) isQuorumWith(follower raft.ServerID) bool {
 			agreeing++
 		}
 	}
-	return 2*agreeing > voters
+	return 2*agreeing > voters && r.CurrentTerm() == term
 }
 
 // notices remembers how far the followers may have committed without the leader's knowledge.

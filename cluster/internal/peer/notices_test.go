@@ -11,6 +11,11 @@ import (
 
 // newNoticeStream is a stream from a/1 to b/1 in a cluster with these voters and non-voters.
 func newNoticeStream(t *testing.T, voters, nonVoters []string) *testStream {
+	return newNoticeStreamIn(t, 3, voters, nonVoters)
+}
+
+// newNoticeStreamIn also sets the current term of a/1.
+func newNoticeStreamIn(t *testing.T, term uint64, voters, nonVoters []string) *testStream {
 	var members raft.Configuration
 	for suffrage, ids := range map[raft.ServerSuffrage][]string{raft.Voter: voters, raft.Nonvoter: nonVoters} {
 		for _, id := range ids {
@@ -21,6 +26,9 @@ func newNoticeStream(t *testing.T, voters, nonVoters []string) *testStream {
 	config.LocalID, config.Logger = "a/1", hclog.NewNullLogger()
 	_, network := raft.NewInmemTransport("a/1")
 	if err := raft.BootstrapCluster(config, log, log, snapshots, network, members); err != nil {
+		t.Fatal(err)
+	}
+	if err := log.SetUint64([]byte("CurrentTerm"), term); err != nil {
 		t.Fatal(err)
 	}
 	r, err := raft.NewRaft(config, new(raft.MockFSM), log, log, snapshots, network)
@@ -95,12 +103,22 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 		"nobody waits for it": {threeVoters, nil, appendAfter(7, 1), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newNoticeStream(t, c.voters, c.nonVoters)
+			s := newNoticeStreamIn(t, c.request.Term, c.voters, c.nonVoters)
 			s.mustSend(t, c.request)
 			if got := max(s.t.Noticed(3), s.t.Noticed(4)); got != c.want {
 				t.Errorf("noticed entry %d, want %d", got, c.want)
 			}
 		})
+	}
+}
+
+// TestADeposedLeaderSendsNoNotice covers a request that was held up while this node followed another
+// leader. Its configuration may have shrunk since, and says nothing about the earlier term.
+func TestADeposedLeaderSendsNoNotice(t *testing.T) {
+	s := newNoticeStreamIn(t, 4, threeVoters, nil)
+	s.mustSend(t, awaitedAfter(7))
+	if got := s.t.Noticed(3); got != 0 {
+		t.Errorf("noticed entry %d", got)
 	}
 }
 

@@ -118,20 +118,16 @@ func refuse(items []*item, err error) {
 	}
 }
 
-// submit queues commands, or settles at once those that it refuses.
-func (b *batcher) submit(items ...*item) { b.submitAfter(b.noticed.pending(), items) }
-
-// submitAfter is submit. If a follower may have answered entries up to noticed, a key may only seem
-// to be in flight, so its command is submitted once more when those have ended.
-func (b *batcher) submitAfter(noticed uint64, items []*item) {
-	noRoom := b.noRoom()
+// submit queues commands, or settles at once those that it refuses. While a follower may have
+// answered entries first, a key may only seem to be in flight, so the state machine decides.
+func (b *batcher) submit(items ...*item) {
+	noRoom, answeredAhead := b.noRoom(), b.noticed.pending() > 0
 	type refusal struct {
 		item   *item
 		result fsm.Result
 		err    error
 	}
 	var refused []refusal
-	var early []*item
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -141,19 +137,14 @@ func (b *batcher) submitAfter(noticed uint64, items []*item) {
 			refused = append(refused, refusal{item: i, err: noRoom})
 		case !b.queue.fits(i, b.mostBytes):
 			refused = append(refused, refusal{item: i, err: errBusy})
-		case b.keys.enter(i):
+		case b.keys.enter(i, answeredAhead):
 			b.queue.push(i)
-		case noticed > 0:
-			early = append(early, i)
 		default:
 			refused = append(refused, refusal{item: i, result: fsm.Result{Code: fsm.CodeDedupInFlight}})
 		}
 	}
 	b.mu.Unlock()
 	b.step()
-	if len(early) > 0 {
-		b.noticed.after(noticed, func(bool) { b.submitAfter(0, early) })
-	}
 	for _, r := range refused {
 		if r.item.take() {
 			r.item.settle(r.result, r.err)

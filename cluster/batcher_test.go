@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,6 +82,24 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	b.submit(o.item(8, keyed("q", "k", "")))
 	if _, settled := o.got[8]; settled {
 		t.Error("a key outlived the proposal that failed")
+	}
+}
+
+// TestARetryKeepsItsPlaceInItsCall has a key in flight whose send a follower may have answered. If
+// that send fails instead, the retry is stored, and must still precede the rest of its call.
+func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	b.noticed.last = func() uint64 { return 7 }
+	first, retry, next := o.item(0, keyed("q", "k", "")), o.item(1, keyed("q", "k", "")), o.item(2, keyed("q", "l", ""))
+	retry.call.number, next.call.number = 1, 1
+	b.submit(first)
+	b.submit(retry, next)
+	if got := b.queue.take().items; !slices.Equal(got, []*item{first, retry, next}) {
+		t.Errorf("%d of 3 commands are queued in their order, and these are settled: %+v", len(got), o.got)
+	}
+	first.leave()
+	if !b.carries(retry.cmd) {
+		t.Error("the end of the first send freed the key of its retry")
 	}
 }
 

@@ -96,11 +96,11 @@ type flight struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys. It reports false if another call has the key in flight.
-// Ordered sends and repeatable ack-and-sends always enter, because only the machine can tell
-// which of their messages are stored already.
-func (s *keySet) enter(i *item) (entered bool) {
-	always := i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
+// enter records the item's keys. Unless always is set, it reports false if another call has the
+// key in flight. Ordered sends and repeatable ack-and-sends always enter, because only the machine
+// can tell which of their messages are stored already.
+func (s *keySet) enter(i *item, always bool) (entered bool) {
+	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	entered = true
 	eachKey(i.cmd, func(k flightKey) {
 		s.mu.Lock()

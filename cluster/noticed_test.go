@@ -116,9 +116,12 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 				check(t, a, sent)
 			}()
 			await.Until(t, "the request waits or has ended", func() bool {
+				a.batcher.mu.Lock()
+				retried := len(a.batcher.flying)+len(a.batcher.queue.items) > 1
+				a.batcher.mu.Unlock()
 				a.noticed.moved.mu.Lock()
 				defer a.noticed.moved.mu.Unlock()
-				return a.noticed.moved.ch != nil || checked.Load()
+				return retried || a.noticed.moved.ch != nil || checked.Load()
 			})
 			release()
 			await.Until(t, "the request has ended", checked.Load)

@@ -56,8 +56,8 @@ func (s *checkedLog) IsMonotonic() bool {
 // StoreLog implements raft.LogStore.
 func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The checksum travels in a field that raft
-// leaves to its users and that we use for nothing else.
+// StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
+// extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	copies := make([]raft.Log, len(logs))

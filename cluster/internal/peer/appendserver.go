@@ -125,8 +125,15 @@ func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 		if a == nil {
 			return
 		}
-		if m.requests > 0 && (appendResponse{m.requests, a.Success, a.Term, time.Since(m.arrived)}).write(w) != nil || !a.Success {
+		if m.requests == 0 && a.Success {
+			continue
+		}
+		if (appendResponse{m.requests, a.Success, a.Term, time.Since(m.arrived)}).write(w) != nil {
 			return
+		}
+		if !a.Success {
+			for range waiting { // The leader closes the stream. If its writes failed first, it might never read the rejection.
+			}
 		}
 	}
 }

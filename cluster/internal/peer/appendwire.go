@@ -19,7 +19,7 @@ import (
 //	entry:    term, type, time appended in Unix nanoseconds or 0, extensions, data
 //	response: number of requests answered, success, term, nanoseconds since the last one arrived
 //
-// A commit notice gets no response, and does not count as a request in one.
+// A commit notice gets a response only if it is rejected, and does not count as a request in it.
 
 // appendStreamMark is none of the request types with which the library starts a connection.
 const appendStreamMark = 0x80

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"net"
 	"reflect"
 	"testing"
 	"time"
@@ -152,5 +153,26 @@ func TestALostConnectionRetractsNoNotice(t *testing.T) {
 	s.t.notices.add(&pipeline{follower: "c/1"}, 2, 20)
 	if got := s.t.Noticed(3); got != 8 {
 		t.Errorf("the follower may have applied up to %d, want 8", got)
+	}
+}
+
+// TestAFollowerKeepsReadingAfterARejection has a leader that writes on before it reads.
+func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
+	leader, follower := net.Pipe()
+	defer leader.Close()
+	in := newInbox(nil, nil, t.Context().Done())
+	go in.serveAppends(follower, follower)
+	if _, err := leader.Write(encoded(appendAfter(1, 1))); err != nil {
+		t.Fatal(err)
+	}
+	rpc := <-in.requests
+	rpc.Respond(&raft.AppendEntriesResponse{Term: 3}, nil)
+	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
+		t.Fatalf("got %+v, %v", r, err)
+	}
+	for prev := uint64(10); prev < 100; prev += 10 { // They cannot be merged, so nothing holds them all.
+		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

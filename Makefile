@@ -107,7 +107,7 @@ faults: build ## Run the fault harness on real processes: each of FAULTS for FAU
 	$(GO) run ./jepsen matrix --binary bin/spoolraft --workloads mixed,delivery --faults "$(FAULTS)" --out out/faults-$(RUN) -- --time $(FAULTTIME) --every 4s
 
 faults-delayed: build ## Run FAULTS and more power losses with LINKDELAY (5ms) between nodes and slow fsyncs; needs /dev/fuse and root
-	$(GO) run ./jepsen matrix --binary bin/spoolraft --workloads mixed,delivery --faults "$(FAULTS) power-majority power-one,kill-leader lossy,transfer" --out out/faults-delayed-$(RUN) -- --time $(FAULTTIME) --every 4s --link-delay $(LINKDELAY) --fsync-delay 20ms
+	$(GO) run ./jepsen matrix --binary bin/spoolraft --workloads mixed,delivery --faults "$(FAULTS) power-majority power-hung power-one,kill-leader lossy,transfer" --out out/faults-delayed-$(RUN) -- --time $(FAULTTIME) --every 4s --link-delay $(LINKDELAY) --fsync-delay 20ms
 
 faults-backlog: build ## Replace nodes and damage payloads under a large backlog on full disks, for 2 minutes per further fault; needs /dev/fuse, root and 4 GiB
 	$(GO) run ./jepsen matrix --binary bin/spoolraft --workloads backlog --faults "replace kill lag partition power-one power-all" --out out/faults-backlog-$(RUN) -- --time 2m --every 4s --patience 5m

@@ -45,6 +45,7 @@ var all = []Fault{
 	{"power-one", "one node loses power and the writes that it had not fsynced", disks, power(one), 500 * time.Millisecond, 2 * time.Second, 0},
 	{"power-majority", "a majority loses power at once", disks, power(mostOf), 500 * time.Millisecond, 2 * time.Second, 0},
 	{"power-all", "every node loses power at once", disks, power(everyone), 500 * time.Millisecond, 2 * time.Second, 0},
+	{"power-hung", "fsync hangs on the leader and the rest of a majority, every node loses power, and that majority restarts first", disks, powerHung, 100 * time.Millisecond, 500 * time.Millisecond, 0},
 
 	{"bitflip-log", "one bit of a node's log is flipped", stores, bitflip("log"), 3 * time.Second, 5 * time.Second, 0},
 	{"bitflip-vote", "one bit of a node's vote store is flipped", stores, bitflip("vote"), 3 * time.Second, 5 * time.Second, 0},

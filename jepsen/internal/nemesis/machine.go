@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
@@ -164,6 +165,40 @@ func power(whom choose) func(context.Context, *env) (injury, error) {
 		detail := fmt.Sprintf("%.0f%% of the unsynced writes survive", 100*keep)
 		return injury{target: list(nodes), detail: detail, heal: func(context.Context) error { return e.startAll(nodes...) }}, err
 	}
+}
+
+const (
+	// hangTime is long enough for an entry to reach a healthy disk, and too short for a leader to step down.
+	hangTime = 200 * time.Millisecond
+	// headStart is the longest that a restarted majority runs without the other nodes.
+	headStart = 10 * time.Second
+)
+
+// powerHung lets only a minority store the last entries, cuts all power, and has the majority elect
+// a leader before the minority returns. Any of those entries that was acknowledged is then lost.
+func powerHung(ctx context.Context, e *env) (injury, error) {
+	leader, err := e.leader(ctx)
+	if err != nil {
+		return injury{}, err
+	}
+	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
+	followers := slices.DeleteFunc(e.some(len(nodes)), func(node string) bool { return node == leader })
+	hung := append(followers[:e.majority()-1], leader)
+	var errs []error
+	for _, node := range hung { // The leader is last, so that the others lack its last entry.
+		errs = append(errs, d.HangSyncs(node, true))
+		e.sleep(ctx, hangTime)
+	}
+	errs = append(errs, d.PowerLoss(nodes, 0, e.dice))
+	for _, node := range hung {
+		errs = append(errs, d.HangSyncs(node, false))
+	}
+	heal := func(ctx context.Context) error {
+		err := e.startAll(hung...)
+		_ = e.awaitReady(ctx, headStart, hung...) // Another fault may prevent the election.
+		return errors.Join(err, e.startAll(nodes...))
+	}
+	return injury{target: list(nodes), detail: "after fsync hung on " + list(hung), heal: heal}, errors.Join(errs...)
 }
 
 // files names the files of each kind below a data directory.

@@ -249,6 +249,20 @@ func TestWhomFaultsStrike(t *testing.T) {
 	}
 }
 
+func TestPowerHungRestartsTheHungMajorityFirst(t *testing.T) {
+	for seed := range uint64(5) {
+		injected, all := strike(t, newBoard(t), "power-hung", seed)
+		follower := strings.Fields(injected[0])[1]
+		want := []string{"hang " + follower + " true", "hang n2 true", "power loss n1", "power loss n2", "power loss n3"}
+		if follower == "n2" || !slices.Equal(injected[:len(want)], want) {
+			t.Errorf("it did %q, want %q for a follower", injected, want)
+		}
+		if first := all[len(injected):][:2]; !slices.Equal(first, []string{"start " + follower, "start n2"}) {
+			t.Errorf("after %q it began with %q", injected, first)
+		}
+	}
+}
+
 // TestHungIdleMeasuresElapsedTime: slow responses must not postpone the verdict until the
 // run has ended.
 func TestHungIdleMeasuresElapsedTime(t *testing.T) {

@@ -13,12 +13,12 @@ import (
 )
 
 // coverageLines is how many ways to go wrong the table has.
-const coverageLines = 54
+const coverageLines = 58
 
 // testDirs says where the packages that the table names live.
 var testDirs = map[string]string{
 	"fsm": "fsm", "snapshot": "snapshot", "cluster": "cluster", "discovery": "cluster/discovery", "httpapi": "httpapi",
-	"stalecopy": "cluster/internal/stalecopy", "arch": "test/arch", "server": "cmd/spoolraft",
+	"stalecopy": "cluster/internal/stalecopy", "peer": "cluster/internal/peer", "arch": "test/arch", "server": "cmd/spoolraft",
 }
 
 // TestCoverageTableIsTrue holds the table in docs/fault-coverage.md against

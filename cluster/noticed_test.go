@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -205,4 +206,22 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	}
 	c.logs["b"].full.Store(false)
 	<-outcome
+}
+
+// TestALeaderStopsWhoseFsyncFailsBeforeANotice has both pipelines wait for that fsync.
+func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
+	t.Parallel()
+	c := newNoticingCluster(t)
+	a := c.nodes["a"]
+	<-c.disks["a"].gate
+	index, outcome := c.sendAtB()
+	await.Until(t, "both followers have the entry", func() bool {
+		return c.nodes["b"].raft.Load().LastIndex() >= index && c.nodes["c"].raft.Load().LastIndex() >= index
+	})
+	c.disks["a"].gate <- syscall.EIO
+	mustFailWith(t, a, "log", "rejects writes")
+	c.stop("a")
+	if o := <-outcome; !errors.Is(o.Err, fsm.ErrUnknown) {
+		t.Errorf("answered %+v", o)
+	}
 }

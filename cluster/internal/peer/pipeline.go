@@ -63,7 +63,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline {
 	p := &pipeline{
 		t: t, follower: follower, conn: conn, w: bufio.NewWriterSize(conn, appendBufferBytes),
-		answered: make(chan raft.AppendFuture), closed: make(chan struct{}),
+		answered: make(chan raft.AppendFuture, 1), closed: make(chan struct{}),
 	}
 	_ = p.w.WriteByte(appendStreamMark) // It goes out with the first request.
 	go p.readResponses()
@@ -203,6 +203,21 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answered }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
-	p.close.Do(func() { close(p.closed) })
+	p.close.Do(func() {
+		close(p.closed)
+		p.endConsumer()
+	})
 	return p.conn.Close()
+}
+
+// endConsumer leaves a rejection for Raft's consumer. That has usually ended already. But a disk
+// failure ends the sending goroutine before it stops the consumer, and Raft could never shut down.
+func (p *pipeline) endConsumer() {
+	for {
+		select {
+		case p.answered <- new(sentAppend):
+			return
+		case <-p.answered:
+		}
+	}
 }

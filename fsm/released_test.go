@@ -136,6 +136,15 @@ func TestReleasedBounds26(t *testing.T) {
 	}
 }
 
+// TestReleasedCommands27 checks that a cluster on version 27 still accepts what 7edd4ac added.
+func TestReleasedCommands27(t *testing.T) {
+	for _, named := range deliveryCommands() {
+		if v := named.c.Needs(); v > 27 {
+			t.Errorf("%s: 7edd4ac accepts it, but it needs version %d", named.name, v)
+		}
+	}
+}
+
 // TestEachCommandNeedsItsVersion: what the release does not know has to say so.
 func TestEachCommandNeedsItsVersion(t *testing.T) {
 	for _, named := range slices.Concat(queueCommands(), channelCommands(), spoolCommands()) {

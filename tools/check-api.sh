@@ -4,7 +4,8 @@
 #
 # Such a file is named after a release's commit and lists the incompatible changes that are
 # accepted, exactly as this script prints them. Lines that start with # give the reasons.
-# A constant may be listed only if it states the current version or a limit that was widened.
+# A constant may be listed only if it states a limit that was widened. The constants that state
+# the current version may always be raised.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -38,7 +39,8 @@ for exceptions in tools/api-exceptions/*; do
     cat "$work/log" >&2
     exit 1
   }
-  awk '{ sub(/^- /, "") } /: value changed from [0-9]+ to [0-9]+$/ && $NF > $(NF - 2) { $0 = $1 " value raised" } 1' "$work/report" | sort -u >"$work/found"
+  awk '{ sub(/^- /, "") } /: value changed from [0-9]+ to [0-9]+$/ && $NF > $(NF - 2) { $0 = $1 " value raised" } 1' "$work/report" |
+    sed -E '/^\.\/(fsm\.LastOp|fsm\.LastVersion|snapshot\.Version): value raised$/d' | sort -u >"$work/found"
   sed '/^#/d; /^$/d' "$exceptions" | sort -u >"$work/accepted"
 
   if comm -23 "$work/found" "$work/accepted" | grep . >"$work/lines"; then

@@ -16,9 +16,11 @@ type release struct {
 	build   func() (program string, err error)
 }
 
+// releases are listed oldest first.
 var releases = []release{
 	newRelease(parts.FirstRelease, fsm.BaseVersion),
 	newRelease(parts.SecondRelease, 26),
+	newRelease(parts.ThirdRelease, 27),
 }
 
 func newRelease(commit string, version fsm.Version) release {

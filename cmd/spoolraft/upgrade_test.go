@@ -12,13 +12,14 @@ import (
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade replaces a cluster's binary node by node, under load, and back again, so
-// that every mix of both versions is there once. What is new works when all nodes have
-// it; then there is no way back.
+// TestUpgrade replaces a cluster's binary node by node, under load, and rolls nodes back on the
+// way. Every release runs beside one and beside two upgraded nodes, and the latest release runs
+// in every mix. New features work once all nodes are upgraded, and a rollback is then refused.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, upgradeFrom)
@@ -27,7 +28,11 @@ func TestUpgrade(t *testing.T) {
 func upgradeFrom(t *testing.T, from release) {
 	old := from.program(t)
 	r := newRollout(t, newClusterFrom(t, old))
-	for _, i := range []int{0, 1, 0, 2, 1, 0, 1} {
+	replacements := []int{0, 1, 0, 2, 0}
+	if from.name == releases[len(releases)-1].name {
+		replacements = []int{0, 1, 0, 2, 1, 0, 1}
+	}
+	for _, i := range replacements {
 		m := r.members[i]
 		r.replace(m, map[string]string{old: binary, binary: old}[m.program])
 		r.works(r.mix())
@@ -444,6 +449,10 @@ func (r *rollout) keepsTraces() {
 func (r *rollout) refusesToGoBack(old string) {
 	r.t.Helper()
 	m := r.members[0]
+	await.UntilState(r.t, m.id+" records the new log version", func() (bool, string) {
+		id, err := storage.LoadIdentity(m.data, m.id)
+		return err == nil && id.LogVersion == fsm.LastVersion, fmt.Sprint(id, err)
+	})
 	m.proc.signal(syscall.SIGTERM)
 	m.program = old
 	m.start()

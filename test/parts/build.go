@@ -28,8 +28,9 @@ func goBuild(binary string, flags []string) *exec.Cmd {
 const (
 	FirstRelease  = "72eb2f24125355ec6c245366af96919baf112615"
 	SecondRelease = "175251da3a1384b896086f722278b09b53506080"
+	ThirdRelease  = "7edd4acc4a4434f7ad44715388b84c5ce1fc4a39"
 
-	latestRelease = SecondRelease
+	latestRelease = ThirdRelease
 )
 
 // NeedRelease ends the test if the history does not reach back to every release.

@@ -3,62 +3,25 @@ package fsm_test
 import (
 	"encoding/hex"
 	"encoding/json"
-	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/goldenfile"
 )
 
-// The golden files pin every encoding that outlives a process: a log written by
-// one version is read by the next, and tokens are in clients' hands. A line is
-// a name and bytes in hexadecimal. Those of a release never change. The others stand
-// behind a line that says so, and -update writes them anew; a release removes it.
+// The golden files pin every encoding that outlives a process: the next version reads this
+// version's log, and clients hold tokens.
 
-var update = flag.Bool("update", false, "write anew what is in no release yet")
-
-const unreleased = "--- in no release yet ---\n"
-
-type goldenLine struct{ name, text string }
+type goldenLine = goldenfile.Line
 
 // golden compares lines with those of a file in testdata.
 func golden(t *testing.T, file string, lines []goldenLine) {
 	t.Helper()
-	path := filepath.Join("testdata", file)
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	released, want, _ := strings.Cut(string(data), unreleased)
-	was := map[string]string{}
-	for line := range strings.Lines(released) {
-		name, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
-		was[name] = text
-	}
-	var since strings.Builder
-	for _, l := range lines {
-		if text, ok := was[l.name]; !ok {
-			fmt.Fprintf(&since, "%s: %s\n", l.name, l.text)
-		} else if delete(was, l.name); text != l.text {
-			t.Errorf("%s: what a release wrote has another meaning now: %s\ngot  %s\nwant %s", path, l.name, l.text, text)
-		}
-	}
-	for name := range was {
-		t.Errorf("%s: nothing is held against what a release wrote: %s", path, name)
-	}
-	if got := since.String(); got != want && *update {
-		err = os.WriteFile(path, []byte(released+unreleased+got), 0o644)
-	} else if got != want {
-		t.Errorf("%s has changed\ngot:\n%swant:\n%s", path, got, want)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	goldenfile.Check(t, filepath.Join("testdata", file), lines)
 }
 
 // aKey counts up from 16, so that a mistake in the order of bytes shows.

@@ -72,7 +72,8 @@ var mayImport = map[string][]string{
 	"console":  nil,
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
 	"jepsen":   {"test"}, // its tests wait as others do
-	"test":     nil,
+	"test":     {"internal"},
+	"internal": nil, // helpers for tests
 	"docs":     nil, // its examples speak HTTP, as their readers' programs do
 }
 

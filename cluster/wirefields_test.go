@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/goldenfile"
+)
+
+// TestGoldenJSON pins every JSON field that nodes exchange. Most of these fields have no tag, so
+// renaming one in Go would break rolling upgrades. To pin a new field, run this test with -update.
+func TestGoldenJSON(t *testing.T) {
+	var lines []goldenfile.Line
+	pinned := map[reflect.Type]bool{}
+	pin := func(name string, document any) {
+		lines = append(lines, goldenfile.JSONFields(name, document)...)
+		pinned[reflect.TypeOf(document)] = true
+	}
+	pin("gossip", discovery.Peer{})
+	pin("status", peerStatus{})
+	pin("join request", joinRequest{})
+	pin("join response", joinResponse{})
+	pin("admin request", adminRequest{})
+	pin("admin response", adminAnswer{})
+	pin("query", fsm.Query{})
+	pin("query response", fsm.Answer{})
+	pin("traces", traces{})
+	goldenfile.Check(t, "testdata/json.golden", append(lines, jsonValues(t)...))
+
+	for typ := peer.FramePropose; typ <= peer.LastFrameType; typ++ {
+		if document := documentOf(typ); document != nil && !pinned[reflect.TypeOf(document).Elem()] {
+			t.Errorf("frames of type %d carry a %T, which this test does not pin", typ, document)
+		}
+	}
+}
+
+// jsonValues returns the values that the fields' types do not describe: the constants that a
+// receiver acts on, and samples of the custom encodings.
+func jsonValues(t *testing.T) (lines []goldenfile.Line) {
+	pin := func(name string, values ...any) {
+		text, err := json.Marshal(values)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines = append(lines, goldenfile.Line{Name: name, Text: string(text)})
+	}
+	envelope, err := fsm.NewEnvelope("group", map[string]string{"name": "value"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pin("admin operations", adminOverview, adminFind, adminRemove, adminTransfer, adminHistory)
+	pin("admin verdicts", adminDone, adminElsewhere, adminRefused, adminUnknown, adminLater)
+	pin("refusal reasons", RefusedNotFound, RefusedNotAVoter, RefusedUnreachable, RefusedBehind, RefusedNoMajority, RefusedLastVoter, RefusedNoSuccessor)
+	pin("lapses", lapseNone, lapseOlder, lapseTwin)
+	pin("standings", stalecopy.Unreported, stalecopy.Provisional, stalecopy.Established)
+	pin("envelope", envelope)
+	pin("trace context", fsm.ParseTraceContext("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
+	return lines
+}

@@ -12,7 +12,7 @@ const (
 
 	// LastVersion is the last that this program knows: one more than that of the
 	// latest release, as soon as anything has come since, and all of that shares it.
-	LastVersion Version = 27
+	LastVersion Version = 28
 )
 
 // What the machine does differently, or accepts beyond what it did, with the version
@@ -40,6 +40,10 @@ const (
 	DeliveryOptions Version = 27
 	ChannelOptions  Version = 27 // forwarded headers, Idempotency-Key options, and leader epochs in Kafka positions
 	PayloadRepair   Version = 27 // a snapshot for a peer leaves out payloads, which the peer then fetches
+
+	// PayloadIdentity makes a moved message remember its [Birth]. A node that knows this version
+	// also keeps the payloads of its log when it installs a snapshot.
+	PayloadIdentity Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].

@@ -14,13 +14,16 @@ import (
 
 // Version is the newest format version. All from 1 are read; what is written has
 // the lowest that can hold it.
-const Version = 4
+const Version = 5
 
 // versionOf returns the lowest version that can hold the machine, so that earlier programs can
-// read it for as long as possible. Version 2 added documents, version 3 adopted rules, and
-// version 4 the delivery options and the gaps that a restore leaves.
+// read it for as long as possible. Version 2 added documents, version 3 adopted rules,
+// version 4 the delivery options and the gaps that a restore leaves, and version 5 what came with
+// log version 28.
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
+	case h.Rules >= fsm.PayloadIdentity:
+		return 5
 	case h.Rules >= fsm.DeliveryOptions || hasGaps(img):
 		return 4
 	case h.Rules > 0:

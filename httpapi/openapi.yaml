@@ -748,6 +748,7 @@ paths:
           schema: { type: integer, minimum: 0, maximum: 60, default: 20 }
         - $ref: "#/components/parameters/leaseSeconds"
         - $ref: "#/components/parameters/receiveKey"
+        - $ref: "#/components/parameters/prefer"
       responses:
         "200":
           description: A message, which is leased to the client until it is settled or the lease expires.
@@ -1169,6 +1170,7 @@ paths:
           schema: { type: integer, minimum: 0, maximum: 60, default: 20 }
         - $ref: "#/components/parameters/leaseSeconds"
         - $ref: "#/components/parameters/receiveKey"
+        - $ref: "#/components/parameters/prefer"
         - $ref: "#/components/parameters/perGroup"
       responses:
         "200":
@@ -1994,6 +1996,12 @@ components:
       in: query
       description: The length of this lease. The default is the queue's `leaseTimeoutSeconds`.
       schema: { type: integer, minimum: 1, maximum: 31536000 }
+    prefer:
+      name: Prefer
+      in: header
+      description: With `wait-for-rate-limit`, a long poll waits for the queue's rate limit. It gets 429 only if its wait ends first.
+      schema: { type: string }
+      example: wait-for-rate-limit
     receiveKey:
       name: receiveKey
       in: query

@@ -54,7 +54,7 @@ func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, er
 		return c.askWithin(most, func() (fsm.Result, error) { return ask(c.limited()) })
 	}
 	result, err := askInTime()
-	if err == nil && result.Code == fsm.CodeEmpty && c.query.waitSeconds > 0 {
+	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
 		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, askInTime, deliver)
 	}
 	return c.conclude(&result, err, deliver)

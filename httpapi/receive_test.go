@@ -347,3 +347,30 @@ func TestNoNewWaitWhileShuttingDown(t *testing.T) {
 	}
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
 }
+
+// limitedBroker refuses receives until a time, as a queue with a rate limit does.
+type limitedBroker struct {
+	*localBroker
+	until time.Time
+}
+
+func (b *limitedBroker) Receive(ctx context.Context, spool, queue string) (fsm.Result, error) {
+	if wait := time.Until(b.until); wait > 0 {
+		return fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: wait.Milliseconds()}, nil
+	}
+	return b.localBroker.Receive(ctx, spool, queue)
+}
+
+func TestLongPollWaitsForARateLimitOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t, &limitedBroker{newLocalBroker(), time.Now().Add(3 * time.Second)})
+		newQueue(t, s, "")
+		wantStatus(t, do(s, "POST", testQueue+"/send", "job"), 201)
+		wantProblem(t, do(s, "POST", testQueue+"/recv", ""), 429, "rate_limited")
+		wantProblem(t, do(s, "POST", testQueue+"/recv", "", "Prefer", "respond-async"), 429, "rate_limited")
+		for _, tooShort := range []string{"0", "1"} {
+			wantProblem(t, do(s, "POST", testQueue+"/recv?waitSeconds="+tooShort, "", "Prefer", preferWaiting), 429, "rate_limited")
+		}
+		wantStatus(t, do(s, "POST", testQueue+"/recv", "", "Prefer", "respond-async, Wait-For-Rate-Limit"), 200)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,6 +44,26 @@ var (
 	errParked = errors.New("the request was parked")
 )
 
+// preferWaiting is the preference (RFC 7240) of a receive that waits for a rate limit instead of
+// getting 429. Earlier releases ignore Prefer, but would reject a parameter or a Spooler header.
+const preferWaiting = "wait-for-rate-limit"
+
+// waitsAfter reports whether a receive with time left keeps waiting after this result.
+func (c *call) waitsAfter(r *fsm.Result) bool {
+	return r.Code == fsm.CodeEmpty || r.Code == fsm.CodeRateLimited && c.prefers(preferWaiting)
+}
+
+func (c *call) prefers(name string) bool {
+	for _, line := range c.r.Header["Prefer"] {
+		for preference := range strings.SplitSeq(line, ",") {
+			if strings.EqualFold(strings.TrimSpace(preference), name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // wait has a receive that found nothing wait for something.
 func (c *call) wait(until time.Time, retryAfterMs int64, ask func() (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
 	w := &waiter{c: c, ask: ask, deliver: deliver, until: until, over: c.r.Context(), conn: plain.Of(c.r), rung: make(chan struct{}, 1)}
@@ -78,7 +99,7 @@ func (w *waiter) run(sleep func() error) *problem {
 		w.leave()
 		switch {
 		case !time.Now().Before(w.until):
-		case err == nil && result.Code == fsm.CodeEmpty:
+		case err == nil && w.c.waitsAfter(&result):
 			w.await(result.RetryAfterMs)
 			continue
 		case errors.Is(err, fsm.ErrNotApplied):

@@ -16,8 +16,11 @@ STATIC     = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w'
 # The analyzers have a module of their own, so that their dependencies stay out
 # of ours.
 TOOL       = $(GO) tool -modfile=tools/go.mod
+# HIDE runs tests without the programs that they must ask for. NEED asks on behalf of a script.
+HIDE       = $(CURDIR)/tools/hide-tools.sh
+NEED       = $(GO) run ./internal/testtool/need
 # $(call GOTEST,NAME) runs go test and keeps its events for the list of skipped tests.
-GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --jsonfile out/test/$(1).json --raw-command -- $(GO) -C $(or $(2),.) test -json
+GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --jsonfile out/test/$(1).json --raw-command -- $(HIDE) $(GO) -C $(or $(2),.) test -json
 COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 VENV       = out/python/venv
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
@@ -28,7 +31,7 @@ SBOM       = $(GO) run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test test-clients test-python test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -59,10 +62,13 @@ test: ## Run every test that this machine can run, and list the ones that were s
 	@tools/list-skipped.sh
 
 test-clients: ## Check the OpenAPI document against a node and generated clients; needs Python, Node and a JDK with Maven
-	test/clients/run.sh
+	$(NEED) python3 node npm java javac mvn -- test/clients/run.sh
 
-test-python: python-env ## Test the Python package against a real cluster, and its installation; needs Python
-	cd clients/python && ../../$(VENV)/bin/python -B -m pytest -q -p no:cacheprovider
+test-python: ## Test the Python package against a real cluster, and its installation; needs Python
+	$(NEED) python3 -- $(MAKE) --no-print-directory pytest
+
+pytest: python-env
+	cd clients/python && $(HIDE) ../../$(VENV)/bin/python -B -m pytest -q -p no:cacheprovider
 
 test-sqs: ## Test the SQS API with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
 	@mkdir -p out/test

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 // installing puts the packages of a requirements file into a directory, unless it exists.
@@ -35,10 +35,7 @@ func newLibrary(t *testing.T, form, secret string) *library {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	python, err := parts.Install("python3", "python3-venv")
-	if err != nil {
-		t.Skip(err)
-	}
+	python := testtool.Need(t, testtool.Python)
 	requirements, err := os.ReadFile("testdata/requirements.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +45,9 @@ func newLibrary(t *testing.T, form, secret string) *library {
 		t.Fatal(err)
 	}
 	packages := filepath.Join(cache, "spoolraft", fmt.Sprintf("webhooks-%.8x", sha256.Sum256(requirements)))
-	if out, err := exec.Command("sh", "-c", installing, "sh", python, packages, t.TempDir()).CombinedOutput(); err != nil {
+	install := exec.Command("sh", "-c", installing, "sh", python, packages, t.TempDir())
+	install.Env = testtool.Env(t, testtool.Python)
+	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("installing the providers' libraries failed: %v\n%s", err, out)
 	}
 	return &library{t, python, packages, form, secret}

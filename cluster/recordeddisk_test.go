@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -15,6 +14,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 // recordedDisk is a file system in memory that remembers all that was done to it, also
@@ -87,9 +87,7 @@ func (f *diskFile) resize(size int) {
 func mountRecorded(t *testing.T, dir string) *recordedDisk {
 	t.Helper()
 	d := &recordedDisk{files: []*diskFile{{names: map[string]int{}}}}
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("no disk can be recorded here: ", err)
-	}
+	testtool.Need(t, testtool.FUSE)
 	if !storage.BoltLocked {
 		t.Skip("no disk can be recorded here: files can't be locked into memory")
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
-	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
@@ -76,6 +76,9 @@ func TestRealServer(t *testing.T) {
 	for i, m := range p.bugs {
 		t.Run(m.Name, func(t *testing.T) {
 			<-waits[m.Name]
+			if o, err := p.options(m, 0); err == nil && (nemesis.NeedsDisks(o.faultNames()) || o.fsyncDelay > 0) {
+				testtool.Need(t, testtool.FUSE)
+			}
 			if found[i].by == nil {
 				t.Errorf("%s: %s; found something: %v", m.Breaks, found[i].verdict(), found[i].others)
 			}
@@ -100,7 +103,7 @@ func (r *cleanRun) run(t *testing.T) {
 		return
 	}
 	if nemesis.NeedsDisks(o.faultNames()) {
-		if r.skip = fusefs.Available(); r.skip != nil {
+		if _, r.skip = testtool.Find(testtool.FUSE); r.skip != nil {
 			return
 		}
 	}

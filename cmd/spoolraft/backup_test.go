@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -20,8 +21,8 @@ func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, 
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	const script = `mount -t tmpfs -o size=512k tmpfs "$0" || exit 77; "$@"; code=$?; find "$0" -mindepth 1 >&3; exit $code`
-	cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--user", "--map-root-user", "--mount", "sh", "-c", script, dir, binary}, args...)...)
+	const script = `mount -t tmpfs -o size=512k tmpfs "$0" || exit; "$@"; code=$?; find "$0" -mindepth 1 >&3; exit $code`
+	cmd := exec.CommandContext(t.Context(), testtool.Need(t, testtool.Unshare), append([]string{"--user", "--map-root-user", "--mount", "sh", "-c", script, dir, binary}, args...)...)
 	names, err := os.Create(dir + ".left")
 	if err != nil {
 		t.Fatal(err)
@@ -31,9 +32,6 @@ func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, 
 	cmd.Env, cmd.Stderr, cmd.ExtraFiles = append(cleanEnv(), env...), &stderr, []*os.File{names}
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
 		t.Fatal(err)
-	}
-	if cmd.ProcessState.ExitCode() == 77 || strings.Contains(stderr.String(), "unshare:") {
-		t.Skipf("a file system of its own cannot be mounted here: %s", stderr.String())
 	}
 	data, err := os.ReadFile(names.Name())
 	if err != nil {

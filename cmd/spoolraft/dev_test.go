@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -47,7 +48,7 @@ func TestDev(t *testing.T) {
 			if len(env) != 2 {
 				t.Fatalf("exports are %q", env)
 			}
-			pasteCurl(t, p.stdout.String(), env)
+			t.Run("curl", func(t *testing.T) { pasteCurl(t, p.stdout.String(), env) })
 			if r := runCLI(t, env, "queue", "create", "jobs", "--dedup-window", "1h"); r.code != 0 {
 				t.Fatalf("queue create: %+v", r)
 			}
@@ -79,10 +80,7 @@ func TestDev(t *testing.T) {
 // pasteCurl runs the printed lines: create, send, and the same send again.
 func pasteCurl(t *testing.T, printed string, env []string) {
 	t.Helper()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Log("there is no curl here to paste the printed lines for")
-		return
-	}
+	env = append(env, "PATH="+os.Getenv("PATH")+":"+testtool.Dir(t, testtool.Curl))
 	found := curlLine.FindAllStringSubmatch(printed, -1)
 	want := []string{`"name":"orders"`, "HTTP/1.1 201", "HTTP/1.1 200"}
 	if len(found) != len(want) {

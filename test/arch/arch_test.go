@@ -71,15 +71,14 @@ var mayImport = map[string][]string{
 	"client":   nil,
 	"console":  nil,
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
-	"jepsen":   {"test"}, // its tests wait as others do
+	"jepsen":   {"test", "internal"}, // its tests wait as others do
 	"test":     {"internal"},
 	"internal": nil, // helpers for tests
 	"docs":     nil, // its examples speak HTTP, as their readers' programs do
 }
 
-// testParts may also be imported by what helps the tests of one package, as
-// redistest does.
-const testParts = "test/parts"
+// testHelpers may also be imported by a package that helps the tests of another, such as redistest.
+var testHelpers = []string{"test/parts", "internal/testtool"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -95,7 +94,7 @@ func TestImportDirections(t *testing.T) {
 		for _, path := range imports {
 			name, ours := strings.CutPrefix(path, module+"/")
 			top, _, _ := strings.Cut(name, "/")
-			if ours && name == testParts && strings.HasSuffix(p.name(), "test") {
+			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
 				continue
 			}
 			if ours && top != p.top() && !slices.Contains(allowed, top) {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the OpenAPI document against a node, with schemathesis and with clients generated
 # in Python, TypeScript and Java. Each client takes messages through their lifecycle.
-# If a tool or a package registry is unavailable, the test is recorded as skipped.
+# make test-clients asks for the tools. If a package registry is unavailable, the test is recorded as skipped.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)
@@ -29,10 +29,6 @@ install() {
   tail -n 20 "$out/install.log"
   skip "$1 could not install what they need."
 }
-
-for tool in python3 node npm java mvn; do
-  command -v "$tool" >/dev/null || skip "there is no $tool."
-done
 
 echo "clients: generating, and building the one in Java"
 rm -rf "$out"/{java,python,typescript,program}

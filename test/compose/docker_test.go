@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 var services = []string{"n1", "n2", "n3"}
@@ -44,7 +45,7 @@ func start(t *testing.T) *project {
 	_, _ = rand.Read(id[:]) // never fails
 	p := &project{t: t, began: time.Now(), name: "spoolraft-test-" + hex.EncodeToString(id[:]), root: root, dir: t.TempDir(), compose: composeCommand(t), containers: map[string]string{}, urls: map[string]string{}}
 	image := p.name + ":test"
-	p.env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+p.name, "SPOOLRAFT_IMAGE="+image,
+	p.env = append(testtool.Env(t, testtool.Docker), "COMPOSE_PROJECT_NAME="+p.name, "SPOOLRAFT_IMAGE="+image,
 		"SPOOLRAFT_PORT_1=0", "SPOOLRAFT_PORT_2=0", "SPOOLRAFT_PORT_3=0",
 		"SPOOLRAFT_SQS_PORT_1=0", "SPOOLRAFT_SQS_PORT_2=0", "SPOOLRAFT_SQS_PORT_3=0")
 	t.Cleanup(func() {
@@ -54,7 +55,7 @@ func start(t *testing.T) *project {
 		if out, err := p.command("down", "--volumes", "--timeout", "5").CombinedOutput(); err != nil {
 			t.Errorf("compose down: %v\n%s", err, out)
 		}
-		if out, err := exec.Command("docker", "rmi", "--force", image).CombinedOutput(); err != nil {
+		if out, err := testtool.Command(p.t, testtool.Docker, "rmi", "--force", image).CombinedOutput(); err != nil {
 			t.Errorf("docker rmi: %v\n%s", err, out)
 		}
 	})
@@ -75,20 +76,10 @@ func (p *project) log(format string, args ...any) {
 // composeCommand finds Compose, as a plugin or on its own, and a running engine.
 func composeCommand(t *testing.T) []string {
 	t.Helper()
-	const install = "on Debian, as root: apt-get install --install-recommends docker-compose"
-	if _, err := exec.LookPath("docker"); err != nil {
-		t.Skipf("there is no docker command here; %s", install)
+	if testtool.Command(t, testtool.Docker, "compose", "version").Run() == nil {
+		return []string{testtool.Need(t, testtool.Docker), "compose"}
 	}
-	if out, err := exec.Command("docker", "info").CombinedOutput(); err != nil {
-		t.Skipf("the Docker engine does not answer: start it, with `service docker start` for example, and be root or in the group docker\n%s", out)
-	}
-	if exec.Command("docker", "compose", "version").Run() == nil {
-		return []string{"docker", "compose"}
-	}
-	if _, err := exec.LookPath("docker-compose"); err != nil {
-		t.Skipf("there is no Compose here, neither as `docker compose` nor as `docker-compose`; %s", install)
-	}
-	return []string{"docker-compose"}
+	return []string{testtool.Need(t, testtool.DockerCompose)}
 }
 
 // command is compose with these arguments.
@@ -120,8 +111,11 @@ func (p *project) try(args ...string) string {
 // mustRun runs another command in the repository.
 func (p *project) mustRun(name string, args ...string) string {
 	p.t.Helper()
+	if name == "docker" {
+		name = testtool.Need(p.t, testtool.Docker)
+	}
 	cmd := exec.Command(name, args...)
-	cmd.Dir = p.root
+	cmd.Dir, cmd.Env = p.root, testtool.Env(p.t, testtool.Docker)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		p.t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
@@ -136,7 +130,7 @@ func (p *project) url(service string) (string, error) {
 	if url := p.urls[service]; url != "" {
 		return url, nil
 	}
-	out, err := exec.Command("docker", "port", p.containers[service], "8080/tcp").Output()
+	out, err := testtool.Command(p.t, testtool.Docker, "port", p.containers[service], "8080/tcp").Output()
 	address, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
 	if err != nil || address == "" {
 		return "", fmt.Errorf("no port of %s: %w", service, err)

@@ -10,10 +10,10 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -55,7 +55,7 @@ func (p *project) encrypt() {
 			return err == nil && strings.Contains(string(body), `"votersWell":3`), fmt.Sprintf("%d %s %v", res.StatusCode, body, err)
 		})
 		await.UntilState(p.t, service+" healthy", func() (bool, string) {
-			out, err := exec.Command("docker", "exec", container(service), "/spoolraft", "healthcheck").CombinedOutput()
+			out, err := testtool.Command(p.t, testtool.Docker, "exec", container(service), "/spoolraft", "healthcheck").CombinedOutput()
 			return err == nil, string(out)
 		})
 	}
@@ -74,7 +74,7 @@ func (p *project) encrypt() {
 // privateKeys returns the files with a private key in a container, wherever they are.
 func (p *project) privateKeys(container string) (found []string) {
 	p.t.Helper()
-	files := exec.Command("docker", "cp", container+":/", "-")
+	files := testtool.Command(p.t, testtool.Docker, "cp", container+":/", "-")
 	out, err := files.StdoutPipe()
 	if err != nil {
 		p.t.Fatal(err)

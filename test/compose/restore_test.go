@@ -6,12 +6,13 @@ import (
 	"flag"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 var backupMiB = flag.Int("backup-mib", 160, "size of the backup that TestRestoreInImage restores")
@@ -92,7 +93,7 @@ func (p *project) serveOn(volume string) string {
 func (p *project) cli(container string, stdin io.Reader, args ...string) string {
 	p.t.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.Command("docker", append([]string{"exec", "--interactive", "--env", "GOMEMLIMIT=32MiB", container, "/spoolraft"}, args...)...)
+	cmd := testtool.Command(p.t, testtool.Docker, append([]string{"exec", "--interactive", "--env", "GOMEMLIMIT=32MiB", container, "/spoolraft"}, args...)...)
 	cmd.Stdin, cmd.Stderr = stdin, &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -105,7 +106,7 @@ func (p *project) cli(container string, stdin io.Reader, args ...string) string 
 func (p *project) volumeBytes(container string) int64 {
 	p.t.Helper()
 	var size byteCounter
-	cmd := exec.Command("docker", "cp", container+":/data", "-")
+	cmd := testtool.Command(p.t, testtool.Docker, "cp", container+":/data", "-")
 	cmd.Stdout = &size
 	if err := cmd.Run(); err != nil {
 		p.t.Fatalf("docker cp: %v", err)

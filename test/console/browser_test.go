@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,26 +14,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
-
-// findBrowser returns the path of a Chromium.
-func findBrowser(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	path, err := parts.Install("chromium", "chromium")
-	if err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // browser is a tab that fails the test when the page meets an error.
 type browser struct {
@@ -50,7 +31,7 @@ const patience = time.Minute
 func openBrowser(t *testing.T, console string) *browser {
 	t.Helper()
 	ctx, end := chromedp.NewContext(t.Context(), chromedp.WithAllocatorOptions(append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(findBrowser(t)), chromedp.NoSandbox)...))
+		chromedp.ExecPath(testtool.Need(t, testtool.Chromium)), chromedp.Env(testtool.Unhidden()...), chromedp.NoSandbox)...))
 	t.Cleanup(end)
 	b := &browser{t: t, ctx: ctx, console: console}
 	// The browser lives as long as the context of the first action.

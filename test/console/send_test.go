@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -53,7 +54,7 @@ func TestSendHelps(t *testing.T) {
 	b.listen()
 	b.press("Copy as curl")
 	shell := exec.CommandContext(t.Context(), "sh", "-c", b.copied())
-	shell.Env = append(os.Environ(), "SPOOLER_KEY=dev")
+	shell.Env = append(testtool.Env(t, testtool.Curl), "SPOOLER_KEY=dev")
 	if out, err := shell.CombinedOutput(); err != nil || !strings.Contains(string(out), "201 Created") {
 		t.Errorf("%v of %s\n%s", err, b.copied(), out)
 	}

@@ -17,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/yaml"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 const root = "../.."
@@ -165,16 +167,12 @@ func TestSystemd(t *testing.T) {
 			t.Errorf("serve has no %s", flag[0])
 		}
 	}
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd is not there to read the unit")
-	}
 	// It demands that the binary exists.
 	path := filepath.Join(t.TempDir(), "spoolraft.service")
 	if err := os.WriteFile(path, []byte(strings.ReplaceAll(unit, binary, "/bin/true")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(analyze, "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
+	if out, err := testtool.Command(t, testtool.SystemdAnalyze, "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

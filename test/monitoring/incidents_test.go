@@ -27,6 +27,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -47,6 +48,9 @@ type incident struct {
 func TestEveryAlertFires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
+	}
+	for _, tool := range []testtool.Tool{testtool.Prometheus, testtool.Redis, testtool.Mount} {
+		testtool.Need(t, tool) // Each alert must fire, so no incident may be skipped.
 	}
 	rules, err := os.ReadFile(files + "alerts.yml")
 	if err != nil {
@@ -106,7 +110,7 @@ func TestEveryAlertFires(t *testing.T) {
 		}
 	}
 
-	prometheus := startPrometheus(t, install(t, "prometheus"), impatient, jobs)
+	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), impatient, jobs)
 	for _, i := range incidents {
 		prometheus.awaitData(t, "the nodes are watched", fmt.Sprintf("up{job=%q} == 1", i.job))
 		i.begin(t, i.nodes, prometheus)
@@ -222,8 +226,8 @@ func setClock(t *testing.T, n *parts.Node, offset string) {
 // fillDisk gives a node a disk that is smaller than what it reserves.
 func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Kill()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", nodes[0].Data).CombinedOutput(); err != nil {
-		t.Skipf("no file system can be mounted here: %s", out)
+	if out, err := testtool.Command(t, testtool.Mount, "-t", "tmpfs", "-o", "size=128m", "tmpfs", nodes[0].Data).CombinedOutput(); err != nil {
+		t.Fatalf("mount: %v\n%s", err, out)
 	}
 	t.Cleanup(func() {
 		nodes[0].Kill()

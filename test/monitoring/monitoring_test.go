@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -23,7 +24,7 @@ func TestAlerts(t *testing.T) {
 		t.Skip("needs Prometheus")
 	}
 	t.Parallel()
-	promtool := install(t, "promtool")
+	promtool := testtool.Need(t, testtool.Promtool)
 	for _, args := range [][]string{{"check", "rules", files + "alerts.yml"}, {"test", "rules", files + "alerts_test.yml"}} {
 		if out, err := exec.Command(promtool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -37,7 +38,7 @@ func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
 	}
 	t.Parallel()
 	nodes := parts.StartCluster(t, 3)
-	prometheus := startPrometheus(t, install(t, "prometheus"), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})
+	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})
 	since := time.Now()
 	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev"})
 	if err != nil {
@@ -67,15 +68,6 @@ func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
 		"spoolraft_member_reachable == 0 and on (instance) min_over_time(spoolraft_raft_is_leader[10s]) == 1")
 	prometheus.awaitData(t, "an alert over the lost node", `ALERTS{alertname="SpoolraftNodeLost"}`)
 	draw(t, prometheus, all, since)
-}
-
-func install(t *testing.T, program string) string {
-	t.Helper()
-	path, err := parts.Install(program, "prometheus")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // load has everything happen that the dashboard shows, until the test ends.

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -57,7 +58,7 @@ func TestMetricsReference(t *testing.T) {
 	}
 	t.Parallel()
 	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t))
-	prometheus := startPrometheus(t, install(t, "prometheus"), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})
+	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})
 	c := clientOf(t, nodes...)
 	_, err := c.UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxQueues: new(int64(100))})
 	must(t, err)

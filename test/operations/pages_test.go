@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,8 +23,6 @@ const pageTimeout = 5 * time.Minute
 // pagePorts are the addresses that pages may use, each without its last digit.
 var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
 
-var needsLine = regexp.MustCompile(`(?m)^<!-- needs: (.+) -->$`)
-
 // TestPages runs every page under docs/ that has a console block, unless it names another
 // test that runs it.
 func TestPages(t *testing.T) {
@@ -40,13 +37,6 @@ func TestPages(t *testing.T) {
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			t.Parallel()
-			for _, needs := range needsLine.FindAllStringSubmatch(text, -1) {
-				for program := range strings.FieldsSeq(needs[1]) {
-					if _, err := parts.Install(program, program); err != nil {
-						t.Skip(err)
-					}
-				}
-			}
 			runPage(t, binary, path)
 		})
 	}

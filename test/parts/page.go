@@ -9,8 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 // step is a command from a documentation page and the output that the page shows.
@@ -73,6 +76,20 @@ func consoleSteps(t *testing.T, block string) []step {
 	return all
 }
 
+// beforeCommand matches what precedes the name of a program in a shell command.
+const beforeCommand = `(?m)(?:^|[|(;&{]|\b(?:do|then|if|while|until|exec) |-- )\s*(?:\w+=\S* +)*`
+
+// toolsOf returns the tools that these steps run.
+func toolsOf(all []step) (tools []testtool.Tool) {
+	for _, tool := range testtool.All {
+		runs := regexp.MustCompile(beforeCommand + regexp.QuoteMeta(tool.Name) + " ")
+		if slices.ContainsFunc(all, func(s step) bool { return runs.MatchString(s.command) }) {
+			tools = append(tools, tool)
+		}
+	}
+	return tools
+}
+
 // pattern matches the expected output of a command. Three dots match any text within
 // a line, or any number of lines if they stand alone.
 func pattern(want string) *regexp.Regexp {
@@ -95,6 +112,7 @@ func pattern(want string) *regexp.Regexp {
 //   - A block whose language is followed by "file=NAME" is saved under that name.
 //   - The line "<!-- setup: PAGE -->" runs the examples of another page.
 //
+// The test is skipped if the page runs a tool that is unavailable.
 // The page must have at least atLeast commands. local replaces the page's addresses and
 // directories with those of this run. RunPage stops at the first mismatch, so that the
 // logs end with its cause.
@@ -104,6 +122,7 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	if len(all) < atLeast {
 		t.Fatalf("the page has only %d commands", len(all))
 	}
+	tools := testtool.Dir(t, toolsOf(all)...)
 	in, inErr := shell.StdinPipe()
 	out, outErr := shell.StdoutPipe()
 	shell.Stderr = os.Stderr
@@ -112,6 +131,7 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	}
 	printed := bufio.NewReader(out)
 	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
+	fmt.Fprintf(in, "PATH=$PATH:'%s'\n", tools)
 	for _, s := range all {
 		// The shell's input is not the command's. A shell that is gone prints no mark.
 		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'\n", local.Replace(s.command), mark)

@@ -20,8 +20,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 var allClients = flag.Bool("all-clients", false, "also run the clients that are slow to install, and leave every SDK its default number of attempts")
@@ -196,22 +196,15 @@ func installOnce(t *testing.T, script string, args ...string) {
 		var err error
 		for _, pause := range []time.Duration{0, 5 * time.Second, 20 * time.Second} {
 			time.Sleep(pause)
-			if out, err = exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...).CombinedOutput(); err == nil {
+			install := exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...)
+			install.Env = testtool.Unhidden()
+			if out, err = install.CombinedOutput(); err == nil {
 				return nil
 			}
 		}
 		return fmt.Errorf("the client could not be installed: %w\n%s", err, out)
 	}))
 	check(t, once.(func() error)())
-}
-
-func need(t *testing.T, program, debianPackage string) string {
-	t.Helper()
-	path, err := parts.Install(program, debianPackage)
-	if err != nil {
-		t.Skip(err)
-	}
-	return path
 }
 
 // pinnedDir names a directory after the content of a lock file.
@@ -229,7 +222,7 @@ func virtualenv(t *testing.T, requirements string) string {
 	installOnce(t, `[ -e "$2/installed" ] && exit
 "$1" -m venv --clear "$2"
 "$2/bin/pip" install -q --disable-pip-version-check --no-compile --no-deps -r "$3"
-touch "$2/installed"`, need(t, "python3", "python3-venv"), dir, requirements)
+touch "$2/installed"`, testtool.Need(t, testtool.Python), dir, requirements)
 	return filepath.Join(dir, "bin")
 }
 
@@ -250,34 +243,31 @@ func nodeModules(t *testing.T) string {
 	dir := pinnedDir(t, "clients/javascript/package-lock.json")
 	installOnce(t, `mkdir -p "$2" && cp clients/javascript/*.js* "$2"
 [ -e "$2/installed" ] || "$1" --prefix "$2" ci --ignore-scripts --no-audit --no-fund
-touch "$2/installed"`, need(t, "npm", "npm"), dir)
+touch "$2/installed"`, testtool.Need(t, testtool.NPM), dir)
 	return dir
 }
 
 func javascript(t *testing.T) []string {
-	return []string{need(t, "node", "nodejs"), "--no-warnings", filepath.Join(nodeModules(t), "scenario.js")}
+	return []string{testtool.Need(t, testtool.Node), "--no-warnings", filepath.Join(nodeModules(t), "scenario.js")}
 }
 
 func java(t *testing.T) []string {
-	need(t, "javac", "default-jdk-headless")
-	installOnce(t, `"$1" -B -ntp -q -f clients/java compile`, need(t, "mvn", "maven"))
+	testtool.Need(t, testtool.JavaCompiler)
+	installOnce(t, `"$1" -B -ntp -q -f clients/java compile`, testtool.Need(t, testtool.Maven))
 	dir := outDir(t, "java")
-	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", dir + "/classes:" + dir + "/libraries/*", "scenario.Scenario"}
+	return []string{testtool.Need(t, testtool.Java), "-XX:TieredStopAtLevel=1", "-cp", dir + "/classes:" + dir + "/libraries/*", "scenario.Scenario"}
 }
 
 func rust(t *testing.T) []string {
-	if _, err := exec.LookPath("cargo"); err != nil {
-		t.Skip("the Rust client needs cargo, with Rust 1.94 or later")
-	}
 	dir := outDir(t, "rust")
-	installOnce(t, `cargo build -q --locked --manifest-path clients/rust/Cargo.toml --target-dir "$1"`, dir)
+	installOnce(t, `"$1" build -q --locked --manifest-path clients/rust/Cargo.toml --target-dir "$2"`, testtool.Need(t, testtool.Cargo), dir)
 	return []string{filepath.Join(dir, "debug", "scenario")}
 }
 
 // debian runs a program with Debian's packages, whose clients speak the query protocol.
 func debian(packages string, command ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		if exec.Command("dpkg", append([]string{"--status"}, strings.Fields(packages)...)...).Run() != nil {
+		if testtool.Command(t, testtool.Dpkg, append([]string{"--status"}, strings.Fields(packages)...)...).Run() != nil {
 			t.Skip("this client needs Debian 12 and: apt-get install ", packages)
 		}
 		return command

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -28,7 +29,9 @@ type kind struct {
 func workerKinds(t *testing.T, binary string) []kind {
 	root, err := filepath.Abs("../..")
 	must(t, err)
-	if out, err := exec.Command("make", "-C", root, "python-env").CombinedOutput(); err != nil {
+	install := exec.Command("make", "-C", root, "python-env")
+	install.Env = testtool.Env(t, testtool.Python)
+	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("the Python environment could not be created: %v\n%s", err, out)
 	}
 	source, testdata := filepath.Join(root, "clients/python/src"), filepath.Join(root, "test/workers/testdata")

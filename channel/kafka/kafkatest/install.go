@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 //go:embed pom.xml
@@ -25,11 +25,8 @@ const (
 // install returns the folder with the broker's packages, which come from Maven's
 // registry once a machine.
 var install = sync.OnceValues(func() (string, error) {
-	java := map[string]string{"java": "default-jre-headless", "mvn": "maven"}
-	for program, debianPackage := range java {
-		if _, err := parts.Install(program, debianPackage); err != nil {
-			return "", fmt.Errorf("there is no real Kafka to test with: %w", err)
-		}
+	if _, err := testtool.Find(testtool.Java); err != nil {
+		return "", fmt.Errorf("there is no real Kafka to test with: %w", err)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -61,14 +58,19 @@ var install = sync.OnceValues(func() (string, error) {
 })
 
 func download(work string) error {
+	maven, err := testtool.Find(testtool.Maven)
+	if err != nil {
+		return err
+	}
 	project := filepath.Join(work, "pom.xml")
 	if err := os.WriteFile(project, pom, 0o644); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), installTimeout)
 	defer cancel()
-	get := exec.CommandContext(ctx, "mvn", "-q", "-B", "-f", project, "-Dkafka="+version,
+	get := exec.CommandContext(ctx, maven, "-q", "-B", "-f", project, "-Dkafka="+version,
 		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory="+filepath.Join(work, "packages"))
+	get.Env = testtool.Unhidden()
 	if out, err := get.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out[:min(len(out), 2_000)])
 	}

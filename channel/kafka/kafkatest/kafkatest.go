@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -145,8 +146,9 @@ func start(t testing.TB, dir string, size int) ([]*Broker, error) {
 
 // java is how the broker runs: it is to be there soon, and small.
 func (b *Broker) java(args ...string) []string {
+	java, _ := testtool.Find(testtool.Java) // install has found it
 	return append([]string{
-		"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		java, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(b.packages, "*"),
 	}, args...)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -26,10 +27,7 @@ type Server struct {
 // Start returns a running server, with further arguments.
 func Start(t *testing.T, args ...string) *Server {
 	t.Helper()
-	binary, err := parts.Install("redis-server", "redis-server")
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testtool.Need(t, testtool.Redis)
 	s := &Server{t: t, binary: binary, address: parts.FreeAddress(t), args: args}
 	s.Restart()
 	t.Cleanup(s.Kill)

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
-	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -23,8 +23,8 @@ func startStubs(t *testing.T, disks bool) *Process {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	if err := fusefs.Available(); disks && err != nil {
-		t.Skip(err)
+	if disks {
+		testtool.Need(t, testtool.FUSE)
 	}
 	binary, err := os.Executable()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
@@ -22,9 +23,7 @@ type rig struct {
 
 func newRig(t *testing.T, opts Options) *rig {
 	t.Helper()
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	testtool.Need(t, testtool.FUSE)
 	r := &rig{t: t, disk: NewDisk(opts), dir: t.TempDir()}
 	r.up()
 	t.Cleanup(func() { r.disk.ResumeSyncs(); r.must(r.mount.Unmount()) })

@@ -1,0 +1,71 @@
+// Need asks for tools on behalf of a shell or Python test. Run it in the repository's root:
+//
+//	go run ./internal/testtool/need TOOL... -- COMMAND...
+//	go run ./internal/testtool/need TOOL...
+//
+// The first form runs the command, with the tools in PATH. The second prints each tool's path. If
+// a tool is unavailable, both forms record a skipped test in out/test/skipped.txt, print the reason
+// to standard error and nothing to standard output, and succeed.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
+)
+
+func main() {
+	names, command := os.Args[1:], []string(nil)
+	if i := slices.Index(names, "--"); i >= 0 {
+		names, command = names[:i], names[i+1:]
+	}
+	if err := run(names, command); err != nil {
+		fmt.Fprintln(os.Stderr, "need:", err)
+		os.Exit(1)
+	}
+}
+
+func run(names, command []string) error {
+	var paths []string
+	for _, name := range names {
+		i := slices.IndexFunc(testtool.All, func(tool testtool.Tool) bool { return tool.Name == name })
+		if i < 0 {
+			return fmt.Errorf("%s is not a known tool: add it to internal/testtool/tools.go", name)
+		}
+		path, err := testtool.Find(testtool.All[i])
+		if err != nil {
+			return recordSkip(command, err)
+		}
+		paths = append(paths, path)
+	}
+	if len(command) == 0 {
+		fmt.Println(strings.Join(paths, "\n"))
+		return nil
+	}
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = testtool.Unhidden(), os.Stdout, os.Stderr
+	return cmd.Run()
+}
+
+func recordSkip(command []string, reason error) error {
+	what := "tests that need a tool"
+	if len(command) > 0 {
+		what = strings.Join(command, " ")
+	}
+	line := fmt.Sprintf("=== SKIP: %s\n    %v\n", what, reason)
+	fmt.Fprint(os.Stderr, line)
+	if err := os.MkdirAll("out/test", 0o755); err != nil {
+		return err
+	}
+	list, err := os.OpenFile("out/test/skipped.txt", os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = list.WriteString(line)
+	return errors.Join(err, list.Close())
+}

@@ -1,0 +1,148 @@
+// Package testtool is how every test asks for a program that a machine may lack.
+//
+// A test that asks for an unavailable tool is skipped, with a reason that says how to get the
+// tool. For root on Debian, this package first installs it. Shell and Python tests ask through
+// the command in ./need.
+//
+// make test runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C
+// compiler and the standard utilities in PATH. A test that uses another program without asking
+// therefore fails on every machine, and not only on those that lack the program.
+package testtool
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+)
+
+// Tool is a program, or a permission that comes with one. tools.go lists them.
+type Tool struct {
+	Name   string // the program's usual name
+	Debian string // the package that root on Debian installs, if any
+
+	elsewhere []string                          // other names, or patterns of absolute paths
+	advice    string                            // how to get a tool that is never installed automatically
+	check     func(path string) (string, error) // tries the program, and returns the path to use
+}
+
+// Need returns the path of a tool, or skips the test.
+func Need(t testing.TB, tool Tool) string {
+	t.Helper()
+	path, err := Find(tool)
+	if err != nil {
+		t.Skip(err)
+	}
+	return path
+}
+
+// Command returns a command that runs a tool, or skips the test.
+func Command(t testing.TB, tool Tool, args ...string) *exec.Cmd {
+	t.Helper()
+	return command(Need(t, tool), args...)
+}
+
+// Env returns the environment for a script that runs these tools, or skips the test. Nothing is
+// hidden in it, because a tool may run other programs.
+func Env(t testing.TB, tools ...Tool) []string {
+	t.Helper()
+	for _, tool := range tools {
+		Need(t, tool)
+	}
+	return Unhidden()
+}
+
+// Dir returns a directory with only these tools, for a shell's PATH, or skips the test.
+func Dir(t testing.TB, tools ...Tool) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, tool := range tools {
+		if err := os.Symlink(Need(t, tool), filepath.Join(dir, tool.Name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// Unhidden returns the environment in which to run a program from [Find].
+func Unhidden() []string { return append(os.Environ(), "PATH="+wholePath()) }
+
+// wholePath returns PATH as it was before tools/hide-tools.sh changed it.
+func wholePath() string { return cmp.Or(os.Getenv("TESTTOOL_PATH"), os.Getenv("PATH")) }
+
+func command(path string, args ...string) *exec.Cmd {
+	cmd := exec.Command(path, args...)
+	cmd.Env = Unhidden()
+	return cmd
+}
+
+var found sync.Map // by tool name and PATH, a function that returns the result of find
+
+// Find is [Need] for code that has no test to skip. The error says how to get the tool.
+func Find(tool Tool) (string, error) {
+	once, _ := found.LoadOrStore([2]string{tool.Name, wholePath()}, sync.OnceValues(tool.find))
+	return once.(func() (string, error))()
+}
+
+func (tool Tool) find() (string, error) {
+	path, err := tool.locate()
+	switch {
+	case err == nil:
+		return path, nil
+	case tool.Debian == "":
+		return "", fmt.Errorf("%w: %s", err, tool.advice)
+	case os.Getuid() != 0 || lookPath("apt-get") == "":
+		return "", fmt.Errorf("%w: install it (on Debian: apt-get install %s)", err, tool.Debian)
+	}
+	lock := filepath.Join(os.TempDir(), "spoolraft-test-install.lock") // other packages' tests may install too
+	if out, failed := command(lookPath("flock"), lock, "sh", "-c", installScript, "sh", tool.Debian).CombinedOutput(); failed != nil {
+		return "", fmt.Errorf("%w, and installing %s failed: %v\n%s", err, tool.Debian, failed, out)
+	}
+	return tool.locate()
+}
+
+// installScript installs a Debian package. A policy of 101 keeps it from starting its service.
+const installScript = `export DEBIAN_FRONTEND=noninteractive
+policy=/usr/sbin/policy-rc.d
+if ! [ -e $policy ]; then
+	trap "rm -f $policy" EXIT
+	printf '#!/bin/sh\nexit 101\n' > $policy && chmod +x $policy
+fi
+get() { apt-get -q -y --no-install-recommends install "$1"; }
+get "$1" || { apt-get -q update && get "$1"; }`
+
+func (tool Tool) locate() (string, error) {
+	if tool.Name == FUSE.Name && os.Geteuid() == 0 {
+		return tool.check("") // Root mounts without the program.
+	}
+	for _, name := range slices.Concat([]string{tool.Name}, tool.elsewhere) {
+		if path := lookPath(name); path != "" && tool.check != nil {
+			return tool.check(path)
+		} else if path != "" {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%s is missing", tool.Name)
+}
+
+// lookPath returns the path of a program, even if it is hidden, or "" if there is none.
+func lookPath(name string) string {
+	var candidates []string
+	if filepath.IsAbs(name) {
+		candidates, _ = filepath.Glob(name) // a bad pattern matches nothing
+	} else {
+		for _, dir := range filepath.SplitList(wholePath()) {
+			candidates = append(candidates, filepath.Join(dir, name))
+		}
+	}
+	for _, candidate := range candidates {
+		if path, err := exec.LookPath(candidate); err == nil && filepath.IsAbs(path) {
+			return path
+		}
+	}
+	return ""
+}

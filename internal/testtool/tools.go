@@ -1,0 +1,88 @@
+package testtool
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// The tools that tests use. A new one also belongs in [All].
+var (
+	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later"}
+	Chromium       = Tool{Name: "chromium", Debian: "chromium", elsewhere: []string{"chromium-browser", "google-chrome"}}
+	Curl           = Tool{Name: "curl", Debian: "curl"}
+	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
+	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
+	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
+	Maven          = Tool{Name: "mvn", Debian: "maven"}
+	Node           = Tool{Name: "node", Debian: "nodejs"}
+	NPM            = Tool{Name: "npm", Debian: "npm"}
+	OpenSSL        = Tool{Name: "openssl", Debian: "openssl"}
+	Prometheus     = Tool{Name: "prometheus", Debian: "prometheus"}
+	Promtool       = Tool{Name: "promtool", Debian: "prometheus"}
+	Redis          = Tool{Name: "redis-server", Debian: "redis-server"}
+	SystemdAnalyze = Tool{Name: "systemd-analyze", advice: "install systemd"}
+
+	// Python can create virtual environments.
+	Python = Tool{Name: "python3", Debian: "python3-venv", check: interpreter}
+	// PostgreSQL is the server program. initdb and pg_ctl are in the same directory.
+	PostgreSQL = Tool{Name: "postgres", Debian: "postgresql", elsewhere: []string{"/usr/lib/postgresql/*/bin/postgres"}, check: filepath.EvalSymlinks}
+
+	// Docker is a client whose engine responds.
+	Docker = Tool{Name: "docker", check: succeeds("version"), advice: "install and start a Docker engine, and be root or in the group docker"}
+	// DockerCompose is the separate program, for a Docker without the Compose plugin.
+	DockerCompose = Tool{Name: "docker-compose", advice: "install it, or Docker's Compose plugin"}
+
+	// FUSE is the permission to mount a user-space file system. For root, its path is empty.
+	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3"}
+	// Mount is a mount program that may mount a tmpfs.
+	Mount = Tool{Name: "mount", check: mounts, advice: "run as root on Linux"}
+	// Unshare may create a user namespace and mount a tmpfs in it.
+	Unshare = Tool{Name: "unshare", advice: "run on Linux with user namespaces enabled",
+		check: succeeds("--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "tmpfs", os.TempDir())}
+)
+
+// All lists the tools, for scripts and pages, which ask by name.
+var All = []Tool{
+	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
+	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
+}
+
+// output runs a program and returns its standard output.
+func output(path string, args ...string) (string, error) {
+	var stderr strings.Builder
+	cmd := command(path, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s does not work here (%w: %s)", filepath.Base(path), err, strings.TrimSpace(stderr.String()))
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+func succeeds(args ...string) func(string) (string, error) {
+	return func(path string) (string, error) {
+		_, err := output(path, args...)
+		return path, err
+	}
+}
+
+// interpreter returns the real interpreter, because a version manager's shim depends on PATH.
+func interpreter(path string) (string, error) {
+	return output(path, "-c", "import ensurepip, sys; print(sys.executable)")
+}
+
+func opensFUSE(path string) (string, error) {
+	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		return "", err
+	}
+	return path, device.Close()
+}
+
+// mounts tries a mount in a namespace of its own, which leaves nothing behind.
+func mounts(path string) (string, error) {
+	_, err := output(lookPath("unshare"), "--mount", path, "-t", "tmpfs", "tmpfs", os.TempDir())
+	return path, err
+}

@@ -270,6 +270,7 @@ func TestSecondNodeOfAName(t *testing.T) {
 	before := c.ids()
 	cfg := c.config("b")
 	cfg.DataDir = t.TempDir()
+	joins := countJoins(&cfg)
 	second, err := Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -279,7 +280,7 @@ func TestSecondNodeOfAName(t *testing.T) {
 		err := second.Ready()
 		return err != nil && strings.Contains(err.Error(), "is alive")
 	})
-	time.Sleep(2 * c.nodes["a"].cfg.tuning.goneAfter) // nothing happens, however long it waits
+	joins.awaitAttempts(t, cfg.tuning.goneAfter)
 	c.votersAre(before...)
 	if second.ClusterID() != "" {
 		t.Error("it took the cluster's id on")
@@ -377,7 +378,11 @@ func TestLeaderChangesWhileANodeJoins(t *testing.T) {
 func TestWipedNodeStaysOut(t *testing.T) {
 	long(t)
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 100 * time.Millisecond })
+	joins := map[string]*joinCounter{}
+	c := newCluster(t, 3, func(name string, cfg *Config) {
+		cfg.tuning.leaderWait = 100 * time.Millisecond
+		joins[name] = countJoins(cfg)
+	})
 	makeQueue(t, c.nodes["a"], "q")
 	kept := c.leader()
 	members := kept.raft.members()
@@ -395,8 +400,8 @@ func TestWipedNodeStaysOut(t *testing.T) {
 			return err != nil && strings.Contains(err.Error(), "has no leader") && strings.Contains(err.Error(), "1 of its 3 voters")
 		})
 	}
-	time.Sleep(2 * kept.cfg.tuning.goneAfter)
 	for _, w := range wiped {
+		joins[w].awaitAttempts(t, kept.cfg.tuning.goneAfter)
 		n := c.nodes[w]
 		if n.raft.Load() != nil || n.ClusterID() != "" {
 			t.Errorf("%s has formed something", w)

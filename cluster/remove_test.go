@@ -233,7 +233,18 @@ func TestRemoveOneWithoutAVote(t *testing.T) {
 	removeNode(t, c.nodes["b"], "d")
 	c.endsRemoved("d")
 	c.votersAre(c.ids()...)
-	time.Sleep(2 * joinRetryInterval) // it does not seem to have asked again
+	await.Until(t, "the leader has nothing to change", func() bool {
+		leader := c.leader()
+		current := leader.raft.leadership.Load()
+		if current == nil {
+			return false
+		}
+		servers, _ := leader.membership.survey(current, nil)
+		if slices.ContainsFunc(servers, func(v memberView) bool { return v.id == n.self && v.joining }) {
+			t.Fatal("the leader would add the removed node again")
+		}
+		return nextChange(servers).kind == changeNone
+	})
 	c.votersAre(c.ids()...)
 }
 
@@ -281,8 +292,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 		t.Errorf("the change ended with %v", err)
 	}
 	c.leader(name(cut), "d")
-	time.Sleep(2 * joinRetryInterval)
-	if !n.identity.joining() {
+	if n.joiner.recordMembership() || !n.identity.joining() { // The node makes this check before each retry.
 		t.Error("the new node takes itself for a member")
 	}
 	c.fabric.heal()

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// joinCounter is a network that counts the requests to join that one node sends.
+type joinCounter struct {
+	Network
+
+	mu       sync.Mutex
+	requests map[string]int // by the receiver's address
+}
+
+// countJoins makes a node count its requests to join.
+func countJoins(cfg *Config) *joinCounter {
+	c := &joinCounter{Network: cfg.Network, requests: map[string]int{}}
+	cfg.Network = c
+	return c
+}
+
+func (c *joinCounter) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := c.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return &joinCountingConn{conn, c, address}, nil
+}
+
+// attempts returns how often the node has tried to join. It asks each member at most once per attempt.
+func (c *joinCounter) attempts() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Max(append(slices.Collect(maps.Values(c.requests)), 0))
+}
+
+// awaitAttempts waits until the node has completed enough further attempts to span a period.
+func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
+	t.Helper()
+	want := c.attempts() + int(period/bootstrapInterval) + 3 // The last has only begun, and the one before must follow the period.
+	await.Until(t, "the node has tried to join again and again", func() bool { return c.attempts() >= want })
+}
+
+type joinCountingConn struct {
+	net.Conn
+	counter *joinCounter
+	address string
+}
+
+// Write relies on a request to join being the only frame of its connection.
+func (c *joinCountingConn) Write(data []byte) (int, error) {
+	if f, err := peer.ReadFrame(bytes.NewReader(data)); err == nil && f.Type == peer.FrameJoin {
+		c.counter.mu.Lock()
+		c.counter.requests[c.address]++
+		c.counter.mu.Unlock()
+	}
+	return c.Conn.Write(data)
+}

@@ -25,18 +25,20 @@ COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compo
 VENV       = out/python/venv
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
 SBOM       = $(GO) run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+# The parts of make test. .ci/run times each, and can run one alone.
+TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-containers
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
 # object files, all of these builds share one cache.
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 	@echo
-	@echo "Every target needs Go. lint and test need Python and Node, and test a C compiler; up, image and test-compose need Docker with Compose."
+	@echo "Every target needs Go. lint needs Python and Node, and test a C compiler; up, image and test-compose need Docker with Compose."
 
 build: ## Build bin/spoolraft
 	$(STATIC) -o bin/spoolraft ./cmd/spoolraft
@@ -52,14 +54,29 @@ down: ## Stop the Compose cluster and keep its volumes
 
 test: ## Run every test that this machine can run, and list the ones that were skipped
 	@rm -rf out/test && mkdir -p out/test
+	$(MAKE) --no-print-directory -j1 $(TEST_STAGES)
+	@tools/list-skipped.sh
+
+check: ## Lint and test what has changed since BASE (where the branch left main)
+	@tools/check.sh $(BASE)
+
+test-stages:
+	@echo $(TEST_STAGES)
+
+test-race: out/test
 	$(GO) test ./channel/kafka/kafkatest # downloads Kafka before the tests that need it
 	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage)$$' ./... # tests of real processes mostly wait
+
+test-norace: out/test
 	$(call GOTEST,openapi) ./httpapi # without the race detector, every response is validated against the OpenAPI document
 	$(call GOTEST,deploy,test/deploy) ./...
 	$(call GOTEST,compare,test/compare) ./...
-	$(MAKE) --no-print-directory test-sqs test-python test-clients
+
+test-containers: out/test
 	SPOOLRAFT_TEST_COMPOSE=1 $(call GOTEST,compose) -count=1 -timeout 20m ./test/compose
-	@tools/list-skipped.sh
+
+out/test:
+	@mkdir -p $@
 
 test-clients: ## Check the OpenAPI document against a node and generated clients; needs Python, Node and a JDK with Maven
 	$(NEED) python3 node npm java javac mvn -- test/clients/run.sh
@@ -70,8 +87,7 @@ test-python: ## Test the Python package against a real cluster, and its installa
 pytest: python-env
 	cd clients/python && $(HIDE) ../../$(VENV)/bin/python -B -m pytest -q -p no:cacheprovider
 
-test-sqs: ## Test the SQS API with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
-	@mkdir -p out/test
+test-sqs: out/test ## Test the SQS API with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
 	$(call GOTEST,sqs,test/sqs) -count=1 -parallel 8 -timeout 20m . # these tests mostly wait
 
 test-sqs-clients: ## Lint and run the SQS clients in every language; also needs Rust, a JDK with Maven and Debian 12's AWS clients
@@ -130,8 +146,9 @@ planted-fsm: ## Plant bugs in the state machine, one at a time, and check that i
 planted: ## Plant bugs in the server, one at a time, and check that the fault harness finds each; needs /dev/fuse and root
 	$(GO) run ./jepsen planted --out out/planted
 
-lint: python-env ## Check formatting, vet, staticcheck, ruff, mypy, Biome, the architecture and the exported Go API
+lint: lint-python ## Check formatting, go.mod, vet, staticcheck, ruff, mypy, Biome, the architecture and the exported Go API
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:"; echo "$$files"; exit 1; }
+	@set -e; for module in $$(git ls-files '*go.mod'); do echo "go mod tidy -diff: $$module"; $(GO) -C $$(dirname $$module) mod tidy -diff; done
 	$(GO) vet ./...
 	$(TOOL) staticcheck ./...
 	GOOS=linux $(GO) -C test/compare vet ./...
@@ -142,11 +159,13 @@ lint: python-env ## Check formatting, vet, staticcheck, ruff, mypy, Biome, the a
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/spoolraft # used for development
 	GOOS=windows $(GO) build -o /dev/null ./cmd/spoolraft # used for development
 	GOOS=windows $(GO) vet ./durable ./cmd/spoolraft/internal/...
+	$(GO) test ./test/arch
+	tools/check-api.sh
+
+lint-python: python-env
 	$(VENV)/bin/ruff format --check $(PYTHON_SRC)
 	$(VENV)/bin/ruff check $(PYTHON_SRC)
 	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src
-	$(GO) test ./test/arch
-	tools/check-api.sh
 
 fmt: python-env ## Format the code
 	$(VENV)/bin/ruff format $(PYTHON_SRC)

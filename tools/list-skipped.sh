@@ -4,8 +4,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-summary=$(go tool -modfile=tools/go.mod gotestsum --format none --no-color --raw-command -- cat out/test/*.json)
-sed -n '/^DONE /d; /^=== SKIP/,$p' <<<"$summary" >>out/test/skipped.txt
+shopt -s nullglob
+events=(out/test/*.json)
+if [ ${#events[@]} -gt 0 ]; then
+  summary=$(go tool -modfile=tools/go.mod gotestsum --format none --no-color --raw-command -- cat "${events[@]}")
+  sed -n '/^DONE /d; /^=== SKIP/,$p' <<<"$summary" >>out/test/skipped.txt
+fi
 
 if [ -s out/test/skipped.txt ]; then
   printf '\nThese tests were skipped:\n\n'

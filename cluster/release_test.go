@@ -32,6 +32,10 @@ var releases = map[string]releasedData{
 		sum:       "787c0dd9012e0f9b695d57f17585d32a87d31643c2948ec86c849ad0553033d3",
 		writtenAt: time.Unix(1_798_217_200, 0), leaseSeconds: 300, retries: 10, backlog: 3000,
 	},
+	"7edd4ac": {
+		sum:       "a47709187fae47c0461686c1818b48fdaaf7416a8c102a7beb1bb3e10f45574c",
+		writtenAt: time.Unix(1_798_268_271, 0), leaseSeconds: 300, retries: 10, backlog: 3000,
+	},
 }
 
 type releasedData struct {

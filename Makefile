@@ -25,12 +25,15 @@ COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compo
 VENV       = out/python/venv
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
 SBOM       = $(GO) run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+# These packages start no goroutines, and the race detector makes their tests several times slower.
+SEQUENTIAL    = ./fsm ./snapshot
+RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL))")
 # The parts of make test. .ci/run times each, and can run one alone.
 TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-containers
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
-# object files, all of these builds share one cache.
-export GOFLAGS += -trimpath
+# object files, all of these builds share one cache. Without debug information, they link faster.
+export GOFLAGS += -trimpath -ldflags=-w
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
@@ -65,10 +68,11 @@ test-stages:
 
 test-race: out/test
 	$(GO) test ./channel/kafka/kafkatest # downloads Kafka before the tests that need it
-	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage)$$' ./... # tests of real processes mostly wait
+	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage)$$' $(RACE_PACKAGES) # tests of real processes mostly wait
+	$(call GOTEST,race-images) -race -run 'LikeTheModel$$' ./fsm -rapid.checks=10 # these read images beside a running machine
 
 test-norace: out/test
-	$(call GOTEST,openapi) ./httpapi # without the race detector, every response is validated against the OpenAPI document
+	$(call GOTEST,norace) -timeout 20m $(SEQUENTIAL) ./httpapi # here, every response is validated against the OpenAPI document
 	$(call GOTEST,deploy,test/deploy) ./...
 	$(call GOTEST,compare,test/compare) ./...
 

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
+import signal
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -44,6 +48,10 @@ class Spool:
         self.http("PUT", f"/v1/spools/{self.name}", {})
         self.client.create_queue("q", dedupWindowSeconds=3600)
 
+    @property
+    def variables(self) -> dict[str, str]:
+        return {"SPOOLER_API": ",".join(self.nodes), "SPOOLER_KEY": "test", "SPOOLER_SPOOL": self.name}
+
     def connect(self, nodes: list[str] | None = None, **options: Any) -> spoolraft.Client:
         return spoolraft.Client(nodes or self.nodes, "test", spool=self.name, **options)
 
@@ -71,6 +79,54 @@ class Spool:
         delivery = self.client.receive(queue, wait=60)
         assert delivery is not None
         return delivery
+
+    @contextlib.contextmanager
+    def program(self, source: str, *args: object, **options: Any) -> Iterator[subprocess.Popen[str]]:
+        """Runs Python source in a process whose clients use this spool, and kills its process group afterward."""
+        env = {**os.environ, **self.variables, "PYTHONPATH": str(ROOT / "clients/python/src")}
+        command = [sys.executable, "-B", "-c", source, *map(str, args)]
+        with subprocess.Popen(command, env=env, text=True, start_new_session=True, **options) as process:
+            try:
+                yield process
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+
+
+@contextlib.contextmanager
+def working(spool: Spool, handler: Callable[[spoolraft.Delivery], object], **options: Any) -> Iterator[None]:
+    worker = spoolraft.Worker(spool.client, "q", handler, **options)
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(worker.run)
+        try:
+            yield
+        finally:
+            worker.stop()
+        running.result()
+
+
+def run_once(spool: Spool, handler: Callable[[spoolraft.Delivery], object], **options: Any) -> None:
+    """Processes one message."""
+
+    def once(delivery: spoolraft.Delivery) -> object:
+        worker.stop()
+        return handler(delivery)
+
+    spool.client.send("q", "order")
+    worker = spoolraft.Worker(spool.client, "q", once, **options)
+    worker.run()
+
+
+class Observed(urllib3.PoolManager):
+    """A connection pool that calls a function before each request, with the last segment of the request's path."""
+
+    def __init__(self, observe: Callable[[str], object]) -> None:
+        super().__init__(maxsize=100)
+        self._observe = observe
+
+    def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
+        self._observe(url.partition("?")[0].rpartition("/")[2])
+        return super().urlopen(method, url, redirect, **options)
 
 
 @contextlib.contextmanager

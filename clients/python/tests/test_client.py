@@ -1,10 +1,14 @@
 """The client against real clusters."""
 
+import hashlib
+import multiprocessing
 import os
 import socket
+import threading
 from collections import Counter
 
 import pytest
+import urllib3
 from conftest import Spool, until
 
 import spoolraft
@@ -175,3 +179,71 @@ def test_a_forked_process_uses_its_own_connections(spool: Spool) -> None:
     assert send_all("parent")
     assert os.waitpid(child, 0)[1] == 0
     until(lambda: spool.stats()["total"] == 40)
+
+
+def test_a_fork_survives_a_lock_that_another_thread_holds(spool: Spool) -> None:
+    pool, locked, forked = urllib3.PoolManager(), threading.Event(), threading.Event()
+    client = spool.connect(pool=pool)
+
+    def hold() -> None:
+        with pool.pools.lock:
+            locked.set()
+            forked.wait()
+
+    threading.Thread(target=hold).start()
+    locked.wait()
+    child = multiprocessing.get_context("fork").Process(target=client.send, args=("q", "child"), daemon=True)
+    child.start()
+    forked.set()
+    child.join(120)
+    assert (child.exitcode, spool.stats()["total"]) == (0, 1)
+
+
+@pytest.mark.parametrize("key", ["Bestellung für Jörg", "k" * 257])
+def test_any_text_is_a_deduplication_key(any_spool: Spool, key: str) -> None:
+    first = any_spool.client.send("q", "a", dedup_key=key)
+    again, other = any_spool.client.send_batch("q", [Message("a", key), Message("b", key + "2")])
+    assert (again, other.duplicate) == (spoolraft.Sent(first.id, duplicate=True), False)
+    headers = {"Authorization": "Bearer test", "Spooler-Dedup-Hash": hashlib.sha256(key.encode()).hexdigest()[:32]}
+    url = f"{any_spool.nodes[0]}/v1/spools/{any_spool.name}/queues/q/send"
+    assert urllib3.request("POST", url, headers=headers, timeout=60).status == 200  # as the CLI sends it
+
+
+def test_a_program_can_start_twice_and_clean_up(any_spool: Spool) -> None:
+    with any_spool.connect() as client:
+        for retries in (1, 2):
+            assert client.create_queue("new", exist_ok=True, maxRetries=retries)["settings"]["maxRetries"] == retries
+        assert client.create_queue("new", exist_ok=True)["settings"]["maxRetries"] == 2
+        with pytest.raises(spoolraft.Refused, match="exist_ok"):
+            client.create_queue("new")
+        client.send_batch("new", [Message("a")] * 3000)
+        any_spool.receive("new")
+        assert (client.purge_queue("new"), any_spool.stats("new")["total"]) == (3000, 0)
+        client.delete_queue("new")
+        client.delete_queue("new", missing_ok=True)
+        with pytest.raises(spoolraft.Refused, match="queue_not_found"):
+            client.delete_queue("new")
+
+
+def test_the_timeout_of_a_call_limits_attempts_and_retries(spool: Spool) -> None:
+    client = spool.connect(timeout=600, retry_for=600)
+    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(spoolraft.Error):
+        hanging = spool.connect([f"http://127.0.0.1:{silent.getsockname()[1]}"], timeout=600, retry_for=600)
+        hanging.send("q", "a", dedup_key="key", timeout=0.5)
+    spool.fault("503", "send_batch")
+    with pytest.raises(spoolraft.BatchError):
+        client.send_batch("q", [Message("a")], timeout=0.2)
+
+
+def test_a_receive_waits_out_a_rate_limit_only_within_its_wait(any_spool: Spool) -> None:
+    client = any_spool.connect(retry_for=7200)
+    client.send_batch("q", [Message("a")] * 4)
+    client.update_queue("q", recvRateLimit={"intervalMicros": 3_600_000_000, "burst": 1})
+    assert [client.receive("q", wait=0) is None for _ in range(2)] == [False, True]
+    client.update_queue("q", recvRateLimit={"intervalMicros": 200_000, "burst": 1})
+    assert all(any_spool.connect(retry_for=0).receive("q", wait=60) for _ in range(2))
+
+
+def test_the_headers_of_a_pool_are_sent(spool: Spool) -> None:
+    spool.connect(pool=urllib3.PoolManager(headers={"traceparent": TRACE})).send("q", "a")
+    assert spool.receive().traceparent == TRACE

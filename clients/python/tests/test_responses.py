@@ -96,15 +96,26 @@ def test_a_rejected_feature_is_used_again_once_it_is_listed(
         {"group": "é"},
         {"attributes": {"count": 1}},
         {"delay": -1},
+        {"delay": float("nan")},
+        {"traceparent": "request-7"},
     ],
 )
 def test_an_invalid_message_is_rejected(fields: dict[str, Any]) -> None:
-    with pytest.raises((TypeError, ValueError), match=r"payload|dedup_key|group|attribute|delay"):
+    with pytest.raises((TypeError, ValueError), match=r"payload|dedup_key|group|attribute|delay|traceparent"):
         Message(**{"payload": "a", **fields})
 
 
 @pytest.mark.parametrize(
-    ("nodes", "key"), [(None, "key"), ("node:8080", "key"), ("http://node", None), ("http://node", "key\n")]
+    "fields", [{"op": "renew"}, {"delay": 5}, {"op": "release", "reason": "busy"}, {"op": "nack", "delay": -0.5}]
+)
+def test_a_settlement_rejects_what_it_cannot_apply(fields: dict[str, Any]) -> None:
+    with pytest.raises(ValueError):
+        spoolraft.Settlement(spoolraft.Delivery("1-1", b"", "lease"), **fields)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "key"),
+    [(None, "key"), ("node:8080", "key"), ("http://node", None), ("http://node", "key\n"), ("http://a:b@node", "key")],
 )
 def test_an_invalid_configuration_is_rejected(
     monkeypatch: pytest.MonkeyPatch, nodes: str | None, key: str | None

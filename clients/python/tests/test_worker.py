@@ -1,42 +1,26 @@
 """The worker's options. test/workers has the scenarios that it shares with the other workers."""
 
+import asyncio
 import contextlib
+import json
+import logging
+import math
 import signal
 import threading
+import time
+from collections import Counter
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
 from datetime import datetime
-from typing import Any
+from typing import Any, NoReturn
 
 import pytest
-from conftest import Spool, until
+import urllib3
+from conftest import Observed, Scripted, Spool, run_once, until, working
 
 import spoolraft
 from spoolraft import Delivery, Worker
-
-
-@contextlib.contextmanager
-def working(spool: Spool, handler: Callable[[Delivery], object], **options: Any) -> Iterator[None]:
-    worker = Worker(spool.client, "q", handler, **options)
-    with ThreadPoolExecutor() as pool:
-        running = pool.submit(worker.run)
-        try:
-            yield
-        finally:
-            worker.stop()
-        running.result()
-
-
-def run_once(spool: Spool, handler: Callable[[Delivery], object], **options: Any) -> None:
-    """Processes one message."""
-
-    def once(delivery: Delivery) -> object:
-        worker.stop()
-        return handler(delivery)
-
-    spool.client.send("q", "order")
-    worker = Worker(spool.client, "q", once, **options)
-    worker.run()
+from spoolraft._lease import KeptLease
 
 
 def broken(_: Delivery) -> None:
@@ -55,9 +39,119 @@ def test_the_queues_backoff_applies_unless_the_worker_has_one(
     assert message["reason"] == "KeyError: 'customer'"
 
 
-def test_a_broken_backoff_function_strands_nothing(spool: Spool) -> None:
-    run_once(spool, broken, backoff=lambda _d, _e: 1 / 0)
+class Unprintable(BaseException):
+    def __str__(self) -> str:
+        raise SystemExit
+
+
+def explode(*_: object) -> NoReturn:
+    raise Unprintable
+
+
+@pytest.mark.parametrize("backoff", [explode, lambda *_: math.nan, lambda *_: None, lambda *_: time.sleep(600)])
+def test_a_broken_backoff_function_leaves_the_queues_backoff(
+    spool: Spool, backoff: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("spoolraft._worker.BACKOFF_TIMEOUT", 0.2)
+    spool.client.update_queue("q", retryBackoff={"initialSeconds": 3600, "maxSeconds": 3600})
+    run_once(spool, explode, backoff=backoff)
+    [message] = spool.messages()
+    created, visible = (datetime.fromisoformat(message[name][:-1]) for name in ("createdAt", "visibleAt"))
+    assert (visible - created).total_seconds() >= 1800 and message["reason"] == "Unprintable"
+
+
+def test_a_broken_log_and_connection_pool_strand_nothing(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    seen: Counter[str] = Counter()
+
+    def fail_once(operation: str) -> None:
+        seen[operation] += 1
+        if seen[operation] == 1 and operation in ("recv-batch", "nack", "ack"):
+            explode()
+
+    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._worker.ERROR_PAUSE", 0)
+    monkeypatch.setattr("spoolraft._lease.ERROR_PAUSE", 0)
+    monkeypatch.setattr(logging.getLogger("spoolraft"), "filters", [explode])
+    spool.client = spool.connect(pool=Observed(fail_once))
+    spool.client.send("q", "order")
+    with working(spool, lambda d: d.retries or explode(), backoff=lambda *_: 0):
+        until(lambda: spool.stats()["ackedTotal"] == 1)
     assert spool.stats()["nackedTotal"] == 1
+
+
+@pytest.mark.parametrize("thread", ["message", "renew", "handler"])
+def test_a_worker_without_threads_releases_its_message(
+    spool: Spool, thread: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def start(self: threading.Thread) -> None:
+        if self.name == f"spoolraft-{thread}":
+            raise RuntimeError("can't start new thread")
+        real_start(self)
+
+    real_start = threading.Thread.start
+    monkeypatch.setattr(threading.Thread, "start", start)
+    with pytest.raises(RuntimeError, match="new thread"):
+        run_once(spool, broken)
+    assert (spool.stats()["visible"], spool.stats()["releasedTotal"]) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"concurrency": 2.5},
+        {"timeout": math.nan},
+        {"lease": 0},
+        {"drain_timeout": -1},
+        {"drain_timeout": None},
+        {"backoff": 30},
+        {"backoff": asyncio.sleep},
+    ],
+)
+def test_an_option_that_cannot_apply_is_rejected(spool: Spool, options: dict[str, Any]) -> None:
+    with pytest.raises((TypeError, ValueError)):
+        Worker(spool.client, "q", broken, **options)
+
+
+def test_a_thread_is_reused_until_it_is_abandoned(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    threads, unstick, variable = [], threading.Event(), ContextVar("variable", default="unset")
+
+    def handler(delivery: Delivery) -> None:
+        threads.append(threading.current_thread())
+        assert variable.get() == "unset"
+        variable.set(delivery.text)
+        if delivery.text == "stuck":
+            unstick.wait()
+
+    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    spool.client.update_queue("q", maxRetries=0)
+    spool.client.send_batch("q", map(spoolraft.Message, ["a", "b", "stuck", "c", "d"]))
+    with working(spool, handler, timeout=0.01):
+        until(lambda: spool.stats()["ackedTotal"] == 4)
+    unstick.set()
+    assert [threads.index(thread) for thread in threads] == [0, 0, 0, 3, 3]
+    until(lambda: not any(thread.is_alive() for thread in threads))
+
+
+def test_idle_slots_cost_no_requests_at_a_rate_limit(any_spool: Spool) -> None:
+    requests: list[str] = []
+    any_spool.client.update_queue("q", recvRateLimit={"intervalMicros": 30_000, "burst": 1})
+    any_spool.client.send_batch("q", [spoolraft.Message("order")] * 100)
+    any_spool.client = any_spool.connect(pool=Observed(requests.append))
+    with working(any_spool, lambda _: None, concurrency=100):
+        until(lambda: requests.count("ack") >= 15)
+    # An older node rejects the request after each message, and a current one holds it until there is a token.
+    assert requests.count("recv-batch") <= (3 if any_spool.legacy else 1) * requests.count("ack") + 4
+
+
+def test_many_slots_keep_their_connections(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
+    count = 150
+    together = threading.Barrier(count)
+    spool.client = spool.connect(spool.nodes[:1])
+    spool.client.send_batch("q", [spoolraft.Message("order")] * count)
+    spool.fault("delay", "ack", delayMs=500)  # so that all of them are in flight at once
+    worker = Worker(spool.client, "q", lambda _: (together.wait(), worker.stop()), concurrency=count)
+    worker.run()
+    assert spool.stats()["ackedTotal"] == count and "pool is full" not in caplog.text
 
 
 def test_a_handler_may_settle_its_message(any_spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
@@ -84,6 +178,46 @@ def test_a_lost_lease_cancels_the_handler(spool: Spool, caplog: pytest.LogCaptur
     assert "the lease was lost" in caplog.text
 
 
+@pytest.mark.parametrize(("status", "kind"), [(400, "invalid_token"), (404, "spool_not_found")])
+def test_the_first_renewal_that_finds_the_lease_gone_cancels_the_handler(
+    scripted: Callable[..., Scripted], status: int, kind: str
+) -> None:
+    server = scripted((status, {}, json.dumps({"message": "No.", "kind": kind}).encode()))
+    delivery = Delivery("1-1", b"", "lease")
+    delivery._state.deadline = time.monotonic() + 0.3
+    lease = KeptLease(spoolraft.Client(server.url, "test", retry_for=0), delivery, None)
+    lease._left = lambda: 0.3  # the lease never expires, so only the response can end it
+    lease.start()
+    with pytest.raises(spoolraft.Cancelled):
+        delivery.sleep(120)
+    assert len(server.paths) == 1
+
+
+@pytest.mark.parametrize("method", ["renew", "ack", "settle_batch"])
+def test_a_handlers_own_request_can_find_the_lease_gone(spool: Spool, method: str) -> None:
+    spool.client.send("q", "order")
+    delivery = spool.receive()
+    spool.client.discard(Delivery(delivery.id, b"", delivery.lease))
+    with pytest.raises(spoolraft.Error, match="stale_token"):
+        getattr(spool.client, method)([spoolraft.Settlement(delivery)] if method == "settle_batch" else delivery)
+    with pytest.raises(spoolraft.Cancelled):
+        delivery.raise_if_cancelled()
+
+
+def test_a_renewal_that_meets_the_handlers_own_ack_does_not_cancel_it(spool: Spool) -> None:
+    class RenewsMeanwhile(urllib3.PoolManager):
+        def urlopen(self, *args: Any, **options: Any) -> urllib3.BaseHTTPResponse:
+            response = super().urlopen(*args, **options)
+            with pytest.raises(spoolraft.Refused, match="stale_token"):
+                spool.client.renew(delivery)
+            return response
+
+    spool.client.send("q", "order")
+    delivery = spool.receive()
+    spool.connect(pool=RenewsMeanwhile(), prefer_leader=False).ack(delivery)
+    delivery.raise_if_cancelled()
+
+
 def test_a_lease_that_cannot_be_renewed_cancels_the_handler(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
     spool.fault("503", "renew")
     run_once(spool, lambda d: d.sleep(600), lease=1, drain_timeout=600)
@@ -99,15 +233,13 @@ def test_a_shutdown_releases_what_a_lost_receive_leased(spool: Spool) -> None:
     assert (spool.injected(), spool.stats()["pending"], spool.stats()["nackedTotal"]) == (1, 0, 0)
 
 
-def test_a_coroutine_is_never_acked_without_running(spool: Spool) -> None:
-    async def handler(_: Delivery) -> None:
-        pass
+def test_a_generator_is_never_acked_without_running(spool: Spool) -> None:
+    def handler(_: Delivery) -> Iterator[None]:
+        yield
 
     with pytest.raises(TypeError):
         Worker(spool.client, "q", handler)
-    coroutine = handler(Delivery("1-1", b"", "lease"))
-    run_once(spool, lambda _: coroutine)
-    coroutine.close()
+    run_once(spool, lambda delivery: handler(delivery))
     assert (spool.stats()["ackedTotal"], spool.stats()["nackedTotal"]) == (0, 1)
 
 

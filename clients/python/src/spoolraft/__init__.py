@@ -4,12 +4,16 @@ A message with a deduplication key is retried until its outcome is known, and is
 effect twice is retried only if it certainly had no effect. Every error says what became of the requested change.
 """
 
+from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import BatchError, Cancelled, Error, OutcomeUnknown, Permanent, Refused, Unavailable
 from ._messages import Delivery, Message, Sent, Settlement
 from ._worker import Worker
 
+__version__ = "0.2.0"
+
 __all__ = [
+    "AsyncClient",
     "BatchError",
     "Cancelled",
     "Client",

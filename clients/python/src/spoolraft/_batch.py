@@ -44,7 +44,10 @@ def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -
 class Batch:
     """Runs items in as many requests as they need, and stores the result in each item."""
 
-    def __init__(self, transport: Transport, request: Callable[[Sequence[Item]], Request[Outcomes]]) -> None:
+    def __init__(
+        self, transport: Transport, request: Callable[[Sequence[Item]], Request[Outcomes]], end: float
+    ) -> None:
+        self._end = end
         self._transport = transport
         self._request = request
         self._failed_groups: set[str | None] = set()
@@ -67,7 +70,7 @@ class Batch:
                 item.result = Refused(message, 409, "predecessor_failed")
             else:
                 pending.append(item)
-        pace = Pace(self._transport)
+        pace = Pace(self._transport, end=self._end)
         while pending:
             whole = None
             try:

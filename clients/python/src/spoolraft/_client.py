@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import secrets
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, TypeVar
 
 import urllib3
 
-from ._batch import Batch, Item
+from ._batch import Batch, Item, Outcomes
 from ._errors import BatchError, Error
-from ._messages import Delivery, Message, Sent, Settlement
+from ._messages import Delivery, Message, Sent, Settlement, check_seconds
 from ._requests import Requests, attributes_header
-from ._transport import Pace, Transport
+from ._transport import TICK, History, Pace, Request, Transport
+
+T = TypeVar("T")
 
 MAX_ATTRIBUTES_HEADER = 2048
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
@@ -24,9 +28,10 @@ ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 class Client:
     """Makes requests to one spool of a cluster, and fails over between its nodes. Share one between threads.
 
-    `nodes` and `api_key` default to the variables SPOOLER_API and SPOOLER_KEY. `timeout` limits one attempt, and
-    `retry_for` is how long temporary failures are retried. All times are in seconds. Unless `prefer_leader` is
-    false, a client that writes through a follower looks for the leader among `nodes` in the background and uses it.
+    `nodes`, `api_key` and `spool` default to the variables SPOOLER_API, SPOOLER_KEY and SPOOLER_SPOOL. `timeout` limits
+    one attempt, and `retry_for` is how long temporary failures are retried. The `timeout` of a method limits the whole
+    call, with its retries. All times are in seconds. Unless `prefer_leader` is false, a client that writes through a
+    follower looks for the leader among `nodes` in the background and uses it.
     """
 
     def __init__(
@@ -34,7 +39,7 @@ class Client:
         nodes: str | Sequence[str] | None = None,
         api_key: str | None = None,
         *,
-        spool: str = "default",
+        spool: str | None = None,
         timeout: float = 10,
         retry_for: float = 60,
         in_order: bool = False,
@@ -49,8 +54,10 @@ class Client:
             raise ValueError("no API key: pass api_key or set SPOOLER_KEY")
         if not (api_key.isascii() and api_key.isprintable()) or " " in api_key:
             raise ValueError("the API key contains a space or a special character, probably copied by accident")
-        if timeout <= 0:
-            raise ValueError("timeout must be positive")
+        if spool == "":
+            raise ValueError("spool must not be empty")
+        check_seconds("timeout", timeout)
+        check_seconds("retry_for", retry_for, zero=True, infinite=True)
         nodes = nodes.split(",") if isinstance(nodes, str) else nodes
         self._transport = Transport(
             nodes,
@@ -61,23 +68,64 @@ class Client:
             prefer_leader=prefer_leader,
             pool=pool,
         )
-        self._requests = Requests(spool)
+        self._requests = Requests(spool or os.environ.get("SPOOLER_SPOOL") or "default")
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def close(self) -> None:
         """Closes idle connections."""
         self._transport.close()
 
-    def create_queue(self, queue: str, **settings: Any) -> dict[str, Any]:
-        """Creates a queue and returns it. Settings have their names in the HTTP API, such as `maxRetries`."""
-        return self._transport.call(self._requests.queue("PUT", queue, settings))
+    def _call(self, request: Request[T], end: float) -> T:
+        return self._transport.call(request, Pace(self._transport, end=end))
 
-    def update_queue(self, queue: str, **settings: Any) -> dict[str, Any]:
+    def create_queue(
+        self, /, queue: str, *, exist_ok: bool = False, timeout: float | None = None, **settings: Any
+    ) -> dict[str, Any]:
+        """Creates a queue and returns it. Settings have their names in the HTTP API, such as `maxRetries`.
+
+        With `exist_ok`, an existing queue gets the given settings and keeps its others.
+        """
+        end = _end(timeout)
+        try:
+            return self._call(replace(self._requests.queue("PUT", queue, settings), idempotent=exist_ok), end)
+        except Error as e:
+            if e.kind != "queue_exists":
+                raise
+            if not exist_ok:
+                e.message += " To create or update it, pass exist_ok=True."
+                raise
+        update = self._requests.queue("PATCH", queue, settings) if settings else self._requests.queue("GET", queue)
+        return self._call(replace(update, idempotent=True), end)
+
+    def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
         """Changes the given settings and returns the queue. None removes a setting."""
-        return self._transport.call(self._requests.queue("PATCH", queue, settings))
+        return self._call(self._requests.queue("PATCH", queue, settings), _end(timeout))
 
-    def get_queue(self, queue: str) -> dict[str, Any]:
+    def get_queue(self, queue: str, *, timeout: float | None = None) -> dict[str, Any]:
         """Returns a queue with its `settings` and `stats`."""
-        return self._transport.call(self._requests.queue("GET", queue))
+        return self._call(self._requests.queue("GET", queue), _end(timeout))
+
+    def delete_queue(self, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+        """Deletes a queue with its messages and deduplication keys."""
+        try:
+            self._call(replace(self._requests.delete_queue(queue), idempotent=missing_ok), _end(timeout))
+        except Error as e:
+            if not missing_ok or e.kind != "queue_not_found":
+                raise
+
+    def purge_queue(self, queue: str, *, timeout: float | None = None) -> int:
+        """Discards all messages, even leased ones, and returns their number. Deduplication keys stay."""
+        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}"), _end(timeout)
+        history = History()
+        while (count := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
+            history.unknown = True  # the purge continues even if a later request fails
+            time.sleep(TICK)
+        return count
 
     def send(
         self,
@@ -89,47 +137,70 @@ class Client:
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         traceparent: str | None = None,
+        timeout: float | None = None,
     ) -> Sent:
         """Stores a message. With a `dedup_key`, it is retried until its outcome is known, and is stored once."""
         message = Message(payload, dedup_key, delay, attributes, group, traceparent)
         if len(attributes_header(message) or "") <= MAX_ATTRIBUTES_HEADER:
-            return self._transport.call(self._requests.send(queue, message))
-        [result] = self._send_batch(queue, [message])
+            return self._call(self._requests.send(queue, message), _end(timeout))
+        [result] = self._send_batch(queue, [message], _end(timeout))
         if isinstance(result, Error):
             raise result
         return result
 
-    def send_batch(self, queue: str, messages: Iterable[Message]) -> list[Sent]:
+    def send_batch(self, queue: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
         """Stores any number of messages, each as `send` would. If any fails, it raises BatchError."""
-        results = self._send_batch(queue, list(messages))
+        results = self._send_batch(queue, list(messages), _end(timeout))
         _raise_failures(results)
         return [result for result in results if isinstance(result, Sent)]
 
-    def _send_batch(self, queue: str, messages: Sequence[Message]) -> list[Sent | Error]:
+    def _send_batch(self, queue: str, messages: Sequence[Message], end: float) -> list[Sent | Error]:
+        def request(part: Sequence[Item]) -> Request[Outcomes]:
+            return self._requests.send_batch(queue, [messages[item.index] for item in part])
+
         items = [
             Item(i, len(m.body) + len(attributes_header(m) or ""), bool(m.dedup_key), m.group)
             for i, m in enumerate(messages)
         ]
-        batch = Batch(self._transport, lambda part: self._requests.send_batch(queue, [messages[i.index] for i in part]))
-        batch.run(items)
+        Batch(self._transport, request, end).run(items)
         results = [item.result for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], duplicate=r["status"] == 200) for r in results]
 
-    def receive(self, queue: str, *, wait: float = 20, lease: float | None = None) -> Delivery | None:
-        """Leases the next message, or returns None if none arrives within `wait`, which is at most 60."""
-        return next(iter(self.receive_batch(queue, 1, wait=wait, lease=lease)), None)
+    def receive(
+        self, queue: str, *, wait: float = 20, lease: float | None = None, timeout: float | None = None
+    ) -> Delivery | None:
+        """Leases the next message, or returns None if none is delivered within `wait`, which is at most 60."""
+        return next(iter(self.receive_batch(queue, 1, wait=wait, lease=lease, timeout=timeout)), None)
 
     def receive_batch(
-        self, queue: str, count: int, *, wait: float = 20, lease: float | None = None, per_group: int = 1
+        self,
+        queue: str,
+        count: int,
+        *,
+        wait: float = 20,
+        lease: float | None = None,
+        per_group: int = 1,
+        timeout: float | None = None,
     ) -> list[Delivery]:
-        """Leases up to `count` messages. If a response is lost, the retry returns the same leases."""
+        """Leases up to `count` messages. If a response is lost, the retry returns the same leases.
+
+        It waits out the queue's rate limit within `wait`. The `timeout` is in addition to `wait`.
+        """
+        check_seconds("wait", wait, zero=True)
+        check_seconds("lease", lease)
+        wait_end, end = time.monotonic() + wait, _end(timeout) + (wait and wait + 1)  # a poll lasts whole seconds
         while True:
             key = secrets.token_hex(16)
             try:
-                return self._transport.call(self._requests.receive(queue, key, count, wait, lease, per_group))
+                return self._call(self._requests.receive(queue, key, count, wait, lease, per_group), end)
             except Error as e:
-                if e.kind != "receive_key_spent":
+                if e.kind == "rate_limited":
+                    time.sleep(max(min(e.retry_after or 1, wait_end - time.monotonic()), 0))
+                    if time.monotonic() >= wait_end:
+                        return []
+                elif e.kind != "receive_key_spent":
                     raise
+                wait = max(wait_end - time.monotonic(), 0)
             except (KeyboardInterrupt, SystemExit):
                 with contextlib.suppress(Error):  # the leases then expire
                     self._abandon_receive(queue, key, time.monotonic() + ABANDON_FOR, ABANDON_FOR)
@@ -142,53 +213,85 @@ class Client:
         pace = Pace(self._transport, lambda: deadline, timeout)
         try:
             for delivery in self._transport.call(self._requests.receive(queue, key, 1, 0), pace):
-                self._settle(Settlement(delivery, "release"), pace)
+                self._transport.call(self._requests.settle(Settlement(delivery, "release")), pace)
         except Error as e:
             if e.kind not in ("receive_key_spent", "rate_limited"):
                 raise
 
-    def ack(self, delivery: Delivery) -> None:
+    def ack(self, delivery: Delivery, *, timeout: float | None = None) -> None:
         """Removes a processed message."""
-        self._settle(Settlement(delivery, "ack"))
+        self._settle(Settlement(delivery, "ack"), timeout)
 
-    def nack(self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None) -> None:
+    def nack(
+        self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None, timeout: float | None = None
+    ) -> None:
         """Retries a message, or fails it if it has no retries left. `delay` overrides the queue's backoff."""
-        self._settle(Settlement(delivery, "nack", delay, reason))
+        self._settle(Settlement(delivery, "nack", delay, reason), timeout)
 
-    def release(self, delivery: Delivery, *, delay: float | None = None) -> None:
+    def release(self, delivery: Delivery, *, delay: float | None = None, timeout: float | None = None) -> None:
         """Returns a message to its queue without counting a retry."""
-        self._settle(Settlement(delivery, "release", delay))
+        self._settle(Settlement(delivery, "release", delay), timeout)
 
-    def fail(self, delivery: Delivery, *, reason: str | None = None) -> None:
+    def fail(self, delivery: Delivery, *, reason: str | None = None, timeout: float | None = None) -> None:
         """Fails a message without further retries."""
-        self._settle(Settlement(delivery, "fail", reason=reason))
+        self._settle(Settlement(delivery, "fail", reason=reason), timeout)
 
-    def discard(self, delivery: Delivery) -> None:
+    def discard(self, delivery: Delivery, *, timeout: float | None = None) -> None:
         """Removes a message that was not processed."""
-        self._settle(Settlement(delivery, "discard"))
+        self._settle(Settlement(delivery, "discard"), timeout)
 
-    def _settle(self, settlement: Settlement, pace: Pace | None = None) -> None:
-        self._transport.call(self._requests.settle(settlement), pace)
-        settlement.delivery._state.settled = True
+    def _settle(self, settlement: Settlement, timeout: float | None) -> None:
+        self._end_lease(settlement.delivery, self._requests.settle(settlement), timeout)
 
-    def settle_batch(self, settlements: Iterable[Settlement]) -> None:
+    def _end_lease(self, delivery: Delivery, request: Request[T], timeout: float | None) -> T:
+        state = delivery._state
+        try:
+            with state.settling():
+                result = self._call(request, _end(timeout))
+                state.settled = True
+        except Error as e:
+            state.note(e)
+            raise
+        return result
+
+    def settle_batch(self, settlements: Iterable[Settlement], *, timeout: float | None = None) -> None:
         """Settles any number of deliveries. If any fails, it raises BatchError."""
+
+        def request(part: Sequence[Item]) -> Request[Outcomes]:
+            return self._requests.settle_batch([listed[item.index] for item in part])
+
         listed = list(settlements)
-        items = [Item(i) for i in range(len(listed))]
-        Batch(self._transport, lambda part: self._requests.settle_batch([listed[i.index] for i in part])).run(items)
-        for settlement, item in zip(listed, items, strict=True):
-            settlement.delivery._state.settled |= not isinstance(item.result, Error)
-        _raise_failures([item.result if isinstance(item.result, Error) else None for item in items])
+        items, states = [Item(i) for i in range(len(listed))], [s.delivery._state for s in listed]
+        with contextlib.ExitStack() as in_flight:
+            for state in states:
+                in_flight.enter_context(state.settling())
+            Batch(self._transport, request, _end(timeout)).run(items)
+            errors = [item.result if isinstance(item.result, Error) else None for item in items]
+            for state, error in zip(states, errors, strict=True):
+                state.settled |= error is None
+        for state, error in zip(states, errors, strict=True):
+            if error:
+                state.note(error)
+        _raise_failures(errors)
 
-    def ack_and_send(self, delivery: Delivery, queue: str, message: Message) -> Sent:
+    def ack_and_send(self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None) -> Sent:
         """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
-        sent = self._transport.call(self._requests.ack_and_send(delivery, queue, message))
-        delivery._state.settled = True
-        return sent
+        return self._end_lease(delivery, self._requests.ack_and_send(delivery, queue, message), timeout)
 
-    def renew(self, delivery: Delivery, *, lease: float | None = None) -> None:
+    def renew(self, delivery: Delivery, *, lease: float | None = None, timeout: float | None = None) -> None:
         """Restarts a lease, for `lease` seconds or the queue's lease timeout."""
-        delivery._state.deadline = self._transport.call(self._requests.renew(delivery, lease))
+        check_seconds("lease", lease)
+        try:
+            delivery._state.deadline = self._call(self._requests.renew(delivery, lease), _end(timeout))
+        except Error as e:
+            delivery._state.note(e)
+            raise
+
+
+def _end(timeout: float | None) -> float:
+    """Returns when a call that starts now must be over, on the monotonic clock."""
+    check_seconds("timeout", timeout, infinite=True)
+    return time.monotonic() + (timeout or math.inf)
 
 
 def _raise_failures(results: Sequence[Sent | Error | None]) -> None:

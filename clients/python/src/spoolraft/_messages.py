@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import math
-import threading
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
 from ._errors import Cancelled
+from ._state import LeaseState
 
 Json = dict[str, Any]
 
 MAX_REASON_BYTES = 256
+MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
+NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
+TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?")
 
 
 @dataclass(frozen=True)
@@ -35,13 +40,16 @@ class Message:
             value = getattr(self, name)
             if value is not None and not isinstance(value, str):
                 raise TypeError(f"{name} must be a str, not {type(value).__name__}")
-            if value is not None and not (value.strip() and value.isascii() and value.isprintable()):
-                raise ValueError(f"{name} must be printable ASCII and not empty, but is {value!r}")
+            if value is not None and (not value.strip() or NOT_IN_KEYS.search(value)):
+                raise ValueError(f"{name} must be text without control characters and not empty, but is {value!r}")
+        if self.group and not self.group.isascii():
+            raise ValueError(f"group must be ASCII, but is {self.group!r}")
+        if self.traceparent and not TRACEPARENT.fullmatch(self.traceparent.strip(" ")):
+            raise ValueError(f"traceparent must be a W3C trace context, but is {self.traceparent!r}")
         for name, value in (self.attributes or {}).items():
             if not isinstance(name, str) or not isinstance(value, str):
                 raise TypeError(f"the attribute {name!r} must have a str as its name and as its value")
-        if self.delay < 0:
-            raise ValueError("delay must not be negative")
+        check_seconds("delay", self.delay, zero=True)
 
     @property
     def body(self) -> bytes:
@@ -55,17 +63,6 @@ class Sent:
 
     id: str
     duplicate: bool
-
-
-@dataclass
-class LeaseState:
-    """What a worker needs to know about a lease."""
-
-    deadline: float = math.inf  # on the monotonic clock
-    legacy: bool = False  # the cluster did not support the receive key
-    queue_backoff: bool = False  # the queue has its own retry backoff
-    settled: bool = False
-    cancelled: threading.Event = field(default_factory=threading.Event)
 
 
 @dataclass(frozen=True, eq=False)
@@ -108,6 +105,37 @@ class Settlement:
     delay: float | None = None
     reason: str | None = None
 
+    def __post_init__(self) -> None:
+        if self.op not in ("ack", "nack", "release", "fail", "discard"):
+            raise ValueError(f"op must be ack, nack, release, fail or discard, but is {self.op!r}")
+        check_seconds("delay", self.delay, zero=True)
+        if self.delay is not None and self.op not in ("nack", "release"):
+            raise ValueError(f"delay applies only to nack and release, not to {self.op}")
+        if self.reason and not isinstance(self.reason, str):
+            raise TypeError(f"reason must be a str, not {type(self.reason).__name__}")
+        if self.reason and self.op not in ("nack", "fail"):
+            raise ValueError(f"reason applies only to nack and fail, not to {self.op}")
+
+
+def check_seconds(name: str, value: float | None, *, zero: bool = False, infinite: bool = False) -> None:
+    """Rejects a duration that cannot be applied. The flags allow the two extremes."""
+    if value is None:
+        return
+    try:
+        valid = (value >= 0 if zero else value > 0) and (infinite or value < math.inf)
+    except TypeError:
+        raise TypeError(f"{name} must be a number of seconds, not {type(value).__name__}") from None
+    if not valid:
+        raise ValueError(f"{name} must be a {'non-negative' if zero else 'positive'} number of seconds, not {value!r}")
+
+
+def dedup_forms(m: Message) -> tuple[str | None, str | None]:
+    """Returns the deduplication key as text or, if the API does not accept that text, as the equivalent hash."""
+    key = m.dedup_key and m.dedup_key.strip(" ")  # as in a header
+    if not key or (key.isascii() and len(key) <= MAX_KEY_LENGTH):
+        return key, None
+    return None, hashlib.sha256(key.encode()).digest()[:16].hex()
+
 
 def whole_seconds(seconds: float | None) -> int | None:
     """Rounds up, so that a delay is never shorter than requested."""
@@ -128,10 +156,12 @@ def parse_time(text: str) -> datetime:
 
 
 def encode_message(m: Message) -> Json:
+    key, key_hash = dedup_forms(m)
     return without_none(
         {
             "payloadBase64": base64.b64encode(m.body).decode(),
-            "dedupString": m.dedup_key and m.dedup_key.strip(),  # as in a header
+            "dedupString": key,
+            "dedupHash": key_hash,
             "delaySeconds": whole_seconds(m.delay) or None,
             "attributes": dict(m.attributes) if m.attributes else None,
             "group": m.group,

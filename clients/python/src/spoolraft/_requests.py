@@ -12,21 +12,23 @@ from typing import Any, TypeVar
 from urllib.parse import quote
 
 from ._batch import Outcomes, read_outcomes
+from ._errors import OutcomeUnknown
 from ._messages import (
     Delivery,
     Json,
-    LeaseState,
     Message,
     Sent,
     Settlement,
     decode_delivery,
+    dedup_forms,
     encode_message,
     encode_settlement,
     parse_time,
     truncate_reason,
     whole_seconds,
 )
-from ._transport import Request, Response
+from ._state import LeaseState
+from ._transport import Failure, Request, Response
 
 T = TypeVar("T")
 
@@ -52,10 +54,20 @@ class Requests:
         headers = JSON_HEADERS if body else {}
         return Request(method, self._queue(queue), _read_queue, headers=headers, body=body, idempotent=method == "GET")
 
+    def delete_queue(self, queue: str) -> Request[None]:
+        return Request("DELETE", self._queue(queue), _read_accepted, {"mode": "force"}, idempotent=False)
+
+    def purge(self, queue: str, job: str) -> Request[int | None]:
+        """Starts a purge or, if repeated, reads its progress. The result is None while the purge is running."""
+        body = _encode({"action": "discard"})
+        return Request("PUT", f"{self._queue(queue)}/jobs/{job}", _read_purged, headers=JSON_HEADERS, body=body)
+
     def send(self, queue: str, m: Message) -> Request[Sent]:
+        key, key_hash = dedup_forms(m)
         headers = {
             "Content-Type": "application/octet-stream",
-            "Spooler-Dedup-String": m.dedup_key and m.dedup_key.strip(),
+            "Spooler-Dedup-String": key,
+            "Spooler-Dedup-Hash": key_hash,
             "Spooler-Delay-Seconds": whole_seconds(m.delay) or None,
             "Spooler-Attributes": attributes_header(m),
             "Spooler-Group": m.group,
@@ -89,7 +101,8 @@ class Requests:
             "leaseSeconds": whole_seconds(lease),
             "perGroup": None if per_group == 1 else per_group,
         }
-        plain = Request("POST", f"{self._queue(queue)}/recv-batch", _read_deliveries, query, wait=wait)
+        path, headers = f"{self._queue(queue)}/recv-batch", {"Prefer": "wait-for-rate-limit"}
+        plain = Request("POST", path, _read_deliveries, query, headers, wait=wait, final_kind="rate_limited")
         return replace(plain, query={**query, "receiveKey": key}, fallback=plain)
 
     def settle(self, s: Settlement) -> Request[None]:
@@ -133,6 +146,19 @@ def _repeatable(plain: Request[T]) -> Request[T]:
 def _read_nothing(response: Response) -> None:
     if response.status != 204:
         raise ValueError("a node responds with 204")
+
+
+def _read_accepted(response: Response) -> None:
+    if response.status != 202:
+        raise ValueError("a node responds with 202")
+
+
+def _read_purged(response: Response) -> int | None:
+    job = response.json()
+    if job["status"] == "stopped":
+        message = f"The purge was stopped after it had discarded {job['done']} messages. Purge again for the rest."
+        raise Failure(OutcomeUnknown(message, response.status), final=True)
+    return None if job["status"] == "running" else int(job["done"])
 
 
 def _read_queue(response: Response) -> Json:

@@ -11,6 +11,7 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 from urllib.parse import urlencode, urlsplit
@@ -28,6 +29,9 @@ FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 TICK = 0.05  # how often a wait checks whether its deadline has moved
 LEGACY_FOR = 5.0  # how long fallbacks are used before the client checks for an upgrade
 RECEIPT_WINDOW = 100.0  # the server keeps the receipt of a settlement for 120 seconds by its own clock
+
+# An asyncio caller sets this event when it is cancelled, so that its thread makes no further attempts.
+caller_gone: ContextVar[threading.Event | None] = ContextVar("caller_gone", default=None)
 
 
 @dataclass(frozen=True)
@@ -52,6 +56,7 @@ class Request(Generic[T]):
     idempotent: bool = True  # repeating it cannot make it take effect twice
     wait: float = 0  # how long the server may hold it on purpose
     fallback: Request[T] | None = None  # the same request without what older clusters reject
+    final_kind: str | None = None  # a temporary error that the caller handles, so that it is not retried
 
     @property
     def suits_shortcut(self) -> bool:
@@ -94,11 +99,20 @@ def sleep_until(deadline: Callable[[], float]) -> None:
 
 
 class Pace:
-    """Schedules the attempts at one request: a round over all nodes, then exponential backoff with jitter."""
+    """Schedules the attempts at one request: a round over all nodes, then exponential backoff with jitter.
+
+    No attempt starts after `deadline`, and none lasts beyond `end`. Both are on the monotonic clock.
+    """
 
     def __init__(
-        self, transport: Transport, deadline: Callable[[], float] | None = None, first_timeout: float | None = None
+        self,
+        transport: Transport,
+        deadline: Callable[[], float] | None = None,
+        first_timeout: float | None = None,
+        *,
+        end: float = math.inf,
     ) -> None:
+        self._end = end
         self._transport = transport
         self._start = time.monotonic()
         self._deadline = deadline
@@ -107,10 +121,13 @@ class Pace:
         self.attempts = 1
         self.shortcut = False  # the first attempt went to the leader, and is not part of a round
 
+    @property
+    def end(self) -> float:
+        gone = caller_gone.get()
+        return -math.inf if gone and gone.is_set() else self._end
+
     def _last_start(self) -> float:
-        if self._deadline is None:
-            return self._start + self._transport.retry_for
-        return self._deadline()
+        return min(self._deadline() if self._deadline else self._start + self._transport.retry_for, self.end)
 
     @property
     def outlasts_shortcut(self) -> bool:
@@ -184,7 +201,9 @@ class Transport:
         self.timeout = timeout
         self.retry_for = retry_for
         self._api_key = api_key
-        self._pool = pool or urllib3.PoolManager(num_pools=max(10, len(nodes)), maxsize=100)
+        self._pool_count = max(10, len(nodes))
+        self._pool = pool or urllib3.PoolManager(self._pool_count, maxsize=0)  # 0 keeps every connection for reuse
+        self._inherited: list[object] = []
         self._pid = os.getpid()
         self._lock = threading.Lock()
         self._node = 0 if in_order else random.randrange(len(nodes))
@@ -193,7 +212,18 @@ class Transport:
         self._upgrade_check = math.inf  # when the next one is due
 
     def close(self) -> None:
+        self._check_fork()
         self._pool.clear()
+
+    def _check_fork(self) -> None:
+        """Replaces the parent's connections, which would mix up responses, and the locks that its threads held."""
+        if self._pid == os.getpid():
+            return
+        self._lock = threading.Lock()
+        self._shortcut.after_fork()
+        self._inherited.append(self._pool.pools)  # even its garbage collection would take such a lock
+        self._pool.pools = type(self._pool.pools)(self._pool_count)
+        self._pid = os.getpid()
 
     @property
     def legacy(self) -> bool:
@@ -219,7 +249,8 @@ class Transport:
                 return self.attempt(request, pace)
             except Failure as failure:
                 error = history.record(failure, pace)
-                if not may_retry(failure, idempotent=request.idempotent) or not pace.next(failure):
+                retry = error.kind != request.final_kind and may_retry(failure, idempotent=request.idempotent)
+                if not retry or not pace.next(failure):
                     raise error from error.__cause__
 
     def attempt(self, request: Request[T], pace: Pace) -> T:
@@ -244,11 +275,9 @@ class Transport:
         return result
 
     def _attempt(self, request: Request[T], pace: Pace, timeout: float, *, legacy: bool) -> T:
-        if self._pid != os.getpid():  # sharing the parent's connections would mix up responses
-            self._lock = threading.Lock()
-            self._shortcut.after_fork()
-            self._pool.clear()
-            self._pid = os.getpid()
+        self._check_fork()
+        if (left := pace.end - time.monotonic()) <= 0:
+            raise Failure(Unavailable("The call ran out of time before this request was sent."), final=True)
         node = self._node
         address = current = self.nodes[node % len(self.nodes)]
         if pace.attempts == 1 and request.suits_shortcut:
@@ -258,7 +287,7 @@ class Transport:
             if pace.shortcut and retriable:
                 timeout = min(timeout, SHORTCUT_TIMEOUT)
         try:
-            response = self._exchange(address, request, timeout, legacy)
+            response = self._exchange(address, request, timeout, legacy, left)
             result = self._read(request, response)
         except Failure as failure:
             self._met = self._met or (failure.error.status != 0 and not failure.error._foreign)
@@ -282,7 +311,9 @@ class Transport:
             return False
         return response.status == 200 and response.headers.get(LEADER_HEADER) == "true"
 
-    def _exchange(self, node: str, request: Request[T], timeout: float, legacy: bool) -> Response:
+    def _exchange(
+        self, node: str, request: Request[T], timeout: float, legacy: bool, limit: float = math.inf
+    ) -> Response:
         query = urlencode(without_none(request.query))
         headers = {name: str(value) for name, value in without_none(request.headers).items()}
         try:
@@ -290,8 +321,12 @@ class Transport:
                 request.method,
                 node + request.path + (f"?{query}" if query else ""),
                 body=request.body,
-                headers={**headers, "Authorization": f"Bearer {self._api_key}"},
-                timeout=urllib3.Timeout(connect=min(timeout, CONNECT_TIMEOUT), read=timeout + request.wait),
+                headers={**self._pool.headers, **headers, "Authorization": f"Bearer {self._api_key}"},
+                timeout=urllib3.Timeout(
+                    limit if limit < math.inf else None,
+                    connect=min(timeout, CONNECT_TIMEOUT),
+                    read=timeout + request.wait,
+                ),
                 retries=False,
                 redirect=False,  # a redirected change could be made twice
             )
@@ -344,4 +379,6 @@ def _parse_node(address: str) -> str:
     url = urlsplit(address.strip())
     if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or url.query or url.fragment:
         raise ValueError(f"the API address is {address!r}, but it must look like http://127.0.0.1:8080")
+    if "@" in url.netloc:
+        raise ValueError("an API address cannot carry a user name or password; pass the API key as api_key")
     return f"{url.scheme}://{url.netloc}{url.path.rstrip('/').removesuffix('/v1')}"

@@ -1,0 +1,132 @@
+"""The client for asyncio programs. It runs the requests of a Client in threads, so both follow the same rules."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import functools
+import os
+import threading
+from collections.abc import Callable, Coroutine, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from ._client import Client
+from ._errors import Error
+from ._log import warn
+from ._messages import Delivery, Settlement
+from ._runner import start_thread
+from ._transport import caller_gone
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+MAX_THREADS = 64  # further calls wait for their turn; receives do not count
+
+
+def _in_thread(
+    method: Callable[Concatenate[Client, P], T],
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    @functools.wraps(method)
+    async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        gone, context = threading.Event(), contextvars.copy_context()
+        context.run(caller_gone.set, gone)
+        try:
+            return await asyncio.wrap_future(
+                self._executor().submit(context.run, lambda: method(self.sync, *args, **kwargs))
+            )
+        finally:
+            gone.set()
+
+    return call
+
+
+class AsyncClient:
+    """Has the arguments of Client, and its methods as coroutines. `sync` is the Client that makes the requests.
+
+    A cancelled call is not retried, but an attempt that has begun may still take effect. A cancelled receive releases
+    whatever it leases.
+    """
+
+    def __init__(self, nodes: str | Sequence[str] | None = None, api_key: str | None = None, **options: Any) -> None:
+        self.sync = Client(nodes, api_key, **options)
+        self._executors: dict[int, ThreadPoolExecutor] = {}  # by process id, because a fork copies no threads
+
+    create_queue = _in_thread(Client.create_queue)
+    update_queue = _in_thread(Client.update_queue)
+    get_queue = _in_thread(Client.get_queue)
+    delete_queue = _in_thread(Client.delete_queue)
+    purge_queue = _in_thread(Client.purge_queue)
+    send = _in_thread(Client.send)
+    send_batch = _in_thread(Client.send_batch)
+    ack = _in_thread(Client.ack)
+    nack = _in_thread(Client.nack)
+    release = _in_thread(Client.release)
+    fail = _in_thread(Client.fail)
+    discard = _in_thread(Client.discard)
+    settle_batch = _in_thread(Client.settle_batch)
+    ack_and_send = _in_thread(Client.ack_and_send)
+    renew = _in_thread(Client.renew)
+
+    def _executor(self) -> ThreadPoolExecutor:
+        """An outage would fill the loop's default executor, on which the application's DNS lookups depend."""
+        if os.getpid() not in self._executors:
+            self._executors[os.getpid()] = ThreadPoolExecutor(MAX_THREADS, "spoolraft-call")
+        return self._executors[os.getpid()]
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Closes idle connections and ends idle threads."""
+        self._executors.pop(os.getpid(), None)  # its threads end once it is unreferenced and their calls are over
+        self.sync.close()
+
+    async def receive(
+        self, queue: str, *, wait: float = 20, lease: float | None = None, timeout: float | None = None
+    ) -> Delivery | None:
+        """Leases the next message, or returns None if none is delivered within `wait`, which is at most 60."""
+        return next(iter(await self.receive_batch(queue, 1, wait=wait, lease=lease, timeout=timeout)), None)
+
+    async def receive_batch(
+        self,
+        queue: str,
+        count: int,
+        *,
+        wait: float = 20,
+        lease: float | None = None,
+        per_group: int = 1,
+        timeout: float | None = None,
+    ) -> list[Delivery]:
+        """Leases up to `count` messages."""
+        received: Future[list[Delivery]] = Future()
+        received.set_running_or_notify_cancel()  # a cancellation must not discard the result
+
+        def poll() -> None:
+            try:
+                received.set_result(
+                    self.sync.receive_batch(queue, count, wait=wait, lease=lease, per_group=per_group, timeout=timeout)
+                )
+            except BaseException as e:
+                received.set_exception(e)
+
+        def release(_: object) -> None:
+            if not received.exception() and received.result():
+                self._executor().submit(self._release_all, received.result())
+
+        # A long poll has its own thread, so that it delays neither other calls nor the exit of the process.
+        start_thread("receive", functools.partial(contextvars.copy_context().run, poll))
+        try:
+            return await asyncio.wrap_future(received)
+        except asyncio.CancelledError:
+            received.add_done_callback(release)
+            raise
+
+    def _release_all(self, deliveries: list[Delivery]) -> None:
+        try:
+            self.sync.settle_batch(Settlement(delivery, "release") for delivery in deliveries)
+        except Error as e:
+            warn("the messages of a cancelled receive may stay leased until their leases expire: %s", e)

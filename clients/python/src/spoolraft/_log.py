@@ -1,0 +1,27 @@
+"""Reports of failures. Both functions run the application's code, so they contain whatever it raises."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+
+from ._errors import Permanent
+
+_log = logging.getLogger("spoolraft")
+
+
+def warn(message: str, *args: object, error: BaseException | None = None) -> None:
+    """Logs a warning, with the traceback of `error`."""
+    with contextlib.suppress(BaseException):
+        _log.warning(message, *args, exc_info=error, stacklevel=2)
+
+
+def describe(error: BaseException) -> str:
+    """Returns the failure reason for an exception."""
+    try:
+        text = str(error)
+    except BaseException:
+        text = ""
+    if isinstance(error, Permanent) and text:
+        return text
+    return f"{type(error).__name__}: {text}" if text else type(error).__name__

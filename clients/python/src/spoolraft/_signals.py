@@ -1,0 +1,59 @@
+"""The signals that stop a worker, and their handling in forked children."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+_replaced: dict[int, Any] = {}  # the previous handlers of the signals that a worker now handles
+_forking = threading.local()
+
+
+@contextlib.contextmanager
+def handling_stop_signals(on_signal: Callable[[int], None]) -> Iterator[None]:
+    """Calls `on_signal` for each stop signal. Outside the main thread, it does nothing."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    numbers: list[int] = [signal.SIGINT, signal.SIGTERM]
+    hangup = getattr(signal, "SIGHUP", None)  # Windows has none
+    if hangup and signal.getsignal(hangup) == signal.SIG_DFL:  # nohup ignores it, and some programs reload on it
+        numbers.append(hangup)
+    try:
+        for number in numbers:
+            _replaced[number] = signal.getsignal(number)
+            signal.signal(number, lambda number, _frame: on_signal(number))
+        yield
+    finally:
+        for number, handler in _replaced.items():
+            signal.signal(number, handler or signal.SIG_DFL)
+        _replaced.clear()
+
+
+def _before_fork() -> None:
+    """Blocks the signals, because a child would lose one that arrives before it has the default handlers."""
+    numbers = set(_replaced)
+    _forking.blocked = numbers - signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
+
+
+def _unblock() -> None:
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _forking.blocked)
+
+
+def _in_child() -> None:
+    """Restores the defaults. With the worker's handler, a child would ignore multiprocessing's `terminate`."""
+    for number, previous in _replaced.items():
+        if number == signal.SIGINT:  # a shell has its background jobs ignore this signal
+            signal.signal(number, previous if previous == signal.SIG_IGN else signal.default_int_handler)
+        else:
+            signal.signal(number, signal.SIG_DFL)
+    _replaced.clear()
+    _unblock()
+
+
+if hasattr(os, "register_at_fork"):  # Windows cannot fork
+    os.register_at_fork(before=_before_fork, after_in_parent=_unblock, after_in_child=_in_child)

@@ -1,0 +1,54 @@
+"""What this process knows about a lease."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import threading
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from ._errors import Error
+
+# A restored cluster rejects the tokens of its predecessor as invalid.
+LEASE_GONE = ("stale_token", "invalid_token", "spool_not_found")
+
+
+@dataclass
+class LeaseState:
+    deadline: float = math.inf  # on the monotonic clock
+    legacy: bool = False  # the cluster did not support the receive key
+    queue_backoff: bool = False  # the queue has its own retry backoff
+    settled: bool = False
+    lost_at: float = math.inf
+    cancelled: threading.Event = field(default_factory=threading.Event)
+    _settlements: list[None] = field(default_factory=list)  # one for each in flight; appends and pops are atomic
+
+    def __reduce__(self) -> tuple[type[LeaseState], tuple[()]]:
+        """A pickled delivery can be settled, but no worker renews or cancels the copy."""
+        return LeaseState, ()
+
+    @property
+    def lost(self) -> bool:
+        return self.lost_at < math.inf
+
+    def lose(self) -> None:
+        """Cancels the handler, unless its own settlement may be what ended the lease."""
+        if not self._settlements and not self.settled:
+            self.lost_at = min(self.lost_at, time.monotonic())
+            self.cancelled.set()
+
+    def note(self, error: Error) -> None:
+        """Records the failure of a request that carried the lease."""
+        if error.kind in LEASE_GONE:
+            self.lose()
+
+    @contextlib.contextmanager
+    def settling(self) -> Iterator[None]:
+        """Marks a settlement as in flight."""
+        self._settlements.append(None)
+        try:
+            yield
+        finally:
+            self._settlements.pop()

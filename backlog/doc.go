@@ -14,7 +14,9 @@
 //   - A file is removed when nothing refers to it any more: no machine, no image of one, no result
 //     of a receive, and not the newest snapshot. The garbage collector decides, so none can be
 //     removed too early. What an earlier process left and the snapshot does not need goes after
-//     the start.
+//     the start. On a full disk, [Intake.Reclaim] frees the payloads of removed messages sooner.
+//   - A node discards no copy of a payload that the cluster's state still has. Only installing
+//     another node's snapshot could do so, and the [Intake] carries every such copy over first.
 //   - Whenever a payload is read, it is checked against the length and checksum in the replicated
 //     state. A failure is an [fsm.UnreadError], and hands the file to the repairer.
 package backlog

@@ -24,6 +24,8 @@ type file struct {
 	partial atomic.Bool             // it is not on the disk under its final name
 	suspect atomic.Bool             // a read has failed since the last attempt to repair it
 	verdict atomic.Pointer[verdict] // of the last attempt, if that left payloads unrepaired
+
+	compacted atomic.Bool // live payloads may have been copied from it to another file
 }
 
 // file returns a file of the store. It is removed when nothing refers to it any more.

@@ -40,6 +40,15 @@ func (f *Files) use(name string, x *file) {
 	f.used[name] = x
 }
 
+// each visits the files that the snapshot refers to.
+func (f *Files) each(visit func(*file)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, x := range f.used {
+		visit(x)
+	}
+}
+
 // Place implements snapshot.Places. A file that is not on the disk is no error: its payloads
 // cannot be read until they have been fetched from another node.
 func (f *Files) Place(name string) (fsm.Place, error) {

@@ -12,27 +12,47 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Intake decides where the payloads of a snapshot from another node go. A payload that this
-// node has stays where it is. One that the snapshot holds is written once. Any other gets an
-// offset in a planned file, which a [Repairer] fills later.
+// Intake decides where the payloads of a snapshot from another node go. Installing that snapshot
+// discards this node's snapshot, log and unused files, so the intake carries over every payload
+// that they have and the new state needs:
+//
+//   - A payload in this node's files stays where it is, whatever id its message has now.
+//   - One in the incoming snapshot, in this node's memory or in its log is written once.
+//   - Any other gets an offset in a planned file, which a [Repairer] fills later.
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
+	locator  *fsm.Locator // for have
+	kept     *Files       // of this node's snapshot
+	log      *unapplied   // nil without [Intake.ReadLog]
+	needed   neededBlocks
 	inMemory uint64 // bytes of payloads that were left in the snapshot
 
-	planned *file
-	writing *file
-	to      *os.File // of writing
-	piece   []byte   // that is not written to it yet
-	written []string // the paths of all files that were written
+	planned       *file
+	plannedForLog *file // These payloads have their own files, so that few are written at once.
+	writing       *file
+	to            *os.File // of writing
+	piece         []byte   // that is not written to it yet
+	written       []string // the paths of all files that were written
+	err           error    // the first failed write, after which nothing is written
 }
 
 // NewIntake returns an intake for a node whose state is have.
-func (s *Store) NewIntake(have *fsm.Image) *Intake { return &Intake{store: s, have: have} }
+func (s *Store) NewIntake(have *fsm.Image) *Intake {
+	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks)}
+}
 
-// Place changes a message's record so that it says where the payload is on this node.
+// ReadLog gives the intake the log entries that follow the node's state. Call it before
+// [Intake.Place]. The log is read again by [Intake.Finish].
+func (in *Intake) ReadLog(log Log) (err error) {
+	in.log, err = readUnapplied(log, in.have.Header().NowMs)
+	return err
+}
+
+// Place changes a message's record so that it says where the payload is on this node. After an
+// error the snapshot cannot be finished, but further calls still prepare [Intake.Reclaim].
 func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
-	want := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}
+	want, birth := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}, m.BirthIn(queue)
 	absent := m.Placed != nil
 	if absent {
 		want.Placed = *m.Placed
@@ -42,17 +62,17 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 		want.Bytes, want.Sum = uint32(len(m.Payload)), crc32.Checksum(in.piece[end:], castagnoli)
 		in.piece = in.piece[:end]
 	}
-	text, placed, ok := in.have.Payload(&want)
-	if !ok && m.Origin != nil { // It may be a dead letter that this node has in its old queue.
-		want.ID = m.Origin.ID
-		text, placed, ok = in.have.Payload(&want)
-	}
+	text, placed, ok := in.find(want, birth)
 	switch {
 	case placed != nil && (absent || !placed.In.(*file).unsound()):
 		m.Payload, m.Placed = "", placed
 		return nil
+	case absent && !ok && in.log.mayHave(birth):
+		in.plannedForLog = in.plan(in.plannedForLog, m.Placed)
+		in.log.want(birth, m.Placed)
+		return nil
 	case absent && !ok:
-		in.plan(m.Placed)
+		in.planned = in.plan(in.planned, m.Placed)
 		return nil
 	case absent:
 		m.Payload, m.Placed = text, nil
@@ -60,17 +80,35 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	if in.inMemory += uint64(len(m.Payload)); in.inMemory <= in.store.most/2 {
 		return nil
 	}
-	return in.write(m, want.Sum)
+	if in.err == nil {
+		in.err = in.write(m, want.Sum)
+	}
+	return in.err
 }
 
-// plan gives a payload its place in a file that does not exist yet.
-func (in *Intake) plan(p *fsm.Placed) {
-	if in.planned == nil || in.planned.bytes >= fileBytes {
-		in.planned = in.store.file(in.store.path(rand.Text()), 0)
-		in.planned.partial.Store(true)
+// find returns this node's copy of a payload, and notes that its place is needed.
+func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *fsm.Placed, ok bool) {
+	if text, placed, ok = in.have.Payload(&want); !ok {
+		if want.ID, ok = in.locator.Find(birth.ID); ok {
+			text, placed, ok = in.have.Payload(&want)
+		}
 	}
-	p.In, p.At = in.planned, in.planned.bytes
-	in.planned.bytes += int64(p.Bytes)
+	if placed != nil {
+		in.needed.add(placed)
+	}
+	return text, placed, ok
+}
+
+// plan gives a payload its place at the end of a file that does not exist yet, and returns that
+// file. It begins a new one if last is nil or full.
+func (in *Intake) plan(last *file, p *fsm.Placed) *file {
+	if last == nil || last.bytes >= fileBytes {
+		last = in.store.file(in.store.path(rand.Text()), 0)
+		last.partial.Store(true)
+	}
+	p.In, p.At = last, last.bytes
+	last.bytes += int64(p.Bytes)
+	return last
 }
 
 // write moves a payload from its record to a file.
@@ -110,9 +148,16 @@ func (in *Intake) closeFile() error {
 	return err
 }
 
-// Finish makes the written files durable. The snapshot must not be completed before that.
+// Finish copies the payloads that are only in the log, and makes the written files durable. The
+// snapshot must not be completed before that.
 func (in *Intake) Finish() error {
-	if err := in.closeFile(); err != nil || len(in.written) == 0 {
+	if in.err != nil {
+		return in.err
+	}
+	if err := in.closeFile(); err != nil {
+		return err
+	}
+	if err := in.log.copy(in); err != nil || len(in.written) == 0 {
 		return err
 	}
 	return durable.SyncDir(in.store.dir)

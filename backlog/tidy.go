@@ -71,6 +71,7 @@ func (c *Compactor) Compact(m Machine, step Step) error {
 		if live[f] <= step.Bytes {
 			step.Bytes -= live[f]
 			chosen[f] = true
+			f.compacted.Store(true)
 			c.emptied = append(c.emptied, f.path)
 		}
 	}
@@ -139,13 +140,11 @@ func sparse(live map[*file]int64, step Step) (files []*file) {
 
 // bytesExcept returns the size of the files that a snapshot keeps and that are not live.
 func (f *Files) bytesExcept(live map[*file]int64) (bytes int64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, x := range f.used {
+	f.each(func(x *file) {
 		if _, ok := live[x]; !ok {
 			bytes += x.bytes
 		}
-	}
+	})
 	return bytes
 }
 

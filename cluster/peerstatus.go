@@ -124,7 +124,6 @@ func (n *Node) onPeerStatus(id member.ID, v peerView) {
 	n.versions.follow(&v.peerStatus)
 	v.differs = n.compareHashes(id, v.Hashes)
 	n.mesh.setView(id, v)
-	n.repair.onPeerStatus(id, v.payloadStatus)
 	n.capacity.update()
 	n.checker.checkLeader(id, &v.peerStatus)
 	n.retireIfDiverged()

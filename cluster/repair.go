@@ -46,7 +46,6 @@ type repairer struct {
 
 	counters backlog.Counters
 	urgent   chan struct{} // a semaphore for the fetches that a client waits for
-	partial  sync.Map      // by member, whether it last reported incomplete files; outlasts its link
 	noRoom   logLimiter
 }
 
@@ -152,57 +151,34 @@ func (r *repairer) status() payloadStatus {
 	return payloadStatus{h.MissingBytes, h.Partial, h.Unavailable.Count}
 }
 
-// onPeerStatus remembers whether a member's files are incomplete.
-func (r *repairer) onPeerStatus(id member.ID, s payloadStatus) {
-	if s.PartialPayloads {
-		r.partial.Store(id, nil)
-	} else {
-		r.partial.Delete(id)
-	}
-}
-
-// mayOutline reports whether a member may be sent a snapshot without its payloads. A voter that
-// installs a snapshot discards its log, and with it any payloads that it has acknowledged but not
-// applied. Until it has fetched them again, a quorum of the other voters must have everything.
+// mayOutline reports whether a member may be sent a snapshot without its payloads. A node of an
+// earlier release would discard the copies in its log, so it gets an outline only before it votes.
 func (r *repairer) mayOutline(to member.ID) bool {
-	voters := r.raft.peerVoters()
-	if !slices.Contains(voters, to) {
-		return true
-	}
-	complete, allReachable := 0, true
-	for _, id := range voters {
-		if _, partial := r.partial.Load(id); id != to && !partial {
-			complete++
-		}
-		allReachable = allReachable && (id == to || r.mesh.alive(id))
-	}
-	quorum := (len(voters)+1)/2 + 1
-	if r.replica.backlog.Health().Partial {
-		return complete >= quorum || allReachable // This node cannot send what it lacks, but it can fetch it.
-	}
-	return complete+1 >= quorum
+	l := r.mesh.link(to)
+	return l != nil && l.Process().LogVersion >= fsm.PayloadIdentity || !slices.Contains(r.raft.peerVoters(), to)
 }
 
 var errNoCopy = errors.New("no reachable node has a good copy of its payload")
 
 // read fetches a payload that this node cannot read.
-func (r *repairer) read(ctx context.Context, s fsm.Stored) (string, error) {
-	copies, _ := r.fetchNow(ctx, []fsm.Stored{s})
+func (r *repairer) read(ctx context.Context, s fsm.Stored) (string, backlog.Outcome) {
+	copies, outcomes := r.fetchNow(ctx, []fsm.Stored{s})
 	if b, ok := copies[s.ID]; ok {
-		return string(b), nil
+		return string(b), backlog.Found
 	}
-	return "", errNoCopy
+	return "", outcomes[s.ID]
 }
 
 // fetchNow fetches payloads that somebody waits for. The repair of their files runs separately.
-func (r *repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[fsm.MessageID][]byte, lost map[fsm.MessageID]bool) {
+// It returns an outcome for each payload without a copy.
+func (r *repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[fsm.MessageID][]byte, outcomes map[fsm.MessageID]backlog.Outcome) {
 	select {
 	case r.urgent <- struct{}{}:
 		defer func() { <-r.urgent }()
 	case <-ctx.Done():
 		return nil, nil
 	}
-	copies, lost = make(map[fsm.MessageID][]byte), make(map[fsm.MessageID]bool)
+	copies, outcomes = make(map[fsm.MessageID][]byte), make(map[fsm.MessageID]backlog.Outcome)
 	var own fsm.PlaceReader
 	for i, c := range r.fetcher.Fetch(ctx, want) {
 		id := want[i].ID
@@ -213,9 +189,11 @@ func (r *repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[
 		// An I/O error may have passed, and never proves that this node's copy is bad.
 		if b, err := own.Check(&want[i].Placed); err == nil {
 			copies[id] = slices.Clone(b)
+		} else if errors.Is(err, fsm.ErrBadCopy) {
+			outcomes[id] = c.Outcome
 		} else {
-			lost[id] = c.Outcome == backlog.Lost && errors.Is(err, fsm.ErrBadCopy)
+			outcomes[id] = backlog.Pending
 		}
 	}
-	return copies, lost
+	return copies, outcomes
 }

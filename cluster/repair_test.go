@@ -327,7 +327,7 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	receive := func(data []byte, end func(raft.SnapshotSink) error) error {
-		sink, err := receivingStore{to.store.Snapshots, to.replica}.Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
+		sink, err := receivingStore{to.store.Snapshots, to.replica, to.store.Log}.Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -350,22 +350,6 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	payloads := storage.DiskTaken(filepath.Join(to.cfg.DataDir, storage.BacklogDir))
 	if taken := payloads + storage.DiskTaken(snapshots); payloads == 0 || taken > int64(whole.Len())*11/10 {
 		t.Errorf("a snapshot of %d bytes takes %d, of which %d in payload files", whole.Len(), taken, payloads)
-	}
-}
-
-// TestAnOutlineNeedsAQuorumOfCompleteVoters, because its receiver discards its log.
-func TestAnOutlineNeedsAQuorumOfCompleteVoters(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	leader := c.leader()
-	followers := c.others(name(leader))
-	r := &repairer{raft: leader.raft, mesh: leader.mesh, replica: leader.replica}
-	if !r.mayOutline(followers[0].self) {
-		t.Error("no outline although the other voters have everything")
-	}
-	r.onPeerStatus(followers[1].self, payloadStatus{PartialPayloads: true})
-	if r.mayOutline(followers[0].self) || !r.mayOutline(followers[1].self) || !r.mayOutline("new/0123456789abcdef") {
-		t.Error("while one follower is incomplete, only the other must be sent the whole state")
 	}
 }
 

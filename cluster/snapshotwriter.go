@@ -26,7 +26,10 @@ var errOutdated = errors.New("the leader has sent a newer snapshot in the meanti
 // Persist implements raft.FSMSnapshot; raft cancels the sink on an error.
 func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 	if receiving, ok := sink.(*receivingSink); ok {
-		sink = receiving.SnapshotSink
+		if receiving.to.err != nil {
+			return receiving.to.err
+		}
+		sink = receiving.to.sink
 	}
 	start := time.Now()
 	w := s.pace.writer(sink)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -18,37 +18,94 @@ import (
 type receivingStore struct {
 	raft.SnapshotStore
 	replica *replica
+	log     storedLog
 }
 
-// Create implements raft.SnapshotStore.
+// storedLog reads the Raft log without stopping the node over a damaged entry.
+type storedLog interface {
+	FirstIndex() (uint64, error)
+	LastIndex() (uint64, error)
+	Read(index uint64, l *raft.Log) error
+}
+
+// Create implements raft.SnapshotStore. On a full disk it returns a sink that fails later, because
+// the leader's snapshot says what this node can free.
 func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t)
-	if err != nil {
+	r := &receivingSink{store: s, index: index}
+	switch sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t); {
+	case err == nil:
+		r.to.sink = sink.(*storage.SnapshotSink)
+	case storage.IsNoSpace(err):
+		r.to.err = err
+	default:
 		return nil, err
 	}
-	return &receivingSink{SnapshotSink: sink.(*storage.SnapshotSink), replica: s.replica}, nil
+	return r, nil
+}
+
+// batchesAfter yields the batches of the log behind an index. It skips damaged entries, which
+// hold no good copy of anything.
+func (s receivingStore) batchesAfter(index uint64) backlog.Log {
+	return func(yield func(*fsm.Batch, error) bool) {
+		first, errFirst := s.log.FirstIndex()
+		last, errLast := s.log.LastIndex()
+		if err := errors.Join(errFirst, errLast); err != nil {
+			yield(nil, err)
+			return
+		}
+		var batch fsm.Batch
+		for i := max(first, index+1); i <= last; i++ {
+			var l raft.Log
+			switch err := s.log.Read(i, &l); {
+			case errors.As(err, new(storage.DiskError)):
+				yield(nil, err)
+				return
+			case err == nil && l.Type == raft.LogCommand && batch.DecodeShared(l.Data, asString(l.Data)) == nil && !yield(&batch, nil):
+				return
+			}
+		}
+	}
 }
 
 // receivingSink rewrites what is written to it. This node's own snapshots bypass it.
 type receivingSink struct {
-	*storage.SnapshotSink
-	replica *replica
+	store receivingStore
+	index uint64
+	to    patientSink
 
 	intake *backlog.Intake // nil before the first write, and after the end
 	pipe   *io.PipeWriter
 	done   chan error
 }
 
+// patientSink keeps the first error of a sink to itself, and discards what is written after it.
+type patientSink struct {
+	sink *storage.SnapshotSink // nil if it could not be created
+	err  error
+}
+
+func (p *patientSink) Write(b []byte) (int, error) {
+	if p.err == nil {
+		_, p.err = p.sink.Write(b)
+	}
+	return len(b), nil
+}
+
+// ID implements raft.SnapshotSink.
+func (s *receivingSink) ID() string {
+	if s.to.sink == nil {
+		return ""
+	}
+	return s.to.sink.ID()
+}
+
 func (s *receivingSink) Write(b []byte) (int, error) {
 	if s.intake == nil {
-		intake := s.replica.backlog.NewIntake(s.replica.shared().Image())
+		have := s.store.replica.shared().Image()
 		r, w := io.Pipe()
-		s.intake, s.pipe, s.done = intake, w, make(chan error, 1)
+		s.intake, s.pipe, s.done = s.store.replica.backlog.NewIntake(have), w, make(chan error, 1)
 		go func() {
-			err := snapshot.Relocate(s.SnapshotSink, r, s.Files, intake.Place)
-			if err == nil {
-				err = intake.Finish()
-			}
+			err := s.relocate(r, have.Header().Index)
 			r.CloseWithError(err)
 			s.done <- err
 		}()
@@ -56,33 +113,69 @@ func (s *receivingSink) Write(b []byte) (int, error) {
 	return s.pipe.Write(b)
 }
 
-// end waits for the rewriting, and returns its error or the given cause. After an error it
-// removes the payload files that were written.
-func (s *receivingSink) end(cause error) error {
-	if s.intake == nil {
+// relocate reads the snapshot to its end, even if it cannot be stored. Close reports that.
+func (s *receivingSink) relocate(r io.Reader, applied uint64) error {
+	if err := s.intake.ReadLog(s.store.batchesAfter(applied)); err != nil {
+		return err
+	}
+	files := new(backlog.Files)
+	if s.to.sink != nil {
+		files = s.to.sink.Files
+	}
+	return snapshot.Relocate(&s.to, r, files, func(queue uint64, m *fsm.MessageRecord) error {
+		_ = s.intake.Place(queue, m) // Finish returns the error again.
 		return nil
-	}
-	s.pipe.CloseWithError(cause)
-	err := cmp.Or(<-s.done, cause)
-	if err != nil {
-		s.intake.Abort()
-	}
-	s.intake = nil // It holds the old state, which may have to go before the new one fits.
-	return err
+	})
 }
 
-// Close implements raft.SnapshotSink.
+// Close implements raft.SnapshotSink. If the disk is full, it frees what the snapshot does not
+// need, so that the leader's next attempt can succeed.
 func (s *receivingSink) Close() error {
-	if err := s.end(nil); err != nil {
-		return errors.Join(fmt.Errorf("cannot store the leader's snapshot: %w", err), s.SnapshotSink.Cancel())
+	if s.intake == nil { // This node has written its own snapshot.
+		return s.to.sink.Close()
 	}
-	return s.SnapshotSink.Close()
+	s.pipe.Close()
+	if err := <-s.done; err != nil {
+		return errors.Join(fmt.Errorf("cannot read the leader's snapshot: %w", err), s.discard())
+	}
+	intake, err := s.intake, s.to.err
+	if err == nil {
+		err = intake.Finish()
+	}
+	if err == nil {
+		s.intake = nil // It holds the old state, which may have to go before the new one fits.
+		err = s.to.sink.Close()
+	} else {
+		err = errors.Join(err, s.discard())
+	}
+	if storage.IsNoSpace(err) {
+		intake.Reclaim(s.index)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot store the leader's snapshot: %w", err)
+	}
+	return nil
 }
 
 // Cancel implements raft.SnapshotSink.
 func (s *receivingSink) Cancel() error {
-	_ = s.end(io.ErrUnexpectedEOF) // Raft has logged why it cancels.
-	return s.SnapshotSink.Cancel()
+	if s.intake != nil {
+		s.pipe.CloseWithError(io.ErrUnexpectedEOF)
+		<-s.done // Raft has logged why it cancels.
+	}
+	return s.discard()
+}
+
+// discard removes everything that was written.
+func (s *receivingSink) discard() error {
+	if s.intake != nil {
+		s.intake.Abort()
+		s.intake = nil
+	}
+	if s.to.sink == nil {
+		return nil
+	}
+	return s.to.sink.Cancel()
 }
 
 // crowded reports whether this node's state and the leader's might not fit into the memory

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -29,7 +30,7 @@ func (r *repairer) completeReceive(result *fsm.Result) {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
 	want := result.Unread()
-	copies, lost := r.fetchNow(ctx, want)
+	copies, outcomes := r.fetchNow(ctx, want)
 	result.Supply(copies)
 	unread, behind := result.Withhold()
 	if len(unread) == 0 {
@@ -42,7 +43,7 @@ func (r *repairer) completeReceive(result *fsm.Result) {
 	var cmds []fsm.Command
 	for _, lease := range unread {
 		c := fsm.Command{Op: fsm.OpRelease, Spool: spool, Token: lease, DelaySeconds: unavailableDelaySeconds}
-		if lost[fsm.MessageID{Queue: lease.Queue, Message: lease.Message}] {
+		if outcomes[fsm.MessageID{Queue: lease.Queue, Message: lease.Message}] == backlog.Lost {
 			c.Op, c.DelaySeconds = fsm.OpFail, 0
 			if fsm.Version(r.replica.rules.Load()) >= fsm.DeliveryOptions {
 				c.Reason = lostReason
@@ -74,8 +75,8 @@ func (r *repairer) completeAnswer(a *fsm.Answer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
 	s := a.Unread()[0]
-	text, err := r.read(ctx, s)
-	if err != nil {
+	text, outcome := r.read(ctx, s)
+	if outcome != backlog.Found {
 		return errUnreadAnswer
 	}
 	a.Supply(map[fsm.MessageID][]byte{s.ID: []byte(text)})

@@ -115,6 +115,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		q.groups.addUnblocked(r.Number, r.UnblockedAtMs)
 	}
 	q.insert(r.Number, x, r.Payload, r.Placed, r.Origin)
+	q.addBirth(r.Number, r.Birth)
 	q.setReason(r.Number, r.Reason)
 	if r.ReceiveKey != (Fingerprint{}) {
 		q.keyed.add(keyedLease{r.ReceiveKey, r.Position, r.Number})

@@ -144,7 +144,7 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 				Number: number, State: x.state, CreatedAtMs: x.createdAtMs, FirstVisibleMs: x.firstVisibleMs, DueMs: x.dueMs, Moves: x.moves,
 				Retries: uint32(x.retries), LeaseMaxRetries: uint32(x.leaseMaxRetries), Traced: x.payload.front() > 0, Origin: s.q.origin(number),
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
-				FirstReceivedAtMs: x.firstReceivedMs,
+				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number),
 			}
 			if x.group != nil {
 				r.Group = *x.group

@@ -278,6 +278,7 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 // where it is.
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.payloads.get(number, x.payload)
+	birth := q.birth(number, &x)
 	origin := q.originAfterMove(number, &x, deadLetter)
 	q.remove(number, x, nowMs)
 	q.totals.Discarded++
@@ -288,6 +289,9 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	to.insert(to.nextMessage, message{
 		payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible,
 	}, text, placed, origin)
+	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
+		to.addBirth(to.nextMessage, birth)
+	}
 	to.nextMessage++
 	to.totals.Added++
 }

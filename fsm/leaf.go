@@ -15,7 +15,7 @@ const (
 
 // row is a row of a [table]. Rows of two columns are ordered by both, others by the first.
 type row interface {
-	~[2]uint64 | ~[8]uint64 | ~[maxColumns]uint64
+	~[2]uint64 | ~[4]uint64 | ~[8]uint64 | ~[maxColumns]uint64
 }
 
 type rowKey struct{ first, second uint64 }

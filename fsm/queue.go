@@ -34,6 +34,7 @@ type queue struct {
 	content     uint64 // sum of the messages' digests
 
 	origins origins
+	births  births
 	reasons *btree.Map[uint64, string] // by message, of those that have one
 	groups  groups
 	keyed   keyedLeases
@@ -104,7 +105,7 @@ func (q *queue) clearMessages() {
 	q.messages, q.payloads = newMessages(q.epoch), newPayloads(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch)
-	q.origins, q.reasons = origins{epoch: q.epoch}, new(btree.Map[uint64, string])
+	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, new(btree.Map[uint64, string])
 	q.groups, q.keyed = newGroups(q.epoch), newKeyedLeases()
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
 }
@@ -121,7 +122,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.payloads = q.payloads.fork(epoch)
 	c.leases = q.leases.fork(epoch)
 	c.late = q.late.fork(epoch)
-	c.origins, c.reasons = q.origins.fork(epoch), q.reasons.Copy()
+	c.origins, c.births, c.reasons = q.origins.fork(epoch), q.births.fork(epoch), q.reasons.Copy()
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
 	c.groups, c.keyed = q.groups.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
@@ -201,6 +202,7 @@ func (q *queue) remove(number uint64, x message, atMs int64) {
 	q.messages.remove(number, x)
 	q.payloads.remove(number, x.payload, q.messages.has)
 	q.removeOrigin(number)
+	q.removeBirth(number)
 	q.removeReason(number)
 	q.keyed.remove(number)
 	q.dataBytes -= uint64(x.payload.size())

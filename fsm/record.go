@@ -68,6 +68,10 @@ type MessageRecord struct {
 	UnblockedAtMs     int64       // the latest removal of a predecessor in its group, or 0
 	ReceiveKey        Fingerprint // pending: the key that it was granted under, or zero
 	Position          uint32      // its index in that grant
+
+	// Birth is set since [PayloadIdentity], and only if the other fields do not imply it. See
+	// [MessageRecord.BirthIn].
+	Birth Birth
 }
 
 // ReceiptRecord is a remembered settlement or receive key. Receipts are recorded in the

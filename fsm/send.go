@@ -58,11 +58,14 @@ func (sp *spool) room(c *Command, less freed) Result {
 	return Result{}
 }
 
+// storedText is what is stored for the command's message. A payload by itself is not copied.
+func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
+
 // enqueue appends the message of an accepted send and claims its key.
 func (m *Machine) enqueue(q *queue, c *Command) Result {
 	number := q.nextMessage
 	q.nextMessage++
-	text := c.Trace.binary + c.Envelope.binary + c.Payload // a payload by itself is not copied
+	text := c.storedText()
 	x := message{
 		payload:     storedAs(uint32(len(text)), m.checksum.of(text), c.Trace != TraceContext{}, c.Envelope.Len() > 0),
 		createdAtMs: m.nowMs,

@@ -138,6 +138,9 @@ const traced = 64
 const moved = 128
 
 // appendMessage adds a message, and where its payload is if that is not in it.
+// born is added to the state of a message whose birth is recorded, from version 5 on.
+const born = 8
+
 func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uint32) []byte {
 	dst = append(dst, recordMessage)
 	dst = appendUvarints(dst, m.Number)
@@ -151,6 +154,9 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	if m.Origin != nil {
 		state += moved
 	}
+	if m.Birth != (fsm.Birth{}) {
+		state += born
+	}
 	if m.FirstVisibleMs == 0 {
 		dst = append(dst, state)
 	} else {
@@ -163,6 +169,9 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	}
 	if version >= 4 {
 		dst = appendMessageV4(dst, &m)
+	}
+	if b := m.Birth; b != (fsm.Birth{}) {
+		dst = appendUvarints(dst, b.ID.Queue, b.ID.Message, uint64(b.AtMs))
 	}
 	if m.Placed != nil {
 		return files.append(dst, m.Placed)
@@ -403,6 +412,10 @@ func (d *decoder) message() fsm.MessageRecord {
 			d.fail()
 		}
 	}
+	hasBirth := m.State > born && d.version >= 5
+	if hasBirth {
+		m.State -= born
+	}
 	m.CreatedAtMs, m.DueMs = d.int63(), d.int63()
 	m.Moves, m.Retries, m.LeaseMaxRetries = d.uint32(), d.uint32(), d.uint32()
 	if origin {
@@ -410,6 +423,11 @@ func (d *decoder) message() fsm.MessageRecord {
 	}
 	if d.version >= 4 {
 		d.messageV4(&m)
+	}
+	if hasBirth {
+		if m.Birth = (fsm.Birth{ID: d.messageID(), AtMs: d.int63()}); m.Birth == (fsm.Birth{}) {
+			d.fail()
+		}
 	}
 	if placed {
 		m.Placed = d.placed()

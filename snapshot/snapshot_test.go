@@ -20,7 +20,7 @@ import (
 var update = flag.Bool("update", false, "write anew what is in no release yet")
 
 // unreleased are the golden files that may still change.
-var unreleased = []string{}
+var unreleased = []string{"v5.snapshot"}
 
 const startMs = 1_700_000_000_000
 
@@ -236,6 +236,7 @@ func TestImageStays(t *testing.T) {
 func TestGolden(t *testing.T) {
 	for file, make := range map[string]func(testing.TB) *fsm.Machine{
 		"v1.snapshot": smallMachine, "v2.snapshot": channelMachine, "v3.snapshot": adoptingMachine, "v4.snapshot": deliveryMachine,
+		"v5.snapshot": birthMachine,
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}
@@ -272,7 +273,7 @@ func checkGolden(t *testing.T, path string, m *fsm.Machine) {
 
 // TestTheLowestVersionIsWritten, so that earlier programs can read it.
 func TestTheLowestVersionIsWritten(t *testing.T) {
-	for want, m := range map[uint32]*fsm.Machine{1: smallMachine(t), 2: channelMachine(t), 3: adoptingMachine(t), 4: deliveryMachine(t)} {
+	for want, m := range map[uint32]*fsm.Machine{1: smallMachine(t), 2: channelMachine(t), 3: adoptingMachine(t), 4: deliveryMachine(t), 5: birthMachine(t)} {
 		if got := binary.LittleEndian.Uint32(write(t, m)[8:]); got != want {
 			t.Errorf("written as version %d, want %d", got, want)
 		}

@@ -43,6 +43,8 @@ type snapshotStore struct {
 
 	Backlog *backlog.Store // whose files a snapshot refers to; nil: none does
 
+	keeping sync.Mutex // keeps the files of an older snapshot from replacing those of a newer one
+
 	verified atomic.Pointer[string] // the snapshot that was checked at the start, until it is restored
 
 	Needed chan struct{} // holds a token where another is to be taken at once
@@ -66,6 +68,11 @@ func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) 
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, t)
 	if err != nil {
+		// On a full disk, Raft's store leaves the directory that it has begun.
+		begun, _ := filepath.Glob(filepath.Join(s.Dir, fmt.Sprintf("%d-%d-*.tmp", term, index)))
+		for _, path := range begun {
+			err = errors.Join(err, os.RemoveAll(path))
+		}
 		return nil, err
 	}
 	if err := durable.SyncDir(filepath.Join(s.Dir, sink.ID()+".tmp")); err != nil {
@@ -109,6 +116,8 @@ func (s *SnapshotSink) Close() error {
 
 // keep has the files kept that a snapshot refers to, if it is the newest.
 func (s *snapshotStore) keep(id string, files *backlog.Files) {
+	s.keeping.Lock()
+	defer s.keeping.Unlock()
 	if metas, err := s.List(); s.Backlog != nil && err == nil && len(metas) > 0 && metas[0].ID == id {
 		s.Backlog.Keep(files)
 	}

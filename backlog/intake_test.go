@@ -1,0 +1,138 @@
+package backlog
+
+import (
+	"bytes"
+	"errors"
+	"hash/crc32"
+	"math"
+	"os"
+	"runtime"
+	"strconv"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+// outlineOf returns a snapshot of a machine that has none of its payloads.
+func outlineOf(t *testing.T, m *fsm.Machine) *bytes.Buffer {
+	t.Helper()
+	var own, outline bytes.Buffer
+	files := new(Files)
+	err := errors.Join(
+		(&Store{dir: t.TempDir(), most: 1}).Relieve(m),
+		snapshot.WriteReferring(&own, m.Image(), files),
+		snapshot.Outline(&outline, &own, files),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &outline
+}
+
+// colliding returns two texts with the same length and checksum.
+func colliding() (a, b string) {
+	seen := make(map[uint32]string)
+	for i := uint64(1); ; i++ {
+		b = strconv.FormatUint(i*0x9e3779b97f4a7c15|1<<63, 16)
+		sum := crc32.Checksum([]byte(b), castagnoli)
+		if a = seen[sum]; a != "" {
+			return a, b
+		}
+		seen[sum] = b
+	}
+}
+
+// TestPayloadsAreCopiedFromTheLog, for every kind of send, and never for a message whose payload
+// merely has the same checksum.
+func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
+	leader := leaderMachine(t)
+	have, start := leader.Image(), leader.NowMs()
+	send := func(payload string) fsm.Command {
+		return fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "dead", Payload: payload}
+	}
+	grouped := send("grouped")
+	grouped.Envelope, _ = fsm.NewEnvelope("group", nil)
+	rejected := send("rejected")
+	rejected.Queue = "absent"
+	a, b := colliding()
+	log := []fsm.Batch{
+		{NowMs: start - 5, Commands: []fsm.Command{send("early"), rejected, send("twice"), send("twice")}},
+		{NowMs: start + 1, Commands: []fsm.Command{fsm.SendInOrder([]fsm.Command{grouped, send("ordered")})}},
+		{NowMs: start + 2, Commands: []fsm.Command{send(a), send(b)}},
+		{NowMs: start + 3, Commands: []fsm.Command{send(a)}},
+		{NowMs: start + 4, Commands: []fsm.Command{send(b)}}, // The follower lacks this entry.
+	}
+	for _, batch := range log {
+		leader.Apply(leader.AppliedIndex()+1, batch)
+	}
+	in, files, stored := open(t).NewIntake(have), new(Files), new(bytes.Buffer)
+	err := errors.Join(
+		in.ReadLog(func(yield func(*fsm.Batch, error) bool) {
+			for i := 0; i < len(log)-1 && yield(&log[i], nil); i++ {
+			}
+		}),
+		snapshot.Relocate(stored, outlineOf(t, leader), files, in.Place),
+		in.Finish(),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := snapshot.ReadWithin(stored, files, func(*fsm.Machine) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"early", "twice", "twice", "grouped", "ordered", "", "", a, ""} {
+		r := apply(t, m, fsm.Command{Op: fsm.OpReceive, Queue: "dead"})
+		if err := r.Load(); r.Payload != want || (err != nil) != (want == "") {
+			t.Errorf("message %s has the payload %q, want %q: %v", r.ID, r.Payload, want, err)
+		}
+	}
+}
+
+// TestReclaimKeepsWhatIsNeeded by the leader's snapshot, or by a restart after a compaction.
+func TestReclaimKeepsWhatIsNeeded(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		const consumed = 100
+		consume := func(m *fsm.Machine) {
+			for range consumed {
+				r := apply(t, m, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
+				apply(t, m, fsm.Command{Op: fsm.OpAck, Token: fsm.Token{Sort: fsm.Lease, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}})
+			}
+		}
+		f, leader := newFollower(t), leaderMachine(t)
+		f.wantComplete()
+		saved := f.m.Image()
+		consume(leader)
+		if compacted {
+			consume(f.m)
+			if err := NewCompactor(f.Store).Compact(f.m, Step{LivePercent: 50, Bytes: math.MaxInt64}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		in := f.Store.NewIntake(f.m.Image())
+		if err := snapshot.Relocate(new(bytes.Buffer), outlineOf(t, leader), new(Files), in.Place); err != nil {
+			t.Fatal(err)
+		}
+		in.Reclaim(leader.AppliedIndex())
+		var from fsm.PlaceReader
+		for s := range saved.Stored() {
+			_, err := from.Check(&s.Placed)
+			if needed := s.ID.Message > consumed; needed && err != nil || !needed && !compacted && err == nil && punches(t) {
+				t.Fatalf("compacted %v: reading message %s returns %v", compacted, s.ID, err)
+			}
+		}
+		runtime.KeepAlive(f)
+	}
+}
+
+// punches reports whether the file system of the tests can free a part of a file.
+func punches(t *testing.T) bool {
+	f := &file{path: t.TempDir() + "/file"}
+	if err := os.WriteFile(f.path, bytes.Repeat([]byte{1}, blockBytes), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.punch(0, blockBytes)
+	data, err := os.ReadFile(f.path)
+	return err == nil && data[0] == 0
+}

@@ -1,0 +1,144 @@
+package fsm
+
+import "iter"
+
+// Birth is the id and creation time that a message had when it was sent. It identifies the
+// message's payload for its whole life, because a move changes neither.
+//
+// A move before [PayloadIdentity] recorded only the [Origin]. Such a message counts as born in
+// the queue where it last failed, or else in the queue that it was moved to.
+type Birth struct {
+	ID   MessageID
+	AtMs int64
+}
+
+// impliedBirth returns the birth of a message that has none recorded. Messages that were never
+// moved, and most dead letters, therefore need no memory for it.
+func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
+	if o != nil && o.ID != (MessageID{}) {
+		return Birth{o.ID, o.CreatedAtMs}
+	}
+	return Birth{id, createdAtMs}
+}
+
+// BirthIn returns the birth of a message of the given queue.
+func (r *MessageRecord) BirthIn(queue uint64) Birth {
+	if r.Birth != (Birth{}) {
+		return r.Birth
+	}
+	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
+}
+
+// births holds the births that are not implied, by the message's number.
+type births = table[[4]uint64, struct{}]
+
+// recordedBirth returns the zero value if the message's birth is implied.
+func (q *queue) recordedBirth(number uint64) Birth {
+	var r [4]uint64
+	q.births.get(rowKey{first: number}, &r)
+	return Birth{MessageID{r[1], r[2]}, int64(r[3])}
+}
+
+func (q *queue) birth(number uint64, x *message) Birth {
+	r := MessageRecord{Number: number, CreatedAtMs: x.createdAtMs, Origin: q.origin(number), Birth: q.recordedBirth(number)}
+	return r.BirthIn(q.number)
+}
+
+func (b Birth) digest(number uint64) uint64 {
+	return uint64(digest(28).word(number).word(b.ID.Queue).word(b.ID.Message).word(uint64(b.AtMs)))
+}
+
+func (q *queue) addBirth(number uint64, b Birth) {
+	if b != (Birth{}) {
+		q.births.set(&[4]uint64{number, b.ID.Queue, b.ID.Message, uint64(b.AtMs)}, struct{}{})
+		q.content += b.digest(number)
+	}
+}
+
+func (q *queue) removeBirth(number uint64) {
+	if q.births.Len() == 0 {
+		return
+	}
+	if b := q.recordedBirth(number); b != (Birth{}) {
+		q.births.remove(rowKey{first: number})
+		q.content -= b.digest(number)
+	}
+}
+
+// BirthOf returns the birth of a message. It reports false if the message does not exist.
+func (i *Image) BirthOf(id MessageID) (Birth, bool) {
+	q, ok := i.m.queues.Get(id.Queue)
+	if !ok {
+		return Birth{}, false
+	}
+	x, ok := q.messages.get(id.Message)
+	if !ok {
+		return Birth{}, false
+	}
+	return q.birth(id.Message, &x), true
+}
+
+// Locator finds the messages of an image by the ids that they were born with.
+type Locator struct {
+	image *Image
+	// moved has a table for each queue of birth. A row is the number at birth and the current id.
+	// It is built by the first search that needs it.
+	moved map[uint64]*table[[4]uint64, struct{}]
+}
+
+// Locator returns a locator for the image. It must be used by one goroutine.
+func (i *Image) Locator() *Locator { return &Locator{image: i} }
+
+// Find returns the id that a message has in the image. It reports false if the message is not there.
+func (l *Locator) Find(born MessageID) (MessageID, bool) {
+	if q, ok := l.image.m.queues.Get(born.Queue); ok && q.messages.has(born.Message) {
+		return born, true
+	}
+	if l.moved == nil {
+		l.index()
+	}
+	var r [4]uint64
+	t := l.moved[born.Queue]
+	if t == nil {
+		return MessageID{}, false
+	}
+	_, ok := t.get(rowKey{first: born.Message}, &r)
+	return MessageID{r[1], r[2]}, ok
+}
+
+func (l *Locator) index() {
+	l.moved = make(map[uint64]*table[[4]uint64, struct{}])
+	l.image.m.queues.Scan(func(_ uint64, q *queue) bool {
+		if q.origins.Len()+q.births.Len() == 0 {
+			return true
+		}
+		q.messages.ascend(0, func(number uint64, x message) bool {
+			if born := q.birth(number, &x).ID; born != (MessageID{q.number, number}) {
+				if l.moved[born.Queue] == nil {
+					l.moved[born.Queue] = new(table[[4]uint64, struct{}])
+				}
+				l.moved[born.Queue].set(&[4]uint64{born.Message, q.number, number}, struct{}{})
+			}
+			return true
+		})
+		return true
+	})
+}
+
+// Texts yields what the batch's commands store for their messages, if they are accepted. It may
+// also yield the texts of other commands.
+func (b *Batch) Texts() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i := range b.Commands {
+			commands := b.Commands[i].Sends()
+			if commands == nil {
+				commands = b.Commands[i : i+1]
+			}
+			for j := range commands {
+				if text := commands[j].storedText(); text != "" && !yield(text) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,7 +1,6 @@
 """Django workers and the manual's outbox relay, against a real PostgreSQL server."""
 
 import contextlib
-import itertools
 import multiprocessing
 import os
 import re
@@ -117,12 +116,14 @@ def recipe(name: str) -> str:
 
 def run_relay(lines: int) -> None:
     """Runs the relay, and kills it after that many lines."""
-    executed = itertools.count()
+    reached: list[int] = []
 
     def trace(frame: FrameType, event: str, _: object) -> object:
         if frame.f_code.co_filename != "relay.py":
             return None
-        if event == "line" and frame.f_code.co_name == "<module>" and next(executed) == lines:
+        if event == "line" and reached[-1:] != [frame.f_lineno]:  # a comprehension repeats its line
+            reached.append(frame.f_lineno)
+        if len(reached) > lines:
             os.kill(os.getpid(), signal.SIGKILL)
         return trace
 

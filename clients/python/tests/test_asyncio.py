@@ -90,6 +90,23 @@ def test_sends_run_beside_the_loop_and_each_other(spool: Spool) -> None:
     asyncio.run(main())
 
 
+def test_a_timeout_includes_the_wait_for_a_thread(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    proceed = threading.Event()
+
+    async def main() -> None:
+        client = connect(spool, pool=Observed(lambda _: proceed.wait(120)))
+        first = asyncio.create_task(client.send("q", "first", timeout=600))
+        await asyncio.sleep(0)
+        with pytest.raises(spoolraft.Unavailable):
+            await client.send("q", "second", timeout=0.05)
+        proceed.set()
+        await first
+
+    monkeypatch.setattr("spoolraft._async_client.MAX_THREADS", 1)
+    asyncio.run(main())
+    assert spool.stats()["total"] == 1
+
+
 def test_a_cancelled_send_is_not_retried(spool: Spool) -> None:
     threads: list[threading.Thread] = []
 

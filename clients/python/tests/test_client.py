@@ -245,5 +245,5 @@ def test_a_receive_waits_out_a_rate_limit_only_within_its_wait(any_spool: Spool)
 
 
 def test_the_headers_of_a_pool_are_sent(spool: Spool) -> None:
-    spool.connect(pool=urllib3.PoolManager(headers={"traceparent": TRACE})).send("q", "a")
+    spool.connect(pool=urllib3.PoolManager(headers={"traceparent": TRACE, "authorization": "other"})).send("q", "a")
     assert spool.receive().traceparent == TRACE

@@ -5,16 +5,18 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
+import math
 import os
 import threading
+import time
 from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from ._client import Client
-from ._errors import Error
+from ._errors import Error, Unavailable
 from ._log import warn
-from ._messages import Delivery, Settlement
+from ._messages import Delivery, Settlement, check_seconds
 from ._runner import start_thread
 from ._transport import caller_gone
 
@@ -29,14 +31,26 @@ def _in_thread(
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        gone, context = threading.Event(), contextvars.copy_context()
-        context.run(caller_gone.set, gone)
+        timeout: Any = kwargs.get("timeout")
+        check_seconds("timeout", timeout, infinite=True)
+        queued_at, gone = time.monotonic(), threading.Event()
+
+        def run() -> T:
+            caller_gone.set(gone)
+            if timeout:  # the wait for a thread counts too
+                kwargs["timeout"] = max(timeout - (time.monotonic() - queued_at), math.ulp(0))
+            return method(self.sync, *args, **kwargs)
+
+        queued = self._executor().submit(contextvars.copy_context().run, run)
+        result = asyncio.wrap_future(queued)
         try:
-            return await asyncio.wrap_future(
-                self._executor().submit(context.run, lambda: method(self.sync, *args, **kwargs))
-            )
+            await asyncio.wait([result], timeout=timeout)
+            if queued.cancel():
+                raise Unavailable(f"The call ran out of time behind {MAX_THREADS} others, so nothing was sent.")
+            return await result
         finally:
             gone.set()
+            result.cancel()
 
     return call
 

@@ -315,13 +315,15 @@ class Transport:
         self, node: str, request: Request[T], timeout: float, legacy: bool, limit: float = math.inf
     ) -> Response:
         query = urlencode(without_none(request.query))
-        headers = {name: str(value) for name, value in without_none(request.headers).items()}
+        headers = urllib3.HTTPHeaderDict(self._pool.headers)
+        headers.update({name: str(value) for name, value in without_none(request.headers).items()})
+        headers["Authorization"] = f"Bearer {self._api_key}"
         try:
             response = self._pool.request(
                 request.method,
                 node + request.path + (f"?{query}" if query else ""),
                 body=request.body,
-                headers={**self._pool.headers, **headers, "Authorization": f"Bearer {self._api_key}"},
+                headers=headers,
                 timeout=urllib3.Timeout(
                     limit if limit < math.inf else None,
                     connect=min(timeout, CONNECT_TIMEOUT),

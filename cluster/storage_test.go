@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -164,30 +163,38 @@ func alone(dir, store string) Config {
 	return cfg
 }
 
-// testStorage is a data directory that is open without a node.
-// TestDamageBehindTheSnapshot of the log keeps no node from starting, and no follower gets it.
+// TestDamageBehindTheSnapshot: the entry counts as missing, so a follower gets the snapshot instead.
 func TestDamageBehindTheSnapshot(t *testing.T) {
 	t.Parallel()
 	dir := dataDir(t, storage.WAL)
 	flip(t, one(t, dir+"/log/*.wal"), []byte("payload number 2"))
 	s := openTestStorage(t, alone(dir, storage.WAL))
+	defer s.end()
 	first, err := s.Log.FirstIndex()
 	if err != nil || first > s.Newest.Index {
 		t.Fatalf("nothing is behind the snapshot of %d: %d, %v", s.Newest.Index, first, err)
 	}
-	var read atomic.Uint64
-	go func() {
+	missing := make(chan int, 1)
+	go func() { // GetLog does not return if the node fails.
+		n := 0
 		for i := first; i <= s.Newest.Index; i++ {
-			_ = s.Log.GetLog(i, new(raft.Log)) // which returns no more once the node has to end
-			read.Store(i)
+			if errors.Is(s.Log.GetLog(i, new(raft.Log)), raft.ErrLogNotFound) {
+				n++
+			}
 		}
+		missing <- n
 	}()
-	if err := s.failure(t); !strings.Contains(err.Error(), "fails its checksum") || read.Load() == s.Newest.Index {
-		t.Errorf("%v, with %d entries read", err, read.Load())
+	select {
+	case n := <-missing:
+		if n != 1 {
+			t.Errorf("%d entries are missing, want 1", n)
+		}
+	case err := <-s.failed:
+		t.Errorf("the node fails: %v", err)
 	}
-	s.end()
 }
 
+// testStorage is a data directory that is open without a node.
 type testStorage struct {
 	*storage.Directory
 	failed chan error

@@ -4,12 +4,15 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/spoolraft/spoolraft/durable"
 )
 
 // lateFlush has a leader flush an entry while its followers store it, rather
@@ -206,9 +209,18 @@ func (s *lateFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 	return s.file(f, s.late.refused(err))
 }
 
-// OpenWriter implements types.VFS.
+// OpenWriter implements types.VFS. The WAL opens its last segment this way at the start. If the
+// previous process was killed before an fsync, entries and even the file's name may be in the page
+// cache only, and Raft would acknowledge those entries without writing them again.
 func (s *lateFS) OpenWriter(dir, name string) (types.WritableFile, error) {
-	return s.file(s.VFS.OpenWriter(dir, name))
+	f, err := s.VFS.OpenWriter(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(f.Sync(), durable.SyncDir(dir)); err != nil {
+		return nil, errors.Join(DiskError{filepath.Join(dir, name), true, err}, f.Close())
+	}
+	return s.file(f, nil)
 }
 
 func (s *lateFS) file(f types.WritableFile, err error) (types.WritableFile, error) {

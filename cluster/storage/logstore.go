@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -30,6 +31,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type checkedLog struct {
 	LogStore
 	Path                           string // named when something is damaged
+	log                            *slog.Logger
+	reported                       atomic.Uint64 // the last damaged entry that was logged
 	mark                           *logMark
 	watch                          *watchdog
 	fault                          *diskFault
@@ -38,6 +41,7 @@ type checkedLog struct {
 	Late                           *lateFlush
 	putsOff                        bool                              // the store is one whose flushes can be put off
 	cut                            atomic.Bool                       // the log's end was cut off, and nothing came in its place yet
+	writeFailure                   atomic.Pointer[error]             // of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
 	applied                        func() uint64                     // how far this node ever applied the log; nil: it does not run
 	deletionsBegun, deletionsEnded atomic.Uint64                     // Calls of the store's DeleteRange; see readEntry.
@@ -75,12 +79,36 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	} else {
 		err = s.storeFlushed(sealed)
 	}
-	if err == nil {
-		s.cut.Store(false)
-		s.count(logs[0].Index, logs[len(logs)-1].Index, size)
+	if err != nil {
+		return s.refused(logs, err)
 	}
+	s.cut.Store(false)
+	s.writeFailure.Store(nil)
+	s.count(logs[0].Index, logs[len(logs)-1].Index, size)
+	return nil
+}
+
+// refused reports to Raft that the disk had no space for entries. A leader's configuration entry
+// stops the node instead: Raft would adopt that configuration although it is in no log, and take it
+// for committed once any other entry with its index is.
+func (s *checkedLog) refused(logs []*raft.Log, err error) error {
+	if s.leads() && slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
+		s.fault.hold(DiskError{s.Path, true, err})
+	}
+	s.writeFailure.Store(&err)
 	return err
 }
+
+// WriteFailure returns the error of the last write, or nil if that succeeded.
+func (s *checkedLog) WriteFailure() error {
+	if err := s.writeFailure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Snapshot describes the newest snapshot. Its index is 0 if there is none.
+func (s *checkedLog) Snapshot() *raft.SnapshotMeta { return s.base.Load() }
 
 // onlyCommands reports whether raft itself takes nothing from the entries: their
 // effects all come through the replica, which waits for the flush.
@@ -152,10 +180,17 @@ func (s *checkedLog) failed(err error) error {
 // logOverheadBytes is about what an entry takes beside its data.
 const logOverheadBytes = 64
 
-// GetLog implements raft.LogStore. Its only error is that there is no such entry:
-// raft would panic over another.
+// GetLog implements raft.LogStore. Its only error is that there is no such entry, because Raft
+// would panic over another. A damaged entry that the snapshot covers counts as missing, so a leader
+// sends its snapshot instead.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 	err := s.Read(index, l)
+	if damage, ok := errors.AsType[DamagedError](err); ok && index <= s.base.Load().Index {
+		if s.reported.Swap(index) != index {
+			s.log.Error("an old log entry is damaged; the snapshot covers it, so nothing is lost. Check the disk", "file", damage.Path, "index", index)
+		}
+		return raft.ErrLogNotFound
+	}
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		s.fault.hold(err)
 	}
@@ -306,6 +341,9 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	}
 	if s.contradicts(newest) || s.IsMonotonic() && last > 0 && last < newest.Index {
 		return s.DeleteRange(first, last) // the process ended before raft did it
+	}
+	if last > 0 && last <= newest.Index && errors.As(s.Read(last, new(raft.Log)), new(DamagedError)) {
+		return s.DeleteRange(first, last) // Raft starts only if it can read the last entry.
 	}
 	s.countUnread(first, min(last, newest.Index))
 	for i := newest.Index + 1; i <= last; i++ {

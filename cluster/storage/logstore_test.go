@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -65,5 +66,33 @@ func TestReadThatRacesWithCompaction(t *testing.T) {
 	store.during = func() {}
 	if err := dir.Log.Read(4, &l); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("a failure without compaction: %v", err)
+	}
+}
+
+type fullStore struct{ LogStore }
+
+func (fullStore) StoreLogs([]*raft.Log) error { return syscall.ENOSPC }
+
+func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
+	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
+	cfg.WrapLog = func(inner LogStore) LogStore { return fullStore{inner} }
+	fatal, returned := make(chan error, 1), make(chan error, 1)
+	hooks := Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return true }, Fatal: func(err error) { fatal <- err }, Stop: t.Context().Done()}
+	dir, err := Open(&cfg, hooks, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	if err := dir.Log.StoreLog(&raft.Log{Index: 1, Term: 1}); !IsNoSpace(err) || !IsNoSpace(dir.Log.WriteFailure()) {
+		t.Fatalf("a command gets %v, and the log reports %v", err, dir.Log.WriteFailure())
+	}
+	go func() { returned <- dir.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration}) }()
+	select {
+	case err := <-fatal:
+		if !IsNoSpace(err) {
+			t.Errorf("the node stops with %v", err)
+		}
+	case err := <-returned:
+		t.Errorf("Raft gets %v, and adopts the configuration", err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/durable"
 )
 
 // The stores that can hold the log.
@@ -196,7 +197,7 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 		return err
 	}
 	s.Log = &checkedLog{
-		Path: path, mark: mark, watch: s.Watch, fault: s.Fault, fsync: hooks.Fsync,
+		Path: path, log: cfg.Logger, mark: mark, watch: s.Watch, fault: s.Fault, fsync: hooks.Fsync,
 		leads: hooks.Leads, applied: hooks.Applied, Late: &lateFlush{fault: s.Fault},
 	}
 	return sheltered(path, func() (err error) {
@@ -294,6 +295,10 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 		return err
 	}
 	dir := s.Snapshots.Dir
+	// The previous process may have been killed between naming a snapshot and the fsync of that name.
+	if err := durable.SyncDir(dir); err != nil {
+		return err
+	}
 	unfinished, err := filepath.Glob(filepath.Join(dir, "*.tmp"))
 	if err != nil {
 		return err

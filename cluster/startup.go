@@ -32,7 +32,7 @@ func (n *Node) open() error {
 	}
 	n.transport = peer.NewTransport(peer.TransportConfig{
 		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftLogger(n.log).Named("transport"), Stop: n.life.tasks.stop,
-		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
+		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, Snapshot: n.appliedSnapshot, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
 	})
@@ -49,6 +49,14 @@ func (n *Node) open() error {
 func (n *Node) acceptsPipeline(id member.ID) bool {
 	l := n.mesh.link(id)
 	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries
+}
+
+// appliedSnapshot returns the last entry of the newest snapshot, or zeros until Raft has applied it.
+func (n *Node) appliedSnapshot() (index, term uint64) {
+	if r, s := n.raft.Load(), n.store.Log.Snapshot(); r != nil && s.Index <= r.AppliedIndex() {
+		return s.Index, s.Term
+	}
+	return 0, 0
 }
 
 // acceptedCluster is the cluster whose nodes may connect. It is "" until Raft runs.

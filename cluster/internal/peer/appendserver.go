@@ -140,9 +140,7 @@ func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 
 // deliver returns Raft's response to a request, or nil after an error or when the node stops.
 func (i *inbox) deliver(a *raft.AppendEntriesRequest, responses chan raft.RPCResponse) *raft.AppendEntriesResponse {
-	select {
-	case i.requests <- raft.RPC{Command: a, RespChan: responses}:
-	case <-i.stop:
+	if !i.handOverAppend(a, responses) {
 		return nil
 	}
 	select {
@@ -150,7 +148,7 @@ func (i *inbox) deliver(a *raft.AppendEntriesRequest, responses chan raft.RPCRes
 		if response, ok := r.Response.(*raft.AppendEntriesResponse); ok && r.Error == nil {
 			return response
 		}
-	case <-i.stop:
+	case <-i.config.Stop:
 	}
 	return nil
 }

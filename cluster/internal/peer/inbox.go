@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,21 +17,22 @@ import (
 // because it can change right afterwards. So the inbox acknowledges a heartbeat that would
 // change nothing by itself, and still passes it to the main goroutine.
 type inbox struct {
-	raft       func() *raft.Raft // nil until Raft runs
+	config     *TransportConfig
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // what Raft consumes
-	stop       <-chan struct{}
 
-	acceptsSnapshot func() bool
+	// turn is a lock. It is held from adapting a request to this node's snapshot until Raft has
+	// taken the request, and while another snapshot is installed.
+	turn     chan struct{}
+	snapshot atomic.Pointer[SnapshotState]
 }
 
-var errSnapshotRejected = errors.New("the snapshot could replace the only copy of acknowledged changes")
+var errNotFromLeader = errors.New("only the current leader may request an election")
 
-func newInbox(instance func() *raft.Raft, acceptsSnapshot func() bool, stop <-chan struct{}) *inbox {
-	return &inbox{
-		raft: instance, heartbeats: make(chan raft.RPC, 1), requests: make(chan raft.RPC), stop: stop,
-		acceptsSnapshot: acceptsSnapshot,
-	}
+func newInbox(c *TransportConfig) *inbox {
+	i := &inbox{config: c, heartbeats: make(chan raft.RPC, 1), requests: make(chan raft.RPC), turn: make(chan struct{}, 1)}
+	i.snapshot.Store(new(SnapshotState))
+	return i
 }
 
 // run delivers the heartbeats, and the other requests of the library's transport.
@@ -39,29 +41,74 @@ func (i *inbox) run(others <-chan raft.RPC) {
 		var rpc raft.RPC
 		select {
 		case rpc = <-others:
-			if _, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest); isSnapshot && !i.acceptsSnapshot() {
-				rpc.Respond(new(raft.InstallSnapshotResponse), errSnapshotRejected)
-				continue
-			}
-			admitUnknownCandidate(rpc, i.raft())
 		case rpc = <-i.heartbeats:
-		case <-i.stop:
+		case <-i.config.Stop:
 			return
 		}
-		select {
-		case i.requests <- rpc:
-		case <-i.stop:
-			return
+		switch request := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
+			i.handOverAppend(request, rpc.RespChan)
+		case *raft.InstallSnapshotRequest:
+			i.receiveSnapshot(rpc, request)
+		case *raft.TimeoutNowRequest:
+			if i.follows(request.ID) {
+				i.handOver(rpc)
+			} else {
+				rpc.Respond(new(raft.TimeoutNowResponse), errNotFromLeader)
+			}
+		default:
+			admitUnknownCandidate(rpc, i.config.Raft.Load())
+			i.handOver(rpc)
 		}
 	}
 }
 
+// handOver gives Raft a request. It reports false if the node stops first.
+func (i *inbox) handOver(rpc raft.RPC) bool {
+	select {
+	case i.requests <- rpc:
+		return true
+	case <-i.config.Stop:
+		return false
+	}
+}
+
+func (i *inbox) handOverAppend(a *raft.AppendEntriesRequest, responses chan<- raft.RPCResponse) bool {
+	if !i.takeTurn() {
+		return false
+	}
+	defer i.endTurn()
+	return i.handOver(raft.RPC{Command: i.withoutCovered(a), RespChan: responses})
+}
+
+func (i *inbox) takeTurn() bool {
+	select {
+	case i.turn <- struct{}{}:
+		return true
+	case <-i.config.Stop:
+		return false
+	}
+}
+
+func (i *inbox) endTurn() { <-i.turn }
+
+// follows reports whether a member is this node's leader. TimeoutNow has no term, so one that a
+// partition has held up would otherwise depose a later leader.
+func (i *inbox) follows(id []byte) bool {
+	r := i.config.Raft.Load()
+	if r == nil {
+		return false
+	}
+	_, leader := r.LeaderWithID()
+	return leader != "" && leader == raft.ServerID(id)
+}
+
 func (i *inbox) heartbeat(rpc raft.RPC) {
-	a, r := rpc.Command.(*raft.AppendEntriesRequest), i.raft()
+	a, r := rpc.Command.(*raft.AppendEntriesRequest), i.config.Raft.Load()
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != a.Term {
 		select {
 		case i.heartbeats <- rpc:
-		case <-i.stop:
+		case <-i.config.Stop:
 		}
 		return
 	}

@@ -160,7 +160,7 @@ func TestALostConnectionRetractsNoNotice(t *testing.T) {
 func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	leader, follower := net.Pipe()
 	defer leader.Close()
-	in := newInbox(nil, nil, t.Context().Done())
+	in := newTestInbox(t, 0, 0)
 	go in.serveAppends(follower, follower)
 	if _, err := leader.Write(encoded(appendAfter(1, 1))); err != nil {
 		t.Fatal(err)

@@ -88,7 +88,7 @@ func newTestStream(t *testing.T, timeout time.Duration) *testStream {
 		Timeout: timeout, Raft: new(atomic.Pointer[raft.Raft]), FsyncedUpTo: func(index uint64) uint64 { return index },
 	}}
 	here, there := net.Pipe()
-	s := &testStream{transport.newPipeline("b/1", here), newInbox(nil, nil, t.Context().Done())}
+	s := &testStream{transport.newPipeline("b/1", here), newTestInbox(t, 0, 0)}
 	t.Cleanup(func() { s.Close() })
 	go io.Copy(io.Discard, &unsortedConn{Conn: there, inbox: s.inbox})
 	return s

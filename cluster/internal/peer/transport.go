@@ -15,6 +15,9 @@ const MaxAppendBytes = 1 << 20
 
 const appendRetryInterval = 100 * time.Millisecond
 
+// maxPooled is how many idle connections the library keeps for each member.
+const maxPooled = 4
+
 // TransportConfig is what a [Transport] needs.
 type TransportConfig struct {
 	Self     raft.ServerAddress
@@ -28,6 +31,8 @@ type TransportConfig struct {
 	Raft *atomic.Pointer[raft.Raft]
 	// Locate finds the process that may use Raft as a member. It may block.
 	Locate func(member.ID) (address string, err error)
+	// Snapshot returns the last entry of the newest snapshot that Raft has applied, or zeros.
+	Snapshot func() (index, term uint64)
 	// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state.
 	AcceptsSnapshot func() bool
 	// MayOutline reports whether a member may be sent a snapshot without its payloads.
@@ -42,9 +47,9 @@ type TransportConfig struct {
 	AcceptsPipeline func(member.ID) bool
 }
 
-// Transport is the library's network transport with four changes: it splits large requests,
-// it retries replication without backoff, it delivers heartbeats through [inbox], and it has a
-// [pipeline] of its own.
+// Transport is the library's network transport with these changes: it splits large requests,
+// retries replication without backoff, repeats the requests of an election that meet a broken
+// connection, delivers all requests through [inbox], and has a [pipeline] of its own.
 type Transport struct {
 	*raft.NetworkTransport
 	config TransportConfig
@@ -59,9 +64,9 @@ type Transport struct {
 func NewTransport(c TransportConfig) *Transport {
 	t := &Transport{config: c}
 	t.stream = &streamLayer{dialer: c.Dialer, acceptor: c.Acceptor, locate: c.Locate, awaitFsync: c.AwaitFsync, open: make(map[*raftConn]struct{})}
-	t.inbox = newInbox(c.Raft.Load, c.AcceptsSnapshot, c.Stop)
+	t.inbox = newInbox(&t.config)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: appendListener{t.stream, t.inbox}, MaxPool: 4, Timeout: c.Timeout, Logger: c.Logger, MsgpackUseNewTimeFormat: true,
+		Stream: appendListener{t.stream, t.inbox}, MaxPool: maxPooled, Timeout: c.Timeout, Logger: c.Logger, MsgpackUseNewTimeFormat: true,
 	})
 	t.NetworkTransport.SetHeartbeatHandler(t.inbox.heartbeat)
 	return t
@@ -143,12 +148,35 @@ func (t *Transport) replicates(id raft.ServerID, term uint64) bool {
 	return false
 }
 
+// RequestVote implements raft.Transport.
+func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+}
+
+// pastBrokenConnections repeats a request that fails before its timeout, until it has had a new
+// connection. The library keeps broken connections in its pool, and Raft sends the requests of an
+// election only once, so each of them would cost an election timeout.
+func (t *Transport) pastBrokenConnections(request func() error) error {
+	begun, err := time.Now(), request()
+	for repeats := 0; err != nil && repeats < maxPooled && time.Since(begun) < t.config.Timeout; repeats++ {
+		err = request()
+	}
+	return err
+}
+
 // RequestElection sends TimeoutNow: the member starts an election at once, and the others vote
 // although they know a leader.
 func (t *Transport) RequestElection(id member.ID) error {
 	self := []byte(t.LocalAddr())
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
-	return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
+	return t.pastBrokenConnections(func() error {
+		return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
+	})
 }
 
 // Suspend cuts Raft off from its peers, or lets it connect again. Without it, the heartbeat

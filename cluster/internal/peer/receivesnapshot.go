@@ -1,0 +1,106 @@
+package peer
+
+import (
+	"errors"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file keeps a follower's snapshot and log consistent when requests are repeated or late.
+// DESIGN.md in package cluster gives the reasons, under "Snapshots and repeated requests".
+
+var errSnapshotRejected = errors.New("the snapshot could replace the only copy of acknowledged changes")
+
+// SnapshotState is what has become of the leader's latest snapshot at this node.
+type SnapshotState struct {
+	Installing bool
+	Err        error // of the last attempt, unless the log has advanced since
+
+	lastIndex uint64 // at the end of that attempt
+}
+
+// SnapshotState tells why this node may not be advancing.
+func (t *Transport) SnapshotState() SnapshotState {
+	s := *t.inbox.snapshot.Load()
+	if s.Err != nil && s.lastIndex != t.inbox.lastIndex() {
+		s.Err = nil
+	}
+	return s
+}
+
+func (i *inbox) lastIndex() uint64 {
+	if r := i.config.Raft.Load(); r != nil {
+		return r.LastIndex()
+	}
+	return 0
+}
+
+// receiveSnapshot installs a snapshot, unless this node has its last entry already. No other request
+// reaches Raft meanwhile, so that what was decided stays true.
+func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
+	if !i.takeTurn() {
+		return
+	}
+	defer i.endTurn()
+	probe, ok := i.ask(raft.RPC{Command: i.withoutCovered(&raft.AppendEntriesRequest{
+		RPCHeader: s.RPCHeader, Term: s.Term, Leader: s.Leader,
+		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
+	})})
+	if !ok {
+		return
+	}
+	if has, _ := probe.Response.(*raft.AppendEntriesResponse); has != nil && has.Success {
+		go func() {
+			_, err := io.Copy(io.Discard, rpc.Reader)
+			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: has.RPCHeader, Term: has.Term, Success: true}, err)
+		}()
+		return
+	}
+	result := raft.RPCResponse{Response: new(raft.InstallSnapshotResponse), Error: errSnapshotRejected}
+	if i.config.AcceptsSnapshot() {
+		installing := *i.snapshot.Load()
+		installing.Installing = true
+		i.snapshot.Store(&installing)
+		if result, ok = i.ask(rpc); !ok {
+			return
+		}
+	}
+	i.snapshot.Store(&SnapshotState{Err: result.Error, lastIndex: i.lastIndex()})
+	rpc.Respond(result.Response, result.Error)
+}
+
+// ask gives Raft a request and waits for the response. The caller has the turn.
+func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
+	responses := make(chan raft.RPCResponse, 1)
+	if rpc.RespChan = responses; !i.handOver(rpc) {
+		return response, false
+	}
+	select {
+	case response = <-responses:
+		return response, true
+	case <-i.config.Stop:
+		return response, false
+	}
+}
+
+// withoutCovered removes from a request what this node's snapshot covers. Raft looks for the previous
+// entry in the log only, and would reject the request although that entry is committed. The caller
+// has the turn.
+//
+// A request that contradicts the snapshot stays as it is, so that Raft rejects it.
+func (i *inbox) withoutCovered(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	index, term := i.config.Snapshot()
+	if a.PrevLogEntry > index || isHeartbeat(a) {
+		return a
+	}
+	covered := min(index-a.PrevLogEntry, uint64(len(a.Entries)))
+	lastIndex, lastTerm := lastOf(&raft.AppendEntriesRequest{PrevLogEntry: a.PrevLogEntry, PrevLogTerm: a.PrevLogTerm, Entries: a.Entries[:covered]})
+	if lastTerm > term || lastIndex == index && lastTerm != term {
+		return a
+	}
+	rest := *a
+	rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = 0, 0, a.Entries[covered:]
+	rest.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
+	return &rest
+}

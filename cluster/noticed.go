@@ -6,7 +6,7 @@ import (
 )
 
 // noticedEntries lets the leader wait for the entries that followers may have applied and answered
-// before it, after a commit notice. Until then its state may lack a change that a client knows of.
+// before it. Until then its state may lack a change that a client knows of.
 type noticedEntries struct {
 	last    func() uint64 // the index of the last one, or 0
 	timeout time.Duration
@@ -15,10 +15,12 @@ type noticedEntries struct {
 	moved broadcast
 }
 
-// lastNoticed is the last entry of this node's leadership that a follower may have applied first.
+// lastNoticed is the last entry of this node's leadership that a follower may have applied first,
+// after a commit notice or an ordinary commit index. That is announced once this node has fsynced
+// the entry, without waiting until it has applied it.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.leadership.Load(); l != nil {
-		return n.transport.Noticed(l.term)
+		return max(n.transport.Noticed(l.term), n.store.Log.Late.Limit(n.raft.commitIndex()))
 	}
 	return 0
 }

@@ -50,7 +50,14 @@ type notices struct {
 
 	mu   sync.Mutex
 	term uint64
-	upTo map[raft.ServerID]uint64
+	upTo map[raft.ServerID]noticesTo
+}
+
+// noticesTo holds the last indexes that one follower was notified of.
+type noticesTo struct {
+	pipeline *pipeline // the latest
+	latest   uint64    // on that pipeline
+	earlier  uint64    // on those before it
 }
 
 type notice struct{ term, index uint64 }
@@ -60,30 +67,36 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if term > n.term {
-		n.term, n.upTo = term, make(map[raft.ServerID]uint64)
+		n.term, n.upTo = term, make(map[raft.ServerID]noticesTo)
 	}
 	if term == n.term && !p.rejected {
-		n.upTo[p.follower] = max(n.upTo[p.follower], index)
+		sent := n.upTo[p.follower]
+		if sent.pipeline != p {
+			sent = noticesTo{pipeline: p, earlier: max(sent.earlier, sent.latest)}
+		}
+		sent.latest = max(sent.latest, index)
+		n.upTo[p.follower] = sent
 		n.publish()
 	}
 }
 
-// retract forgets the notices that follow a request which the follower has rejected, because it
-// reads no further. Otherwise followers with full disks would hold up the leader's reads.
+// retract forgets the notices that follow a rejected request on the same pipeline, because the
+// follower discards them. Otherwise followers with full disks would hold up the leader's reads.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p.rejected = true
-	if rejected.Term == n.term {
-		n.upTo[p.follower] = min(n.upTo[p.follower], rejected.PrevLogEntry)
+	if sent := n.upTo[p.follower]; sent.pipeline == p {
+		sent.latest = min(sent.latest, rejected.PrevLogEntry)
+		n.upTo[p.follower] = sent
 		n.publish()
 	}
 }
 
 func (n *notices) publish() {
 	furthest := notice{term: n.term}
-	for _, index := range n.upTo {
-		furthest.index = max(furthest.index, index)
+	for _, sent := range n.upTo {
+		furthest.index = max(furthest.index, sent.earlier, sent.latest)
 	}
 	n.furthest.Store(&furthest)
 }

@@ -146,6 +146,21 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	}
 }
 
+func TestARejectionKeepsTheNoticesOfEarlierPipelines(t *testing.T) {
+	var n notices
+	first, second := &pipeline{follower: "b/1"}, &pipeline{follower: "b/1"}
+	n.add(first, 3, 10)
+	n.add(second, 3, 12)
+	n.retract(first, appendAfter(2, 1))
+	if got := n.furthest.Load().index; got != 12 {
+		t.Errorf("after a late rejection on the first pipeline, the follower may have applied up to %d, want 12", got)
+	}
+	n.retract(second, appendAfter(5, 7))
+	if got := n.furthest.Load().index; got != 10 {
+		t.Errorf("the follower may have applied up to %d, want 10", got)
+	}
+}
+
 func TestALostConnectionRetractsNoNotice(t *testing.T) {
 	s := newNoticeStream(t, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))

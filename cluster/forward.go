@@ -37,7 +37,8 @@ type forwarder struct {
 	pumping     bool
 	yielding    bool // a caller is about to pump
 
-	frames map[uint64]*sentFrame // those in out, by request id
+	leaders int                   // counts the changes of leader; out counts only the frames since the last
+	frames  map[uint64]*sentFrame // that are not settled, by request id
 }
 
 func newForwarder(leader func() *peer.Link, sent func(commands int)) *forwarder {
@@ -99,8 +100,9 @@ func (f *forwarder) pump() {
 		f.out++
 		f.outBytes += b.bytes
 		f.outCommands += len(b.items)
+		fr := &sentFrame{batch: b, left: len(b.items), leaders: f.leaders}
 		f.mu.Unlock()
-		f.send(l, b)
+		f.send(l, fr)
 		f.mu.Lock()
 	}
 	f.pumping = false
@@ -111,14 +113,23 @@ func (f *forwarder) due() bool {
 	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= maxBatchBytes)
 }
 
-func (f *forwarder) send(l *peer.Link, b batch) {
-	f.sent(len(b.items))
-	fr := &sentFrame{batch: b, left: len(b.items)}
+// onLeaderChanged stops counting the frames in flight. If the old leader hangs, they stay there until
+// its link times out, and must not hold back commands for the new one.
+func (f *forwarder) onLeaderChanged() {
+	f.mu.Lock()
+	f.leaders++
+	f.out, f.outBytes, f.outCommands = 0, 0, 0
+	f.mu.Unlock()
+	f.pump()
+}
+
+func (f *forwarder) send(l *peer.Link, fr *sentFrame) {
+	f.sent(len(fr.items))
 	typ := peer.FramePropose
-	if ts := tracesOf(b.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
+	if ts := tracesOf(fr.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
 		typ, fr.payload = peer.FrameTracedPropose, appendTraces(nil, ts)
 	}
-	fr.payload = appendProposal(fr.payload, b.items)
+	fr.payload = appendProposal(fr.payload, fr.items)
 	id := l.Request(typ, fr.payload, func(response peer.Frame, err error) (last bool) {
 		if fr.onResponse(response, err) {
 			f.release(fr)
@@ -148,9 +159,11 @@ func (f *forwarder) applied(tickets []byte, results []fsm.Result) {
 func (f *forwarder) release(fr *sentFrame) {
 	f.mu.Lock()
 	delete(f.frames, fr.id)
-	f.out--
-	f.outBytes -= fr.bytes
-	f.outCommands -= len(fr.items)
+	if fr.leaders == f.leaders {
+		f.out--
+		f.outBytes -= fr.bytes
+		f.outCommands -= len(fr.items)
+	}
 	f.mu.Unlock()
 	f.pump()
 }

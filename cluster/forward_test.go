@@ -64,6 +64,31 @@ func TestSmallCommandsDoNotStarveALargeOne(t *testing.T) {
 	await.Until(t, "the second large command is sent", func() bool { return items[1].state.Load() == itemTaken })
 }
 
+func TestFramesAtAHungLeaderDoNotHoldBackNewOnes(t *testing.T) {
+	here, hung := net.Pipe()
+	go func() { _, _ = io.Copy(io.Discard, hung) }()
+	l := peer.NewLink("leader", here)
+	defer l.Close()
+	f, o := newForwarder(func() *peer.Link { return l }, func(int) {}), new(outcomes)
+	var items []*item
+	for slot := range 21 {
+		items = append(items, o.item(slot, keyed("q", key(slot), "")))
+	}
+	f.submit(items[:20]...)
+	if f.submit(items[20]); items[20].state.Load() == itemTaken {
+		t.Fatal("one command did not wait behind twenty")
+	}
+	if f.onLeaderChanged(); items[20].state.Load() != itemTaken {
+		t.Error("the command still waits for the old leader")
+	}
+	l.Close()
+	await.Until(t, "all frames have ended and nothing counts as in flight", func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return len(f.frames) == 0 && f.out == 0 && f.outCommands == 0 && f.outBytes == 0
+	})
+}
+
 func TestASlowLinkGetsMoreFrames(t *testing.T) {
 	f := &forwarder{out: 1, outCommands: 20}
 	f.queue.push(new(outcomes).item(0, keyed("q", "k", "")))

@@ -14,6 +14,7 @@ import (
 type sentFrame struct {
 	batch          // A settled item is nil.
 	id      uint64 // The forwarder's lock guards it.
+	leaders int    // what [forwarder.leaders] was when the frame was sent
 	payload []byte
 
 	mu   sync.Mutex

@@ -64,8 +64,9 @@ func (set *serverSet) close() {
 	}
 }
 
-// handle answers one request, now or later, and never blocks on anything but
-// the machine's lock. An error ends the link.
+// handle responds to one request, now or later. An error ends the link. It waits only for the state
+// machine's lock and, if it proposes an entry, for Raft's main goroutine. If that is stalled, the
+// pings wait too and the follower gives up the link, as it would that of a leader that hangs.
 func (s *server) handle(f peer.Frame) error {
 	switch f.Type {
 	case peer.FramePropose, peer.FrameTracedPropose:

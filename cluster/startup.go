@@ -160,6 +160,7 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 			if id := n.raft.remoteLeader(); id != "" {
 				n.mesh.want(id)
 			}
+			n.forwarder.onLeaderChanged()
 			n.raft.leaderChanged.fire()
 		case <-stop:
 			return

@@ -52,6 +52,11 @@ type Node struct {
 
 	// MissingPayloadBytes is what the node has yet to fetch from the others before it has caught up.
 	MissingPayloadBytes int64 `json:"missingPayloadBytes,omitempty"`
+
+	// Behind says why the node does not keep up with the log, in one word, and BehindDetail says it
+	// for people. Both are empty if it does.
+	Behind       string `json:"behind,omitempty"`
+	BehindDetail string `json:"behindDetail,omitempty"`
 }
 
 // The roles of nodes.

@@ -41,6 +41,7 @@ func (m *membership) administer(ctx context.Context, r adminRequest) adminAnswer
 	case <-ctx.Done():
 		return adminAnswer{Verdict: adminElsewhere}
 	}
+	m.mesh.refreshLagging(ctx)
 	switch r.Op {
 	case adminRemove:
 		return m.removeAll(ctx, r.IDs)

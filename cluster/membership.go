@@ -87,11 +87,11 @@ func (m *membership) survey(current *leadership, keptUp map[member.ID]time.Time)
 		id := member.ID(s.ID)
 		status, known := m.mesh.view(id)
 		v := memberView{id: id, voter: s.Suffrage == raft.Voter, alive: m.mesh.alive(id)}
-		v.behind = id != m.raft.self && (!known || status.lag > maxLag) || m.payloads(id).MissingBytes > 0
+		v.behind = id != m.raft.self && (!known || status.lags()) || m.payloads(id).MissingBytes > 0
 		v.lacksPayloads = m.payloads(id).UnavailablePayloads > 0
 		v.gone = !v.alive && m.gone(id, current)
 		if !v.voter && keptUp != nil {
-			if !known || !v.alive || !status.Settled || status.lag > maxPromoteLag {
+			if !known || !v.alive || !status.Settled || status.lag > maxPromoteLag || status.lags() {
 				delete(keptUp, id)
 			} else if _, already := keptUp[id]; !already {
 				keptUp[id] = time.Now()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -323,8 +324,34 @@ func (m *mesh) ask(l *peer.Link, ping peerStatus, done func(peerView, error)) {
 
 // ping asks a linked peer for its peerStatus. It closes the link if the process at the other end
 // is no longer the accepted one.
-func (m *mesh) ping(l *peer.Link) {
+func (m *mesh) ping(l *peer.Link) { m.pingThen(l, func() {}) }
+
+// refreshLagging waits briefly for a new status of the members that were lagging. One that has just
+// restarted would otherwise still count as behind when it already reports that it is ready.
+func (m *mesh) refreshLagging(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, m.tuning.pingInterval)
+	defer cancel()
+	var pongs []chan struct{}
+	for _, id := range m.raft.peers() {
+		if v, _ := m.view(id); v.lags() {
+			if l := m.link(id); l != nil {
+				pong := make(chan struct{})
+				pongs = append(pongs, pong)
+				m.pingThen(l, sync.OnceFunc(func() { close(pong) }))
+			}
+		}
+	}
+	for _, pong := range pongs {
+		select {
+		case <-pong:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *mesh) pingThen(l *peer.Link, done func()) {
 	m.ask(l, m.status(), func(v peerView, err error) {
+		defer done()
 		if err != nil {
 			return
 		}

@@ -130,6 +130,7 @@ var (
 	descLog     = desc("log_bytes", "The size of the Raft log on disk, including preallocated space.")
 	descMember  = desc("member_reachable", "1 if this node has recently heard from the member.", "member")
 	descLag     = desc("member_lag_entries", "Log entries by which a member is behind this node. It is absent while the member is unreachable.", "member")
+	descBehind  = desc("member_behind", "1 if a reachable member does not keep up with the log, with the reason. It is absent otherwise.", "member", "reason")
 	descOld     = desc("member_outdated", "1 if a member's version cannot read the log, so that nothing is replicated to it.", "member")
 	descClocks  = desc("clocks_disagree", "1 if no quorum of voters agrees on the time. Deadlines may then pass late, but never early.")
 	descApart   = desc("cluster_split", "1 if a node that this one should join, or that has a member's name, belongs to another cluster.")
@@ -139,7 +140,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNoRoom, descMemory, descUsed, descStored, descKept, descFree, descLog, descMember, descLag, descOld, descMayFail, descClocks, descApart, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNoRoom, descMemory, descUsed, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descMayFail, descClocks, descApart, descSetBack} {
 		ch <- d
 	}
 	for _, d := range queueDescs {
@@ -190,6 +191,7 @@ func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string)
 	gauge(descMayFail, float64(o.MayFail))
 	// By name: one can be there twice while it is replaced.
 	reachable, outdated, setBack, lag := make(map[string]bool), make(map[string]bool), make(map[string]bool), make(map[string]uint64)
+	behind := make(map[string]string)
 	for _, m := range o.Members {
 		if m.Role == RoleJoining {
 			continue
@@ -197,7 +199,7 @@ func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string)
 		reachable[m.Name], outdated[m.Name] = reachable[m.Name] || m.Reachable, outdated[m.Name] || m.Outdated
 		setBack[m.Name] = setBack[m.Name] || c.n.checker.copies.flagged(member.IDOf(m.Name, m.Instance))
 		if m.Reachable {
-			lag[m.Name] = m.LagEntries
+			lag[m.Name], behind[m.Name] = m.LagEntries, m.Behind
 		}
 	}
 	for name, on := range reachable {
@@ -209,5 +211,8 @@ func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string)
 	}
 	for name, entries := range lag {
 		gauge(descLag, float64(entries), name)
+		if reason := behind[name]; reason != "" {
+			gauge(descBehind, 1, name, reason)
+		}
 	}
 }

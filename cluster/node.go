@@ -40,6 +40,7 @@ type Node struct {
 	mesh      *mesh
 	checker   *copyChecker
 	servers   serverSet
+	progress  progress
 
 	// The path of a request.
 	noticed    *noticedEntries

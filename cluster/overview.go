@@ -65,6 +65,11 @@ type Member struct {
 	DiskFreeBytes   uint64
 
 	MissingPayloadBytes int64 `json:",omitempty"` // that it has yet to fetch from other members
+
+	// Behind says why the member does not keep up with the log, in one word, and BehindDetail says it
+	// for people. Both are empty if it does.
+	Behind       string `json:",omitempty"`
+	BehindDetail string `json:",omitempty"`
 }
 
 // overviewTimeout is how long the leader may take until this node's own view has
@@ -99,7 +104,7 @@ func (n *Node) ownView() Overview {
 		}
 		if s.Suffrage == raft.Voter {
 			o.Voters++
-			if m.Reachable && m.LagEntries <= maxLag && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
+			if m.Reachable && m.LagEntries <= maxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
 				o.Well++
 			}
 		}
@@ -156,6 +161,7 @@ func (n *Node) member(id member.ID) Member {
 	v, known := n.mesh.view(id)
 	if id == n.self {
 		v, known, m.LastContactMs = peerView{peerStatus: n.peerStatus()}, true, 0
+		v.behind = judgeProgress(&v.peerStatus, n.progress.due(time.Now()))
 	} else if last := n.mesh.contact(id).heard; !last.IsZero() {
 		m.LastContactMs = time.Since(last).Milliseconds()
 	}
@@ -168,7 +174,7 @@ func (n *Node) member(id member.ID) Member {
 	m.Version, m.AppliedIndex, m.CommitIndex, m.LagEntries = v.Version, v.Applied, v.Commit, v.lag
 	m.ClockOffsetMs, m.Diverged, m.DiskFull = v.offset.Milliseconds(), v.differs, v.Full
 	m.Full, m.MemoryBytes, m.MemoryUsedBytes, m.DiskBytes, m.DiskFreeBytes = v.Lacks, v.Memory, v.MemoryUsed, v.Disk, v.DiskFree
-	m.MissingPayloadBytes = v.MissingBytes
+	m.MissingPayloadBytes, m.Behind, m.BehindDetail = v.MissingBytes, v.behind.Reason, v.behind.Detail
 	m.Outdated = id != n.self && n.mesh.contact(id).knows < n.versions.logVersion()
 	if len(v.Hashes) > 0 {
 		latest := v.Hashes[len(v.Hashes)-1]

@@ -23,6 +23,8 @@ type peerStatus struct {
 	Removed bool         `json:",omitempty"` // from the leader: the receiver is no longer a member
 	Hashes  []hashSample `json:",omitempty"`
 
+	Obstacle obstacle `json:",omitzero"` // what it knows to be in its way
+
 	resources
 	copyStatus
 	payloadStatus
@@ -51,7 +53,7 @@ func (n *Node) peerStatus() peerStatus {
 		Hashes: n.replica.hashes.latest(hashesPerPing),
 		Knows:  n.cfg.tuning.version, Noted: n.versions.logVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
 		Version: n.cfg.Version, API: n.cfg.API, Gossip: n.cfg.Gossip.Listen,
-		LogTimeMs: n.clock.steady.trustedMs(),
+		LogTimeMs: n.clock.steady.trustedMs(), Obstacle: n.ownObstacle(),
 	}
 	if r := n.raft.Load(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()
@@ -115,6 +117,7 @@ type peerView struct {
 	at      time.Time     // when it arrived
 	rtt     time.Duration // of the ping
 	lag     uint64        // entries that it is behind
+	behind  obstacle      // why it does not keep up with the log
 	offset  time.Duration // of the peer's clock from ours
 	differs bool          // its state was not ours at the same index
 }
@@ -123,6 +126,7 @@ type peerView struct {
 func (n *Node) onPeerStatus(id member.ID, v peerView) {
 	n.versions.follow(&v.peerStatus)
 	v.differs = n.compareHashes(id, v.Hashes)
+	v.behind = judgeProgress(&v.peerStatus, n.progress.due(v.at))
 	n.mesh.setView(id, v)
 	n.capacity.update()
 	n.checker.checkLeader(id, &v.peerStatus)

@@ -125,6 +125,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.mesh.run,              // dials and pings the peers
 		n.membership.run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
+		n.trackProgress,         // remembers how far a healthy member must be
 		n.saveRecords,           // saves the peers' progress for the stale-copy check
 		n.clock.run,             // compares the voters' clocks
 		n.versions.run,          // adopts a new version after an upgrade

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -106,6 +107,10 @@ func (n *Node) Ready() error {
 		n.caughtUp.Store(true)
 	case !n.caughtUp.Load() || v.Applied-applied > maxLag:
 		return errBehind
+	}
+	own := peerStatus{Applied: n.replica.index.Load(), Commit: n.raft.commitIndex(), Obstacle: n.ownObstacle()}
+	if o := judgeProgress(&own, n.progress.due(time.Now())); o.Reason != "" {
+		return fmt.Errorf("%w: %s", errBehind, o.Detail)
 	}
 	if missing := n.replica.backlog.Health().MissingBytes; missing > 0 {
 		return fmt.Errorf("%w: it has %d bytes of payloads left to fetch", errBehind, missing)

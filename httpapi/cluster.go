@@ -79,6 +79,9 @@ type ClusterNode struct {
 	DiskFreeBytes   uint64 `json:"diskFreeBytes,omitempty"`
 
 	MissingPayloadBytes int64 `json:"missingPayloadBytes,omitempty"`
+
+	Behind       string `json:"behind,omitempty"`
+	BehindDetail string `json:"behindDetail,omitempty"`
 }
 
 type transferJSON struct {

@@ -2901,6 +2901,8 @@ components:
         diskBytes: { type: integer, format: int64, minimum: 0, description: The size of the disk that holds the data directory. }
         diskFreeBytes: { type: integer, format: int64, minimum: 0 }
         missingPayloadBytes: { type: integer, format: int64, minimum: 0, description: The bytes of payloads that the node has yet to fetch from the others. It is absent once the node has caught up. }
+        behind: { type: string, description: "Why the node does not keep up with the log, so that it does not count as healthy: `disk_stalled`, `log_write_failed`, `snapshot_failed`, `installing_snapshot`, `applying` or `entries_not_received`. Absent if it keeps up." }
+        behindDetail: { type: string, description: "The same reason for people, with the node's error if there is one." }
     Lead:
       type: object
       additionalProperties: true

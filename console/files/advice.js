@@ -10,6 +10,7 @@ export function stateOf(node) {
   if (node.role === 'joining') return ['Waiting to join', 'warn'];
   if (node.outdated) return ['Version too old', 'bad'];
   if (node.role === 'non-voter' || node.lagEntries > 4096 || node.missingPayloadBytes > 0) return ['Catching up', 'warn'];
+  if (node.behind) return ['Not keeping up', 'bad'];
   if (node.diverged) return ['State diverged', 'bad'];
   if (node.diskFull) return ['Disk full', 'bad'];
   return ['Healthy', 'good'];
@@ -38,6 +39,7 @@ export function aboutNodes(now) {
     // An empty directory is safe only while the other nodes have all the data.
     now.healthy && of(lost, 'bad', () => 'is unreachable', 'Restart it. If its disk is lost, start it with an empty data directory and the same name.'),
     of(those(node => node.outdated), 'bad', () => 'runs a version that cannot read the log', 'It counts as lost. Start it with the version that the other nodes run.'),
+    those(node => node.reachable && node.behind).map(node => notice('warn', `${node.name} does not keep up with the log: ${node.behindDetail}.`, 'Stop no other node until it has caught up.')),
     of(those(node => node.full === 'memory'), 'bad', () => 'is short of memory', 'Sends are rejected. Consume the backlog or give the node more memory.'),
     of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
     of(those(node => node.diskFull), 'bad', () => 'has a full disk', 'It rejects writes while it is the leader. Free some space or enlarge the disk.'),

@@ -20,6 +20,15 @@ groups:
           summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable"
           description: "The cluster still works, but it tolerates fewer failures. Restart or replace the node."
 
+      - alert: SpoolraftNodeBehind
+        # The reason may change while the node is stuck, so only the summary has it.
+        expr: max by (job, member) (spoolraft_member_behind and on (job, instance) spoolraft_raft_is_leader == 1)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.member }} of {{ $labels.job }} does not keep up with the log{{ with printf `spoolraft_member_behind{job=%q, member=%q}` $labels.job $labels.member | query }} ({{ . | first | label `reason` }}){{ end }}"
+          description: "The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up."
+
       - alert: SpoolraftNodeOutdated
         expr: max by (job, member) (spoolraft_member_outdated) == 1
         labels: {severity: warning}

@@ -56,6 +56,25 @@ tests:
               summary: Node c of spoolraft is unreachable
               description: The cluster still works, but it tolerates fewer failures. Restart or replace the node.
 
+  - name: a follower stays behind while its reason changes
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_raft_is_leader{job="spoolraft", instance="a"}', values: 1x5}
+      - {series: 'spoolraft_raft_is_leader{job="spoolraft", instance="b"}', values: 0x5}
+      - {series: 'spoolraft_member_behind{job="spoolraft", instance="a", member="c", reason="installing_snapshot"}', values: 1 1 stale}
+      - {series: 'spoolraft_member_behind{job="spoolraft", instance="a", member="c", reason="snapshot_failed"}', values: _ _ 1 1 stale}
+      - {series: 'spoolraft_member_behind{job="spoolraft", instance="b", member="b", reason="applying"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: SpoolraftNodeBehind}
+      - eval_time: 3m
+        alertname: SpoolraftNodeBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: spoolraft, member: c}
+            exp_annotations:
+              summary: Node c of spoolraft does not keep up with the log (snapshot_failed)
+              description: The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up.
+      - {eval_time: 5m, alertname: SpoolraftNodeBehind}
+
   - name: a group is blocked only until its failed message is dead-lettered
     interval: 15s
     input_series:

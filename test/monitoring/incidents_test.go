@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-split", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), joinClusters, []string{"SpoolraftClusterSplit"}},
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},
 		{"spoolraft-disk", parts.StartClusterOf(t, binary, 1), fillDisk, []string{"SpoolraftNodeFull", "SpoolraftDiskNearlyFull"}},
+		{"spoolraft-follower", parts.StartClusterOf(t, binary, 3), stallFollower, []string{"SpoolraftNodeBehind"}},
 		{"spoolraft-payloads", parts.StartClusterOf(t, binary, 2, "--memory", "128MiB", "--scrub-rate", "1GiB"), damagePayloads,
 			[]string{"SpoolraftPayloadsRepaired", "SpoolraftPayloadsUnreadable", "SpoolraftPayloadsLost"}},
 		{"spoolraft-queues", parts.StartClusterOf(t, binary, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t)), neglectQueues,
@@ -237,6 +239,24 @@ func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	})
 	must(t, os.WriteFile(filepath.Join(nodes[0].Data, "else"), make([]byte, 70<<20), 0o600))
 	nodes[0].Start(t)
+}
+
+// stallFollower sends more than the log of one node has space for. That is only a few entries.
+func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
+	fillDisk(t, nodes[2:], s)
+	c := clientOf(t, nodes[:2]...)
+	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
+	must(t, err)
+	for range 40 {
+		_, err = c.Send(t.Context(), "orders", client.Message{Payload: make([]byte, 1<<20)})
+		must(t, err)
+	}
+	await.Until(t, "the status names the node and its error", func() bool {
+		now, err := c.Cluster(t.Context())
+		return err == nil && now.MayFail == 0 && slices.ContainsFunc(now.Nodes, func(n client.Node) bool {
+			return n.Name == nodes[2].Name && n.Behind == "log_write_failed" && strings.Contains(n.BehindDetail, "no space left")
+		})
+	})
 }
 
 // damagePayloads damages one payload on both nodes and another on one node, where it also makes a

@@ -108,7 +108,9 @@ func stateOf(n client.Node) string {
 	case n.MissingPayloadBytes > 0:
 		return fmt.Sprintf("catching up (%d MiB of payloads to go)", (n.MissingPayloadBytes+1<<20-1)>>20)
 	case n.Role == client.RoleNonVoter || n.LagEntries > lagTold:
-		return fmt.Sprintf("catching up (%d entries to go)", n.LagEntries)
+		return strings.TrimSuffix(fmt.Sprintf("catching up (%d entries to go): %s", n.LagEntries, n.BehindDetail), ": ")
+	case n.Behind != "":
+		return "not keeping up: " + n.BehindDetail
 	case n.Diverged:
 		return "in another state than the leader"
 	case n.DiskFull:

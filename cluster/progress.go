@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file decides whether a member keeps up with the log, and names the reason if it does not.
+
+// maxDelay is how long after the leader a healthy member may apply an entry. A number of entries
+// would not do: a few hundred can be gigabytes, and a quiet cluster adds too few to reach a limit.
+const maxDelay = 5 * time.Second
+
+// progress remembers how far the leader had applied the log in the last few seconds.
+type progress struct {
+	mu      sync.Mutex
+	samples []progressSample // the oldest first
+}
+
+type progressSample struct {
+	at      time.Time
+	applied uint64
+}
+
+func (p *progress) record(now time.Time, applied uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.samples = append(slices.Delete(p.samples, 0, max(p.overdue(now)-1, 0)), progressSample{now, applied})
+}
+
+// due returns the index that a healthy member has applied by now.
+func (p *progress) due(now time.Time) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := p.overdue(now); n > 0 {
+		return p.samples[n-1].applied
+	}
+	return 0
+}
+
+// overdue counts the samples that are older than maxDelay.
+func (p *progress) overdue(now time.Time) (n int) {
+	for n < len(p.samples) && now.Sub(p.samples[n].at) >= maxDelay {
+		n++
+	}
+	return n
+}
+
+// trackProgress samples the leader's applied index, or this node's if that is higher.
+func (n *Node) trackProgress(stop <-chan struct{}) {
+	every(n.cfg.tuning.pingInterval, stop, func() {
+		leader, _ := n.mesh.view(n.raft.remoteLeader())
+		n.progress.record(time.Now(), max(leader.Applied, n.replica.index.Load()))
+	})
+}
+
+// obstacle is why a member does not keep up with the log. The zero value means that it does.
+type obstacle struct {
+	Reason string // one of the constants below
+	Detail string // for people
+}
+
+// These values appear in the HTTP API and as a label of a metric.
+const (
+	reasonDiskStalled    = "disk_stalled"
+	reasonLogWriteFailed = "log_write_failed"
+	reasonSnapshotFailed = "snapshot_failed"
+	reasonInstalling     = "installing_snapshot"
+	reasonApplying       = "applying"
+	reasonNotReceived    = "entries_not_received"
+)
+
+// ownObstacle returns what this node knows to be in its way. It matters only if the node is behind.
+func (n *Node) ownObstacle() obstacle {
+	if n.raft.Load() == nil {
+		return obstacle{}
+	}
+	switch snapshot, write := n.transport.SnapshotState(), n.store.Log.WriteFailure(); {
+	case n.leader.diskStalled.Load():
+		return obstacle{reasonDiskStalled, "its disk does not respond"}
+	case snapshot.Err != nil:
+		return obstacle{reasonSnapshotFailed, fmt.Sprintf("it cannot install the leader's snapshot: %v", snapshot.Err)}
+	case snapshot.Installing:
+		return obstacle{reasonInstalling, "it is installing the leader's snapshot"}
+	case write != nil:
+		return obstacle{reasonLogWriteFailed, fmt.Sprintf("it cannot write to its log: %v", write)}
+	}
+	return obstacle{}
+}
+
+// judgeProgress returns why a member has not applied the entry that is due. A stalled disk counts
+// even if nothing is due, because the member could not store the next entry.
+func judgeProgress(v *peerStatus, due uint64) obstacle {
+	switch {
+	case v.Applied >= due && v.Obstacle.Reason != reasonDiskStalled:
+		return obstacle{}
+	case v.Obstacle.Reason != "":
+		return v.Obstacle
+	case v.Commit >= due:
+		return obstacle{reasonApplying, "it is still applying entries that it has stored"}
+	}
+	return obstacle{reasonNotReceived, fmt.Sprintf("it lacks entries that were committed more than %v ago", maxDelay)}
+}
+
+// lags reports whether a member is too far behind to count as healthy, in entries or in time.
+func (v peerView) lags() bool { return v.lag > maxLag || v.behind.Reason != "" }

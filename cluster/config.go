@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/seam"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -91,6 +93,16 @@ type tuning struct {
 	storage.Tuning
 
 	diskSpace func(string) (free, size uint64, err error) // of the file system that holds a path
+
+	wrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
+}
+
+// useHooks connects the node to the simulator, if that has started it.
+func (t *tuning) useHooks(h *seam.Hooks) {
+	if h != nil {
+		h.Storage(&t.Tuning)
+		t.diskSpace, t.wrapFSM = h.DiskSpace, h.WrapFSM
+	}
 }
 
 func defaultTuning() tuning {

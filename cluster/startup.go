@@ -212,7 +212,10 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 		}
 	}
 	log := &readAhead{n.store.Cache, n.raft.commitIndex, n.replica.index.Load, &n.replica.moved, n.life.tasks.stop}
-	machine := &raftFSM{replica: n.replica, snapshots: n.store.Snapshots.List, dropped: n.membership.onRemoved, ended: n.noticed.onEnded, committed: &n.raft.committed}
+	var machine raft.ConfigurationStore = &raftFSM{replica: n.replica, snapshots: n.store.Snapshots.List, dropped: n.membership.onRemoved, ended: n.noticed.onEnded, committed: &n.raft.committed}
+	if wrap := n.cfg.tuning.wrapFSM; wrap != nil {
+		machine = wrap(machine)
+	}
 	r, err := raft.NewRaft(conf, machine, log, n.store.Stable, receivingStore{n.store.Snapshots, n.replica, n.store.Log}, n.transport)
 	if failed := n.replica.err(); storage.OfLaterVersion(failed) {
 		err = failed

@@ -13,7 +13,7 @@ import (
 )
 
 // coverageLines is how many ways to go wrong the table has.
-const coverageLines = 58
+const coverageLines = 62
 
 // testDirs says where the packages that the table names live.
 var testDirs = map[string]string{
@@ -47,11 +47,15 @@ func TestCoverageTableIsTrue(t *testing.T) {
 	}
 }
 
-// exists reports whether a run of the harness can be made, or a test is there.
+// exists reports whether a run of the harness can be made, or a schedule or test is there.
 func exists(t *testing.T, name string) bool {
 	if run, ok := strings.CutPrefix(name, "jepsen "); ok {
 		w, faults, _ := strings.Cut(run, " + ")
 		return slices.Contains(workload.Names(), w) && nemesis.Known(strings.Split(faults, ",")) == nil
+	}
+	if schedule, ok := strings.CutPrefix(name, "sim "); ok {
+		_, err := os.Stat(filepath.Join("../cluster/internal/sim/testdata", schedule+".txt"))
+		return err == nil
 	}
 	pkg, test, _ := strings.Cut(name, ".")
 	dir, ok := testDirs[pkg]

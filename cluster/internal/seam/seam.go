@@ -1,0 +1,32 @@
+// Package seam lets the simulator replace a node's disk and observe its state machine. The hooks
+// travel in the context of cluster.Start, so that they are no part of the public API.
+package seam
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// Hooks are what a node uses in place of the real things. All must be set.
+type Hooks struct {
+	// Storage may wrap the stores and files of the data directory.
+	Storage func(*storage.Tuning)
+	// DiskSpace measures the file system that holds a path.
+	DiskSpace func(path string) (free, size uint64, err error)
+	// WrapFSM wraps the state machine that Raft drives.
+	WrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore
+}
+
+type key struct{}
+
+// With returns a context that carries the hooks.
+func With(ctx context.Context, h *Hooks) context.Context { return context.WithValue(ctx, key{}, h) }
+
+// From returns the hooks of a context, or nil.
+func From(ctx context.Context) *Hooks {
+	h, _ := ctx.Value(key{}).(*Hooks)
+	return h
+}

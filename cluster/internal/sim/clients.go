@@ -1,0 +1,235 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	queue        = "q"
+	leaseSeconds = 5
+	retryPause   = 100 * time.Millisecond
+)
+
+// ensureQueue creates the queue. Even if that exists, it adds an entry that all nodes must apply.
+func (r *run) ensureQueue() error {
+	c := &client{run: r}
+	out := c.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: fsm.Patch{
+		Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout | fsm.FieldUnlimitedRetries,
+		To:  fsm.Settings{DedupWindowSeconds: 1800, LeaseTimeoutSeconds: leaseSeconds, UnlimitedRetries: true},
+	}})[0]
+	if out.Err != nil || out.Result.Code != fsm.CodeOK && out.Result.Code != fsm.CodeQueueExists {
+		return fmt.Errorf("a write fails with code %d (error: %v)", out.Result.Code, out.Err)
+	}
+	return nil
+}
+
+// clients are the producers and consumers between two checks.
+type clients struct {
+	stop    chan struct{}
+	running sync.WaitGroup
+}
+
+func startClients(r *run) *clients {
+	all := &clients{stop: make(chan struct{})}
+	for i := range r.Producers + r.Consumers {
+		c := &client{run: r, dice: newDice(r.Seed, uint64(100*r.checks+i))}
+		work := c.produce
+		if i >= r.Producers {
+			work = c.consume
+		}
+		all.running.Go(func() {
+			for {
+				select {
+				case <-time.After(c.dice.upTo(r.Think)):
+					work()
+				case <-all.stop:
+					return
+				}
+			}
+		})
+	}
+	return all
+}
+
+// flood sends messages until the leader has removed the entries that a node which is away now would
+// need, or for ten seconds. The leader keeps at least 128 entries, and those since its last but one
+// snapshot.
+func (r *run) flood() {
+	var sends atomic.Int64
+	var done atomic.Bool
+	defer done.Store(true)
+	c := &client{run: r, dice: r.dice}
+	r.clients.running.Go(func() {
+		for ; !done.Load(); time.Sleep(10 * time.Millisecond) {
+			c.produce()
+			sends.Add(1)
+		}
+	})
+	for snapshots, end := 0, time.Now().Add(10*time.Second); snapshots < 2 || sends.Load() < 150; snapshots++ {
+		if await(&r.trigger, eventCompact, r.resolve("leader"), time.Until(end)) == nil {
+			return
+		}
+	}
+}
+
+// client sends each request to a random node, and gives all results to the ledger.
+type client struct {
+	run  *run
+	dice *dice
+	last *process // served the last request
+}
+
+var (
+	errAllDown = fmt.Errorf("%w: all nodes are down", fsm.ErrNotApplied)
+	errCrashed = fmt.Errorf("%w: the node has crashed", fsm.ErrUnknown)
+)
+
+func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
+	if c.last = c.run.anyProcess(); c.last == nil {
+		return slices.Repeat([]fsm.Outcome{{Err: errAllDown}}, len(commands))
+	}
+	outcomes := c.last.DoAll(context.Background(), commands)
+	if !c.last.alive() {
+		return slices.Repeat([]fsm.Outcome{{Err: errCrashed}}, len(commands))
+	}
+	return outcomes
+}
+
+// produce sends a few messages, and retries the keyed ones until their outcome is known. Then it
+// may look for them at once, with a read or a repeat.
+func (c *client) produce() {
+	messages := make([]*message, 1+c.dice.below(3))
+	for i := range messages {
+		messages[i] = c.run.ledger.newMessage(c.dice.below(c.run.Payload), !c.dice.oneIn(4))
+	}
+	for open := messages; len(open) > 0; {
+		if open = c.send(open); len(open) > 0 {
+			time.Sleep(retryPause)
+		}
+	}
+	if stored := c.run.ledger.repeatable(messages); len(stored) > 0 && c.dice.oneIn(4) {
+		c.send(stored)
+	} else if c.dice.oneIn(2) {
+		_, _ = c.read() // A failed read proves nothing.
+	}
+}
+
+// send makes one attempt, and returns the messages that need another.
+func (c *client) send(messages []*message) (open []*message) {
+	commands := make([]fsm.Command, len(messages))
+	for i, m := range messages {
+		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: queue, Payload: m.payload, Keyed: m.keyed}
+		if m.keyed {
+			commands[i].Key = fsm.FingerprintOf(m.name)
+		}
+	}
+	before, acknowledged := c.run.ledger.known(), false
+	for i, out := range c.do(commands...) {
+		if c.run.ledger.sent(messages[i], before, out) {
+			open = append(open, messages[i])
+		}
+		acknowledged = acknowledged || out.Err == nil && out.Result.Code == fsm.CodeOK
+	}
+	if acknowledged {
+		c.last.emit(eventAck)
+	}
+	return open
+}
+
+func (c *client) read() (fsm.Stats, error) {
+	p, before := c.run.anyProcess(), c.run.ledger.known()
+	if p == nil {
+		return fsm.Stats{}, errAllDown
+	}
+	a, err := p.Read(context.Background(), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{queue}, Limit: 1})
+	if !p.alive() {
+		return fsm.Stats{}, errCrashed
+	}
+	if err == nil {
+		c.run.ledger.read(p.machine.name, before, counts{a.Sum.Totals.Added, a.Sum.Totals.Acked})
+	}
+	return a.Sum, err
+}
+
+// consume receives a few messages. It acks most, releases some, and lets some leases expire.
+func (c *client) consume() {
+	var acks, releases []*lease
+	for _, l := range c.receive(1 + c.dice.below(6)) {
+		switch c.dice.below(10) {
+		case 0:
+		case 1:
+			releases = append(releases, l)
+		default:
+			acks = append(acks, l)
+		}
+	}
+	if len(releases) > 0 {
+		c.run.ledger.releasing(releases)
+		c.do(settlements(fsm.OpRelease, releases)...)
+	}
+	c.ack(acks)
+}
+
+func (c *client) receive(count int) []*lease {
+	begun := time.Now()
+	out := c.do(fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: queue, Count: uint32(count), MaxBytes: 1 << 20})[0]
+	if out.Err != nil || out.Result.Code != fsm.CodeOK {
+		return nil
+	}
+	return c.run.ledger.granted(out.Result, begun, time.Now())
+}
+
+// ack repeats the acks until their outcomes are known.
+func (c *client) ack(leases []*lease) {
+	for len(leases) > 0 {
+		var open []*lease
+		for i, out := range c.do(settlements(fsm.OpAck, leases)...) {
+			if out.Err != nil {
+				open = append(open, leases[i])
+			} else if code := out.Result.Code; code == fsm.CodeOK || code == fsm.CodeDuplicate {
+				c.run.ledger.acked(leases[i])
+			}
+		}
+		if leases = open; len(open) > 0 {
+			time.Sleep(retryPause)
+		}
+	}
+}
+
+func settlements(op fsm.Op, leases []*lease) (commands []fsm.Command) {
+	for _, l := range leases {
+		token := fsm.Token{Sort: fsm.Lease, Queue: l.message.id.Queue, Message: l.message.id.Message, Moves: l.moves}
+		commands = append(commands, fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: token, Repeatable: true})
+	}
+	return commands
+}
+
+// drain acks all visible messages, and returns an error unless the queue is empty afterwards.
+func (c *client) drain() error {
+	for leases := c.receive(fsm.MaxReceiveCount); len(leases) > 0; leases = c.receive(fsm.MaxReceiveCount) {
+		c.do(settlements(fsm.OpAck, leases)...)
+	}
+	stats, err := c.read()
+	if err == nil && stats.Total > 0 {
+		return fmt.Errorf("%d messages cannot be received: %+v", stats.Total, stats)
+	}
+	return err
+}
+
+// repeatAllKeys sends every acknowledged keyed message again.
+func (c *client) repeatAllKeys() error {
+	for some := range slices.Chunk(c.run.ledger.repeatable(c.run.ledger.all()), 100) {
+		if len(c.send(some)) > 0 {
+			return errors.New("the repeat of a send gets no result")
+		}
+	}
+	return nil
+}

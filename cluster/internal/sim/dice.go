@@ -1,0 +1,29 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// dice is a seeded source of randomness that is safe for concurrent use.
+type dice struct {
+	mu     sync.Mutex
+	source *rand.Rand
+}
+
+// newDice returns one of the independent streams of a seed.
+func newDice(seed, stream uint64) *dice { return &dice{source: rand.New(rand.NewPCG(seed, stream))} }
+
+// below returns a number from 0 to n-1.
+func (d *dice) below(n int) int { return int(d.upTo(time.Duration(n))) }
+
+func (d *dice) upTo(limit time.Duration) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Duration(d.source.Int64N(int64(limit)))
+}
+
+func (d *dice) oneIn(n int) bool { return d.below(n) == 0 }
+
+func oneOf[T any](d *dice, choices ...T) T { return choices[d.below(len(choices))] }

@@ -1,0 +1,133 @@
+package sim
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft-wal/types"
+)
+
+// sectorBytes is how much a disk writes atomically.
+const sectorBytes = 512
+
+// disk stands between one process and the files of its log. The files are real, but an fsync takes
+// virtual time, and until it has ended a power loss can undo a write.
+type disk struct {
+	types.VFS
+	process *process
+	syncing gate // held during an fsync
+
+	mu       sync.Mutex
+	unsynced []*write
+}
+
+// write records what a write that is not fsynced yet has overwritten.
+type write struct {
+	file     string
+	offset   int64
+	old      []byte
+	messages []string // the names of those in the new bytes
+}
+
+func (d *disk) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	if d.process.machine.conditions().noSpace {
+		return nil, syscall.ENOSPC
+	}
+	f, err := d.VFS.Create(dir, name, size)
+	return &file{f, d, name}, err
+}
+
+func (d *disk) OpenWriter(dir, name string) (types.WritableFile, error) {
+	f, err := d.VFS.OpenWriter(dir, name)
+	return &file{f, d, name}, err
+}
+
+// pageCache returns the writes that are not fsynced yet, the oldest first.
+func (d *disk) pageCache() []*write {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.unsynced)
+}
+
+type file struct {
+	types.WritableFile
+	disk *disk
+	name string
+}
+
+func (f *file) WriteAt(b []byte, offset int64) (int, error) {
+	if f.disk.process.machine.conditions().noSpace {
+		return 0, syscall.ENOSPC
+	}
+	w := &write{f.name, offset, make([]byte, len(b)), messagesIn(b)}
+	if _, err := f.ReadAt(w.old, offset); err != nil && err != io.EOF {
+		return 0, err
+	}
+	f.disk.mu.Lock()
+	f.disk.unsynced = append(f.disk.unsynced, w)
+	f.disk.mu.Unlock()
+	return f.WritableFile.WriteAt(b, offset)
+}
+
+func (f *file) Sync() error {
+	d := f.disk
+	covered := slices.DeleteFunc(d.pageCache(), func(w *write) bool { return w.file != f.name })
+	d.syncing.enter()
+	defer d.syncing.leave()
+	d.process.emit(eventWrite)
+	if d.process.awaitDisk(); !d.process.alive() {
+		return nil
+	}
+	d.mu.Lock()
+	d.unsynced = slices.DeleteFunc(d.unsynced, func(w *write) bool { return slices.Contains(covered, w) })
+	d.mu.Unlock()
+	for _, w := range covered {
+		d.process.machine.run.ledger.fsynced(d.process.machine.name, w.messages)
+	}
+	d.process.emit(eventFsync)
+	return nil
+}
+
+// awaitIdle returns when no fsync is in progress, not even one that a write has just put off.
+func (d *disk) awaitIdle() {
+	time.Sleep(time.Nanosecond)
+	d.syncing.enter()
+	d.syncing.leave()
+}
+
+// losePower undoes writes in a log directory. Either all of them are lost, or a random choice of
+// their sectors.
+func losePower(logDir string, unsynced []*write, d *dice) error {
+	torn := d.oneIn(2)
+	for _, w := range slices.Backward(unsynced) {
+		f, err := os.OpenFile(filepath.Join(logDir, w.file), os.O_WRONLY, 0)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		for old, offset := w.old, w.offset; len(old) > 0 && err == nil; {
+			n := min(len(old), sectorBytes-int(offset%sectorBytes))
+			if !torn || d.oneIn(2) {
+				_, err = f.WriteAt(old[:n], offset)
+			}
+			old, offset = old[n:], offset+int64(n)
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// gate is a lock that lets virtual time pass while a goroutine waits for it, unlike a mutex.
+type gate chan struct{}
+
+func newGate() gate   { return make(gate, 1) }
+func (g gate) enter() { g <- struct{}{} }
+func (g gate) leave() { <-g }

@@ -1,0 +1,22 @@
+// Package sim runs whole clusters of real nodes in virtual time, injects faults, and checks the
+// guarantees. DESIGN.md explains how to use it and what it does not cover.
+//
+// A run follows a [Schedule], which is either written by hand or generated from a seed:
+//
+//	schedule.go, generate.go  what happens in a run
+//	steps.go, events.go       the meaning of each step, and the moments that a step can wait for
+//	network.go, disk.go       what the nodes use instead of sockets and fsync
+//	machine.go                starting, stopping and crashing a node
+//	clients.go, ledger.go     the workload, and the safety rules that its results must obey
+//	recovery.go               the liveness rules
+//	run.go, execute.go        one run, and the process that contains it
+//
+// These invariants keep virtual time moving and the verdicts sound:
+//
+//   - Only the goroutine that follows the schedule changes machines or calls synctest.Wait.
+//   - No goroutine sleeps while another waits for a mutex that it holds, because time stands still
+//     while any goroutine waits for a mutex.
+//   - A crashed process cannot reach the network, the disk of its successor or a client.
+//   - The schedule breaks no assumption of the product: a quorum keeps its data, and at most one
+//     clock is wrong. A step that would break one does nothing.
+package sim

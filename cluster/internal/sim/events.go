@@ -1,0 +1,144 @@
+package sim
+
+import (
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// event is a moment in a node's life that a schedule can wait for.
+type event string
+
+const (
+	eventAck      event = "ack"      // A client of the node has received the acknowledgement of a send.
+	eventWrite    event = "write"    // The node has written to its log, and the fsync begins.
+	eventFsync    event = "fsync"    // That fsync has ended, and no other node knows yet.
+	eventVote     event = "vote"     // The node has stored a vote, for itself or another.
+	eventTerm     event = "term"     // It has stored the first entry of a leader's term.
+	eventConfig   event = "config"   // It has stored a configuration entry.
+	eventSnapshot event = "snapshot" // It has restored a snapshot from the leader.
+	eventTruncate event = "truncate" // It has removed the end of its log.
+	eventCompact  event = "compact"  // It has removed the beginning of its log.
+)
+
+var events = []event{eventAck, eventWrite, eventFsync, eventVote, eventTerm, eventConfig, eventSnapshot, eventTruncate, eventCompact}
+
+// trigger is the event that the schedule is waiting for.
+type trigger struct {
+	event    event
+	machines []*machine
+	fired    chan *machine
+}
+
+// emit reports an event. If the schedule is waiting for it, the caller stands still until the
+// following steps have been taken, so their faults strike at exactly this moment.
+func (p *process) emit(e event) {
+	r := p.machine.run
+	t := r.trigger.Load()
+	if t != nil && t.event == e && slices.Contains(t.machines, p.machine) && p.alive() && r.trigger.CompareAndSwap(t, nil) {
+		t.fired <- p.machine
+		time.Sleep(time.Nanosecond)
+	}
+}
+
+// await waits for an event at one of the machines, and returns that one, or nil after the timeout.
+func await(slot *atomic.Pointer[trigger], e event, machines []*machine, timeout time.Duration) *machine {
+	t := &trigger{e, machines, make(chan *machine, 1)}
+	slot.Store(t)
+	defer slot.Store(nil)
+	select {
+	case m := <-t.fired:
+		return m
+	case <-time.After(timeout):
+		return nil
+	}
+}
+
+// observedLog emits the events of the log. It also keeps two callers from meeting at the WAL's
+// mutex, which the WAL holds during an fsync.
+type observedLog struct {
+	storage.LogStore
+	process *process
+	writing gate
+}
+
+func (l *observedLog) IsMonotonic() bool { return true }
+
+func (l *observedLog) StoreLogs(entries []*raft.Log) error {
+	l.writing.enter()
+	err := l.LogStore.StoreLogs(entries)
+	l.writing.leave()
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		switch e.Type {
+		case raft.LogConfiguration:
+			l.process.emit(eventConfig)
+		case raft.LogNoop:
+			l.process.emit(eventTerm)
+		}
+	}
+	return nil
+}
+
+func (l *observedLog) DeleteRange(first, last uint64) error {
+	l.writing.enter()
+	defer l.writing.leave()
+	l.process.disk.awaitIdle()
+	e := eventCompact
+	if end, _ := l.LastIndex(); last >= end {
+		e = eventTruncate
+	}
+	defer l.process.emit(e)
+	return l.LogStore.DeleteRange(first, last)
+}
+
+func (l *observedLog) Close() error {
+	l.writing.enter()
+	defer l.writing.leave()
+	l.process.disk.awaitIdle()
+	return l.LogStore.Close()
+}
+
+// observedVotes makes a vote take as long as an fsync, and emits it.
+type observedVotes struct {
+	raft.StableStore
+	process *process
+}
+
+func (v observedVotes) Set(key, value []byte) error {
+	if string(key) == "LastVoteCand" {
+		v.process.awaitDisk()
+		defer v.process.emit(eventVote)
+	}
+	return v.StableStore.Set(key, value)
+}
+
+// observedFSM slows the state machine down, and emits restored snapshots.
+type observedFSM struct {
+	raft.ConfigurationStore
+	process  *process
+	restores int
+}
+
+// maxRestores ends a snapshot loop early. On a fast network, a simulated minute of it would take long.
+const maxRestores = 200
+
+func (f *observedFSM) Apply(entry *raft.Log) any {
+	f.process.sleep(f.process.machine.conditions().apply)
+	return f.ConfigurationStore.Apply(entry)
+}
+
+func (f *observedFSM) Restore(from io.ReadCloser) error {
+	if f.restores++; f.restores > maxRestores {
+		f.process.machine.run.violate(ruleProgress, "%s has installed %d snapshots", f.process.machine.name, f.restores)
+	}
+	defer f.process.emit(eventSnapshot)
+	return f.ConfigurationStore.Restore(from)
+}

@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/pprof"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Each run has a process of its own. A node's panic then ends only that run, and the goroutines that
+// Raft leaves behind do not matter.
+
+// dirVariable tells a process to simulate the schedule on its standard input, in that directory.
+const dirVariable = "SPOOLRAFT_SIMULATE_IN"
+
+// hangTime is how long one simulated second may take in real time.
+const hangTime = time.Minute
+
+// Execute runs a schedule in a copy of this program, whose main function must call [Serve] first.
+// An error means that there is no verdict.
+func Execute(ctx context.Context, s Schedule) (r Report, err error) {
+	program, err := os.Executable()
+	if err != nil {
+		return r, err
+	}
+	dir, err := os.MkdirTemp("/dev/shm", "spoolraft-sim-") // In memory, a real fsync costs nothing.
+	if err != nil {
+		if dir, err = os.MkdirTemp("", "spoolraft-sim-"); err != nil {
+			return r, err
+		}
+	}
+	defer os.RemoveAll(dir)
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, program)
+	cmd.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", "GORACE=halt_on_error=1 atexit_sleep_ms=0")
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
+	if err := cmd.Run(); ctx.Err() != nil {
+		return r, ctx.Err()
+	} else if cmd.ProcessState == nil {
+		return r, err
+	}
+	if json.Unmarshal(stdout.Bytes(), &r) != nil {
+		firstLine, _, _ := strings.Cut(strings.TrimLeft(stderr.String(), "=\n"), "\n")
+		r.Rule, r.Violation = string(ruleCrash), fmt.Sprintf("%v: %s", cmd.ProcessState, firstLine)
+	}
+	r.CPU = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	if r.Rule != "" {
+		log, _ := os.ReadFile(filepath.Join(dir, "log")) // The process may have ended before it had one.
+		r.Log = string(log) + stderr.String()
+	}
+	return r, nil
+}
+
+// Serve does the work of a process that [Execute] has started, and exits. In any other process it
+// returns at once.
+func Serve() {
+	dir := os.Getenv(dirVariable)
+	if dir == "" {
+		return
+	}
+	text, err := io.ReadAll(os.Stdin)
+	check(err)
+	s, err := Parse(string(text))
+	check(err)
+	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	check(err)
+	var seconds atomic.Int64
+	go exitIfHung(&seconds)
+	// Virtual time is only available to tests, so the run poses as one.
+	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "simulation", F: func(t *testing.T) {
+		synctest.Test(t, func(*testing.T) { exit(simulate(s, dir, log, func() { seconds.Add(1) })) })
+	}}}, nil, nil)
+}
+
+// exitIfHung runs in real time, and prints all goroutines if virtual time stands still.
+func exitIfHung(seconds *atomic.Int64) {
+	for before := int64(-1); seconds.Load() != before; time.Sleep(hangTime) {
+		before = seconds.Load()
+	}
+	check(pprof.Lookup("goroutine").WriteTo(os.Stderr, 2))
+	exit(Report{Rule: string(ruleHang), Violation: "virtual time stands still; look for a goroutine that runs or waits for a mutex"})
+}
+
+func exit(r Report) {
+	check(json.NewEncoder(os.Stdout).Encode(r))
+	os.Exit(0)
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// Describe explains a failed run, with its schedule and its log.
+func Describe(s Schedule, r Report) string {
+	return fmt.Sprintf("%s\nSchedule:\n%v\nSeed %d breaks the rule %q: %s\n", r.Log, s, s.Seed, r.Rule, r.Violation)
+}

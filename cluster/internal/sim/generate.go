@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// plannedTime is about how long the waits of a generated schedule last together.
+const plannedTime = 70 * time.Second
+
+// Generate returns the schedule of a seed.
+//
+// A schedule consists of rounds that each end with a check. A round has up to three blows, whose
+// faults last until its end. A blow waits for a moment, and then strikes with one or two faults.
+// Each seed uses only some kinds of moments and faults, because a run with all of them would rarely
+// repeat one often enough to get far ("swarm testing", Groce et al., 2012).
+func Generate(seed uint64) Schedule {
+	d := newDice(seed, 0)
+	g := &generator{dice: d, moments: someOf(d, moments), faults: someOf(d, faults)}
+	g.Setup = Setup{
+		Seed: seed, Voters: oneOf(d, 1, 2, 3, 3, 3, 3, 4, 5, 5),
+		Link:      oneOf(d, 50*time.Microsecond, time.Millisecond, 5*time.Millisecond, 15*time.Millisecond),
+		Fsync:     oneOf(d, 200*time.Microsecond, 2*time.Millisecond, 20*time.Millisecond),
+		Producers: 1 + d.below(3), Consumers: d.below(3), Think: oneOf(d, 150*time.Millisecond, 400*time.Millisecond),
+		Payload: oneOf(d, 50, 500, 3000), Spill: oneOf[int64](d, 0, 0, 16<<10),
+	}
+	for g.planned < plannedTime {
+		g.round()
+	}
+	return g.Schedule
+}
+
+// someOf returns at least one of the choices, and often few.
+func someOf[T any](d *dice, choices []T) (some []T) {
+	for odds := 2 + d.below(4); len(some) == 0; {
+		for _, c := range choices {
+			if d.oneIn(odds) {
+				some = append(some, c)
+			}
+		}
+	}
+	return some
+}
+
+type generator struct {
+	Schedule
+	*dice
+	moments, faults []func(*generator)
+	planned         time.Duration
+}
+
+// write appends steps, which are separated by semicolons.
+func (g *generator) write(format string, args ...any) {
+	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), ";") {
+		step, err := parseStep(strings.Fields(line))
+		if err != nil {
+			panic(fmt.Sprintf("the generated step %q is invalid: %v", line, err))
+		}
+		if g.Steps = append(g.Steps, step); step.Verb == "wait" {
+			g.planned += step.Duration
+		}
+	}
+}
+
+// span returns a duration below one of the limits.
+func (g *generator) span(limits ...time.Duration) time.Duration {
+	return time.Millisecond + g.upTo(oneOf(g.dice, limits...)).Truncate(time.Millisecond)
+}
+
+func (g *generator) pick(choices ...string) string { return oneOf(g.dice, choices...) }
+
+// victim is most often the node at which the moment has happened.
+func (g *generator) victim() string { return g.pick("it", "it", "it", "leader", "follower", "others") }
+
+func (g *generator) round() {
+	g.write("wait %v", g.span(time.Second))
+	for range 1 + g.below(3) {
+		oneOf(g.dice, g.moments...)(g)
+		for range 1 + g.below(2) {
+			oneOf(g.dice, g.faults...)(g)
+		}
+		g.write("wait %v", g.span(50*time.Millisecond, time.Second, 4*time.Second, 8*time.Second))
+	}
+	if g.oneIn(10) {
+		g.write("wait %v", stuckTime+g.span(8*time.Second))
+	}
+	g.write("heal; wait %v; check", g.span(50*time.Millisecond, 2*time.Second))
+	if g.planned += 2 * time.Second; g.oneIn(2) {
+		g.write("transfer follower")
+	}
+}
+
+// moments each bring about an event and wait for it.
+var moments = []func(*generator){
+	func(g *generator) { g.write("await ack %s 2s", g.pick("any", "follower")) },
+	func(g *generator) {
+		g.write("await %s %s 2s", g.pick("write", "fsync"), g.pick("leader", "follower"))
+	},
+	func(g *generator) { // an election
+		g.write("%s", g.pick("kill leader; start it", "isolate leader", "transfer follower"))
+		g.write("await %s any 4s", g.pick("vote", "term"))
+	},
+	func(g *generator) { // a change of membership
+		g.write("%s", g.pick("add", "add", "remove any", "remove leader", "replace any"))
+		for range 1 + g.below(4) {
+			g.write("await config any 3s")
+		}
+		g.planned += 2 * time.Second
+	},
+	func(g *generator) { // A follower misses so much that it needs a snapshot.
+		g.write("%s follower; flood; heal; await snapshot it 4s", g.pick("kill", "isolate"))
+		g.planned += 10 * time.Second
+		if !g.oneIn(3) {
+			g.write("await %s it 1s", g.pick("write", "fsync"))
+		}
+	},
+	func(g *generator) { // A deposed leader learns that its last entries do not count.
+		g.write("await write leader 2s; isolate it; wait %v; heal; await truncate it 3s", 2*time.Second+g.span(3*time.Second))
+	},
+	func(g *generator) { // A node restarts with a write in its page cache, and the others need it for a quorum.
+		g.write("slow-disk follower 4s; await write others 2s; kill it; start it; await ack any 1s")
+	},
+	func(g *generator) { g.write("await compact any 5s"); g.planned += 3 * time.Second },
+}
+
+// faults each strike once.
+var faults = []func(*generator){
+	func(g *generator) { g.write("%s %s", g.pick("kill", "power"), g.victim()) },
+	func(g *generator) { g.write("%s it; start it", g.pick("kill", "power", "stop")) },
+	func(g *generator) { // The power fails everywhere, and the nodes that return first must have everything.
+		g.write("isolate %s; power all; start all; wait %v", g.pick("leader", "leader", "it"), 2*time.Second+g.span(3*time.Second))
+	},
+	func(g *generator) { g.write("stop %s", g.victim()) },
+	func(g *generator) { g.write("isolate %s", g.victim()) },
+	func(g *generator) {
+		g.write("cut %s", g.pick("it others", "others it", "it any", "leader follower", "follower leader"))
+	},
+	func(g *generator) { g.write("reset %s", g.victim()) },
+	func(g *generator) { g.write("delay %s %v", g.victim(), g.span(100*time.Millisecond, 2*time.Second)) },
+	func(g *generator) {
+		g.write("slow-disk %s %v", g.victim(), g.span(50*time.Millisecond, time.Second, 20*time.Second))
+	},
+	func(g *generator) {
+		g.write("slow-apply %s %v", g.pick("leader", g.victim()), g.span(30*time.Millisecond, 500*time.Millisecond))
+	},
+	func(g *generator) { g.write("%s %s", g.pick("fill-disk", "fill-quota"), g.victim()) },
+	func(g *generator) {
+		g.write("clock %s %s", g.victim(), g.pick("-1h", "-20s", "-3s", "3s", "20s", "1h"))
+	},
+	func(g *generator) { g.write("transfer %s", g.pick("it", "any")) },
+	func(g *generator) {
+		g.write("%s", g.pick("add", "remove it", "remove any", "replace it", "replace any"))
+	},
+}

@@ -1,0 +1,268 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// maxTimeError is how far log time may be from the true time while one clock is wrong. Clocks
+// within five seconds count as agreeing, and log time never goes back.
+const maxTimeError = 10 * time.Second
+
+// ledger records what the clients have seen, and holds each result against all earlier ones. Of
+// the nodes it knows only which have fsynced a message.
+type ledger struct {
+	violate func(broken rule, format string, args ...any)
+
+	mu       sync.Mutex
+	messages []*message
+	byName   map[string]*message
+	byID     map[fsm.MessageID]*message
+	seen     counts // the least that any read from now on must report
+	voters   int    // the least that the cluster can have now
+	acks     uint64 // that clients know to have succeeded
+}
+
+// counts are the totals of the queue. Messages are numbered from 1, so an id proves a total too.
+type counts struct{ added, acked uint64 }
+
+// message is sent by one client, which makes one attempt at a time.
+type message struct {
+	name, payload string
+	keyed         bool
+
+	id           fsm.MessageID // zero until a response or a delivery reveals it
+	acknowledged bool
+	uncertain    bool     // An attempt had an unknown outcome.
+	refused      bool     // Its only attempt was refused.
+	fsyncedOn    []string // machines
+	leases       []*lease
+}
+
+// lease is one delivery of a message.
+type lease struct {
+	message         *message
+	moves           uint32 // orders the leases of a message
+	fromMs, untilMs int64  // in log time
+	released        bool   // The client may have ended it early.
+	acked           bool
+}
+
+func newLedger(violate func(rule, string, ...any)) *ledger {
+	return &ledger{violate: violate, byName: map[string]*message{}, byID: map[fsm.MessageID]*message{}}
+}
+
+// newMessage returns a message whose payload is its name in angle brackets, and then its name repeated.
+func (l *ledger) newMessage(size int, keyed bool) *message {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	name := fmt.Sprintf("m%d", len(l.messages))
+	m := &message{name: name, payload: "<" + name + ">" + strings.Repeat(name, size/len(name)), keyed: keyed}
+	l.messages, l.byName[name] = append(l.messages, m), m
+	return m
+}
+
+// messagesIn returns the names of the messages whose payloads begin in b.
+func messagesIn(b []byte) (names []string) {
+	for _, part := range bytes.Split(b, []byte("<m"))[1:] {
+		if number, _, ok := bytes.Cut(part[:min(len(part), 10)], []byte(">")); ok {
+			names = append(names, "m"+string(number))
+		}
+	}
+	return names
+}
+
+func (l *ledger) fsynced(machine string, names []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range names {
+		if m := l.byName[name]; m != nil && !slices.Contains(m.fsyncedOn, machine) {
+			m.fsyncedOn = append(m.fsyncedOn, machine)
+		}
+	}
+}
+
+func (l *ledger) expectVoters(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.voters = n
+}
+
+// acknowledge records that a client was told that a message is stored.
+func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
+	if !m.acknowledged && len(m.fsyncedOn) <= l.voters/2 {
+		l.violate(ruleFsync, "%s was acknowledged when %v of at least %d voters had fsynced it", m.name, m.fsyncedOn, l.voters)
+	}
+	l.identify(m, id)
+	m.acknowledged = true
+}
+
+// known returns what any request that begins now must take into account.
+func (l *ledger) known() counts {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.seen
+}
+
+// sent records an attempt that began when before was known. It reports whether the message is
+// keyed and may be stored, but the attempt did not tell.
+func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first := !m.acknowledged && !m.uncertain
+	switch code := out.Result.Code; {
+	case errors.Is(out.Err, fsm.ErrUnknown):
+		m.uncertain = true
+	case out.Err == nil && code == fsm.CodeOK:
+		if m.acknowledged {
+			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.id, out.Result.ID)
+		} else if out.Result.ID.Message <= before.added {
+			l.violate(ruleMessages, "%s got the id %v, although %d messages had been stored before it was sent", m.name, out.Result.ID, before.added)
+		}
+		l.acknowledge(m, out.Result.ID)
+		return false
+	case out.Err == nil && code == fsm.CodeDuplicate:
+		if first {
+			l.violate(ruleKeys, "the first send of %s was called a duplicate of %v", m.name, out.Result.ID)
+		}
+		l.acknowledge(m, out.Result.ID)
+		return false
+	case out.Err == nil && code == fsm.CodeDedupInFlight:
+		if !m.uncertain {
+			l.violate(ruleKeys, "the key of %s is said to be in flight, but all its sends have had their responses", m.name)
+		}
+	case out.Err == nil && (code != fsm.CodeSpoolFull || m.acknowledged):
+		l.violate(ruleMessages, "a send of %s got code %d (acknowledged before: %v)", m.name, code, m.acknowledged)
+	case first:
+		m.refused = true
+		l.checkAbsent(m)
+	}
+	return m.keyed && !m.refused
+}
+
+// identify requires messages and ids to correspond one to one.
+func (l *ledger) identify(m *message, id fsm.MessageID) {
+	if other := l.byID[id]; other != nil && other != m {
+		l.violate(ruleMessages, "%s and %s both have the id %v", other.name, m.name, id)
+	}
+	if m.id == (fsm.MessageID{}) {
+		m.id = id
+	} else if m.id != id {
+		l.violate(ruleKeys, "%s has the ids %v and %v", m.name, m.id, id)
+	}
+	l.byID[id], l.seen.added = m, max(l.seen.added, id.Message)
+}
+
+func (l *ledger) checkAbsent(m *message) {
+	if m.refused && len(m.leases) > 0 {
+		l.violate(ruleMessages, "%s was refused, but it was delivered as %v", m.name, m.id)
+	}
+}
+
+// read records a read that began when before was known.
+func (l *ledger) read(node string, before, got counts) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if got.added < before.added || got.acked < before.acked || got.added > uint64(len(l.messages)) {
+		l.violate(ruleReads, "a read at %s returned %+v, after clients had seen %+v of %d messages", node, got, before, len(l.messages))
+	}
+	l.seen = counts{max(l.seen.added, got.added), max(l.seen.acked, got.acked)}
+}
+
+// granted records the result of a receive that lasted from begun to ended.
+func (l *ledger) granted(r fsm.Result, begun, ended time.Time) (leases []*lease) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at := time.UnixMilli(r.AtMs); at.Before(begun.Add(-maxTimeError)) || at.After(ended.Add(maxTimeError)) {
+		l.violate(ruleTime, "a receive at %v has the log time %v", ended.UTC(), at.UTC())
+	}
+	for _, d := range r.Deliveries {
+		name, _, _ := strings.Cut(strings.TrimPrefix(d.Payload, "<"), ">")
+		m := l.byName[name]
+		if m == nil || m.payload != d.Payload {
+			l.violate(ruleMessages, "%v was delivered with a payload that no client sent: %.40q", d.ID, d.Payload)
+			continue
+		}
+		l.identify(m, d.ID)
+		granted := &lease{message: m, moves: d.Moves, fromMs: r.AtMs, untilMs: d.LeaseExpiresAtMs}
+		m.leases, leases = append(m.leases, granted), append(leases, granted)
+		l.checkAbsent(m)
+		l.checkLeases(m)
+	}
+	return leases
+}
+
+func (l *ledger) checkLeases(m *message) {
+	slices.SortFunc(m.leases, func(a, b *lease) int { return int(a.moves) - int(b.moves) })
+	for i := 1; i < len(m.leases); i++ {
+		switch a, b := m.leases[i-1], m.leases[i]; {
+		case a.acked:
+			l.violate(ruleLeases, "%s was delivered again after its ack", m.name)
+		case a.moves == b.moves || !a.released && b.fromMs < a.untilMs:
+			l.violate(ruleLeases, "%s was leased until %d ms, and again from %d ms", m.name, a.untilMs, b.fromMs)
+		}
+	}
+}
+
+// releasing records that a client is about to release leases.
+func (l *ledger) releasing(leases []*lease) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, released := range leases {
+		released.released = true
+	}
+}
+
+func (l *ledger) acked(acked *lease) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	acked.acked = true
+	l.acks++
+	l.seen.acked = max(l.seen.acked, l.acks)
+	l.checkLeases(acked.message)
+}
+
+// close is called after the queue has been drained.
+func (l *ledger) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.messages {
+		if m.acknowledged && len(m.leases) == 0 {
+			l.violate(ruleMessages, "%s was acknowledged as %v, but never delivered", m.name, m.id)
+		}
+	}
+	if uint64(len(l.byID)) != l.seen.added {
+		l.violate(ruleMessages, "the queue has stored %d messages, but %d were delivered", l.seen.added, len(l.byID))
+	}
+}
+
+func (l *ledger) all() []*message {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.messages)
+}
+
+// repeatable returns those of the messages that are keyed and acknowledged.
+func (l *ledger) repeatable(messages []*message) []*message {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(messages), func(m *message) bool { return !m.keyed || !m.acknowledged })
+}
+
+func (l *ledger) acknowledgedCount() (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.messages {
+		if m.acknowledged {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,283 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster"
+	"github.com/spoolraft/spoolraft/cluster/internal/seam"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// A node has its production timeouts. Only these sizes are smaller, so that a run has snapshots and
+// new log files within seconds.
+const (
+	snapshotBytes = 16 << 10
+	segmentBytes  = 64 << 10
+)
+
+// shutdownTimeout is how long a node may take to stop.
+const shutdownTimeout = time.Minute
+
+// role is a machine's place in the cluster. Every check ends with voters and spares only.
+type role int
+
+const (
+	spare     role = iota // It has no data directory.
+	voter                 // It was a voter at the last check.
+	joining               // It has started on an empty directory.
+	replacing             // It was a voter, and has lost its directory.
+	leaving               // It was a voter, and an operator has asked to remove it.
+)
+
+// conditions are the lasting faults of a machine.
+type conditions struct {
+	fsync, apply time.Duration // added to each
+	clock        time.Duration // how far the wall clock is ahead
+	noSpace      bool          // Writes to the log fail.
+	looksFull    bool          // The file system reports no free space.
+}
+
+// machine has a data directory, on which one process after another runs a node.
+type machine struct {
+	run  *run
+	name string
+	role role
+
+	dir      string
+	unsynced []*write // what the last process left in the page cache
+	last     *process // It may have ended.
+
+	current atomic.Pointer[process] // the one that clients can reach
+	faults  atomic.Pointer[conditions]
+}
+
+func (m *machine) conditions() conditions { return *m.faults.Load() }
+
+func (m *machine) afflict(change func(*conditions)) {
+	c := m.conditions()
+	change(&c)
+	m.faults.Store(&c)
+}
+
+// running returns the machine's process, or nil.
+func (m *machine) running() *process {
+	if p := m.current.Load(); p != nil && p.alive() {
+		return p
+	}
+	return nil
+}
+
+// process is one start of a node.
+type process struct {
+	*cluster.Node
+	machine *machine
+	host    *host
+	disk    *disk
+
+	ended   chan struct{}
+	endOnce sync.Once
+}
+
+func (p *process) alive() bool {
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// end cuts the process off from the network and its clients.
+func (p *process) end(powerLoss bool) {
+	p.host.end(powerLoss)
+	p.endOnce.Do(func() { close(p.ended) })
+}
+
+// sleep returns early if the process ends, so that nothing holds up its removal.
+func (p *process) sleep(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-p.ended:
+	}
+}
+
+// awaitDisk takes as long as an fsync.
+func (p *process) awaitDisk() {
+	r := p.machine.run
+	p.sleep(r.Fsync/2 + r.dice.upTo(r.Fsync) + p.machine.conditions().fsync)
+}
+
+// Write implements io.Writer for the node's log, which ends with the process.
+func (p *process) Write(line []byte) (int, error) {
+	if !p.alive() {
+		return len(line), nil
+	}
+	return p.machine.run.logFile.Write(line)
+}
+
+// start starts a process, unless one is running.
+func (m *machine) start() {
+	if m.role == spare || m.running() != nil {
+		return
+	}
+	m.crash(false) // The last process may have exited by itself.
+	if m.last != nil {
+		m.last.host.reboot()
+	}
+	p := &process{machine: m, host: &host{net: m.run.net, name: m.name}, ended: make(chan struct{})}
+	p.disk = &disk{process: p, syncing: newGate(), unsynced: m.unsynced}
+	var err error
+	p.Node, err = cluster.Start(seam.With(context.Background(), p.hooks()), p.config())
+	m.last, m.unsynced = p, p.disk.pageCache()
+	if err != nil {
+		p.end(false)
+		m.judgeExit(err, "does not start")
+		return
+	}
+	m.current.Store(p)
+	go func() {
+		select {
+		case err := <-p.Failed():
+			if p.alive() {
+				p.end(false)
+				m.judgeExit(err, "has exited")
+			}
+		case <-p.ended:
+		}
+	}()
+}
+
+// judgeExit accepts only the errors after which the manual says to start the node again, and
+// that of a node that was removed on request.
+func (m *machine) judgeExit(err error, what string) {
+	m.run.log.Info(m.name+" "+what, "error", err)
+	_, retired := errors.AsType[storage.Retirement](err)
+	removed := errors.Is(err, cluster.ErrRemoved) && !retired && m.run.removalAsked(m)
+	if !removed && !strings.Contains(err.Error(), "start the node again") {
+		m.run.violate(ruleRestart, "%s %s: %v", m.name, what, err)
+	}
+}
+
+func (p *process) config() cluster.Config {
+	m, r := p.machine, p.machine.run
+	c := cluster.Config{
+		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
+		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
+		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
+		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
+	}
+	if r.checks > 0 {
+		c.Expect = maxMachines // A new node must not bootstrap a cluster of its own.
+	}
+	if r.Spill > 0 {
+		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // Payloads get an eighth.
+	}
+	return c
+}
+
+func (p *process) hooks() *seam.Hooks {
+	return &seam.Hooks{
+		Storage: func(t *storage.Tuning) {
+			p.disk.VFS, t.Files = t.Files, p.disk
+			t.WrapLog = func(l storage.LogStore) storage.LogStore { return &observedLog{l, p, newGate()} }
+			t.WrapVotes = func(s raft.StableStore) raft.StableStore { return observedVotes{s, p} }
+			t.ProbeDisk = func(*os.File) error { p.awaitDisk(); return nil }
+		},
+		DiskSpace: func(string) (free, size uint64, err error) {
+			if p.machine.conditions().looksFull {
+				return 0, 1 << 41, nil
+			}
+			return 1 << 40, 1 << 41, nil
+		},
+		WrapFSM: func(f raft.ConfigurationStore) raft.ConfigurationStore { return &observedFSM{f, p, 0} },
+	}
+}
+
+// stop shuts the process down gracefully.
+func (m *machine) stop() {
+	if p := m.running(); p != nil {
+		if err := p.shutdown(); err != nil {
+			m.run.violate(ruleRestart, "%s does not stop: %v", m.name, err)
+		}
+	}
+	m.crash(false)
+}
+
+func (p *process) shutdown() error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	return p.Shutdown(ctx)
+}
+
+// crash ends the process at once, and with powerLoss also empties the page cache. Goroutines
+// cannot be killed, so the node shuts down unseen while the machine continues with a copy of its
+// data directory.
+func (m *machine) crash(powerLoss bool) {
+	if p := m.current.Load(); p != nil {
+		synctest.Wait()
+		old := m.dir
+		m.dir, m.unsynced = m.run.newDir(m.name), p.disk.pageCache()
+		m.run.must(copyDir(m.dir, old))
+		m.current.Store(nil)
+		p.end(powerLoss)
+		go func() {
+			if p.shutdown() == nil {
+				_ = os.RemoveAll(old) // The run's whole directory is removed later anyway.
+			}
+		}()
+	}
+	if powerLoss && m.last != nil {
+		m.last.host.end(true)
+		m.run.must(losePower(filepath.Join(m.dir, "log"), m.unsynced, m.run.dice))
+		m.unsynced = nil
+	}
+}
+
+// wipe gives the machine an empty data directory and a new role.
+func (m *machine) wipe(r role) {
+	m.crash(false)
+	m.dir, m.unsynced = m.run.newDir(m.name), nil
+	m.become(r)
+}
+
+func (m *machine) become(r role) {
+	m.role = r
+	m.run.ledger.expectVoters(m.run.count(voter))
+}
+
+// copyDir skips a file that disappears meanwhile. The garbage collector removes payload files, and
+// does not stand still with the nodes.
+func copyDir(to, from string) error {
+	return fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return fmt.Errorf("copy %s: %w", from, err)
+		}
+		if entry.IsDir() {
+			return os.MkdirAll(filepath.Join(to, name), 0o700)
+		}
+		data, err := os.ReadFile(filepath.Join(from, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(to, name), data, 0o600)
+	})
+}

@@ -1,0 +1,182 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster"
+)
+
+const (
+	// recoveryTime is how long each stage of a recovery may take after all faults have ended.
+	recoveryTime = time.Minute
+	// stuckTime is how long a follower may be stuck before its leader must know.
+	stuckTime = 10 * time.Second
+)
+
+// check heals all faults and requires the cluster to recover. The clients pause meanwhile, because
+// more traffic could get a stuck node moving by accident.
+func (r *run) check() {
+	if r.settle() {
+		r.clients = startClients(r)
+		r.calm = true
+	}
+}
+
+func (r *run) settle() bool {
+	r.heal()
+	ok := r.pauseClients() &&
+		r.eventually(r.finishRemovals) &&
+		r.eventually(r.ensureQueue) &&
+		r.eventually(r.converged)
+	for _, m := range r.where(func(*machine) bool { return true }) {
+		m.become(voter)
+	}
+	r.checks++
+	return ok
+}
+
+// finish ends a run. Every message must be delivered, and every key must have kept its id.
+func (r *run) finish() {
+	if r.failure.Load() != nil || !r.settle() {
+		return
+	}
+	auditor := &client{run: r, dice: newDice(r.Seed, 3)}
+	if r.eventually(auditor.drain) && r.eventually(auditor.repeatAllKeys) && r.eventually(r.converged) {
+		r.ledger.close()
+	}
+}
+
+// eventually repeats a condition until it holds. Like a supervisor, it restarts the nodes that exit.
+func (r *run) eventually(condition func() error) bool {
+	for end := time.Now().Add(recoveryTime); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
+		for _, m := range r.machines {
+			m.start()
+		}
+		err := condition()
+		if err == nil {
+			return true
+		}
+		if time.Now().After(end) {
+			r.violate(ruleProgress, "%v after all faults ended: %v", recoveryTime, err)
+		}
+	}
+	return false
+}
+
+// pauseClients lets the clients and operators finish their requests, with all retries.
+func (r *run) pauseClients() bool {
+	if r.clients == nil {
+		return true
+	}
+	close(r.clients.stop)
+	done := make(chan struct{})
+	go func(c *clients) {
+		c.running.Wait()
+		r.operators.Wait()
+		close(done)
+	}(r.clients)
+	r.clients = nil
+	return r.eventually(func() error {
+		select {
+		case <-done:
+			return nil
+		default:
+			return errors.New("a client is still retrying a request")
+		}
+	})
+}
+
+// finishRemovals removes the machines that are leaving, and turns them into spares.
+func (r *run) finishRemovals() error {
+	for _, m := range r.where(func(m *machine) bool { return m.role == leaving }) {
+		leader := r.leader()
+		if leader == nil {
+			return errors.New("there is no leader")
+		}
+		err := leader.Remove(context.Background(), m.name, "")
+		if refusal, ok := errors.AsType[*cluster.Refusal](err); err != nil && (!ok || refusal.Reason != cluster.RefusedNotFound) {
+			return fmt.Errorf("%s cannot be removed: %w", m.name, err)
+		}
+		m.wipe(spare)
+		r.removals.Delete(m)
+	}
+	return nil
+}
+
+// converged requires every machine to be a ready voter that has applied all that the leader has.
+func (r *run) converged() error {
+	leader := r.leader()
+	if leader == nil {
+		return errors.New("there is no leader")
+	}
+	want, members := leader.Status(), r.where(func(*machine) bool { return true })
+	for _, m := range members {
+		p := m.running()
+		if p == nil {
+			return fmt.Errorf("%s is down", m.name)
+		}
+		switch got, err := p.Status(), p.Ready(); {
+		case got.AppliedIndex != want.AppliedIndex || got.CommitIndex != want.LastIndex:
+			return fmt.Errorf("%s has applied entry %d and knows of the commit of %d, but the leader has applied %d of %d",
+				m.name, got.AppliedIndex, got.CommitIndex, want.AppliedIndex, want.LastIndex)
+		case got.Hash != want.Hash:
+			r.violate(ruleStates, "%s and %s have different states at index %d", m.name, leader.machine.name, got.AppliedIndex)
+		case err != nil:
+			return fmt.Errorf("%s is not ready: %w", m.name, err)
+		case !slices.Equal(got.Voters, want.Voters):
+			return fmt.Errorf("the voters are %v for %s, but %v for the leader", got.Voters, m.name, want.Voters)
+		}
+	}
+	if o := leader.Overview(context.Background()); o.Well != len(members) || len(o.Members) != len(members) {
+		return fmt.Errorf("%d machines run, but the leader counts %d healthy voters among %+v", len(members), o.Well, o.Members)
+	}
+	return nil
+}
+
+// standstill is a time in which a follower has applied nothing, although its leader is ahead.
+type standstill struct {
+	leader  *process
+	applied uint64
+	since   time.Time
+}
+
+// watchHealth compares the leader's count of healthy voters with the truth, once a second.
+func (r *run) watchHealth(tick func()) {
+	stills := map[*process]standstill{}
+	for ; ; time.Sleep(time.Second) {
+		tick()
+		leader := r.leader()
+		if leader == nil {
+			continue
+		}
+		var stuck []cluster.Status
+		leaderApplied := leader.Status().AppliedIndex
+		for _, p := range r.processes() {
+			s, still := p.Status(), stills[p]
+			if s.AppliedIndex >= leaderApplied {
+				delete(stills, p)
+			} else if still.leader != leader || still.applied != s.AppliedIndex {
+				stills[p] = standstill{leader, s.AppliedIndex, time.Now()}
+			} else if time.Since(still.since) > stuckTime {
+				stuck = append(stuck, s)
+			}
+		}
+		if len(stuck) > 0 {
+			r.checkHealth(leader, stuck)
+		}
+	}
+}
+
+func (r *run) checkHealth(leader *process, stuck []cluster.Status) {
+	o := leader.Overview(context.Background())
+	stuck = slices.DeleteFunc(stuck, func(s cluster.Status) bool {
+		return !slices.ContainsFunc(o.Members, func(m cluster.Member) bool { return m.Instance == s.InstanceID && m.Role == cluster.RoleVoter })
+	})
+	if o.SeenBy == leader.machine.name && o.Well > o.Voters-len(stuck) {
+		r.violate(ruleHealth, "%s has been stuck for %v, but the leader counts %d of %d voters as healthy", stuck[0].NodeID, stuckTime, o.Well, o.Voters)
+	}
+}

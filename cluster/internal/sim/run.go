@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+)
+
+// rule names a guarantee that a run checks.
+type rule string
+
+const (
+	ruleMessages rule = "messages" // Acknowledged messages are delivered intact, and refused ones never.
+	ruleFsync    rule = "fsync"    // A message is fsynced on a quorum before it is acknowledged.
+	ruleKeys     rule = "keys"     // A key is stored once, and keeps its id.
+	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and none follows its ack.
+	ruleReads    rule = "reads"    // Reads and sends are linearizable.
+	ruleTime     rule = "time"     // Log time stays near the true time.
+	ruleStates   rule = "states"   // Nodes have the same state at the same index.
+	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
+	ruleHealth   rule = "health"   // The leader does not count a stuck follower as healthy.
+	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
+	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and does not give up for good.
+	ruleCrash    rule = "crash"    // No node panics.
+	ruleHang     rule = "hang"     // Virtual time passes.
+	ruleSchedule rule = "schedule" // The run can do what its schedule says.
+)
+
+// Report is the result of a run.
+type Report struct {
+	Rule      string // the rule that was broken, or ""
+	Violation string // how it was broken
+
+	Simulated    time.Duration
+	Acknowledged int            // messages
+	Events       map[string]int // how often the schedule waited for each event, and it happened
+
+	CPU time.Duration `json:"-"`
+	Log string        `json:"-"` // of the schedule and all nodes, if a rule was broken
+}
+
+// run is the world of one schedule.
+type run struct {
+	Setup
+	dir     string
+	logFile io.Writer
+	log     *slog.Logger
+	dice    *dice
+	net     *network
+	hub     *discovery.Hub
+	ledger  *ledger
+
+	machines  []*machine
+	trigger   atomic.Pointer[trigger]
+	removals  sync.Map // has the machines whose removal was requested
+	operators sync.WaitGroup
+	failure   atomic.Pointer[violation]
+	failed    chan struct{}
+
+	// Only the goroutine that follows the schedule uses these.
+	clients *clients
+	it      *machine // the subject of the latest step
+	calm    bool     // There has been no fault since the last check.
+	checks  int
+	dirs    int
+	report  Report
+}
+
+type violation struct {
+	rule rule
+	text string
+}
+
+// simulate follows a schedule. It must run in a synctest bubble. It leaves the nodes running, so
+// the process has to end afterwards. It calls tick once per simulated second.
+func simulate(s Schedule, dir string, logFile io.Writer, tick func()) Report {
+	r := &run{
+		Setup: s.Setup, dir: dir, logFile: logFile, log: slog.New(slog.NewTextHandler(logFile, nil)).With("node", "SCHEDULE"),
+		dice: newDice(s.Seed, 1), net: newNetwork(newDice(s.Seed, 2), s.Link), hub: discovery.NewHub(),
+		failed: make(chan struct{}), report: Report{Events: map[string]int{}},
+	}
+	r.ledger = newLedger(r.violate)
+	for i := range maxMachines {
+		m := &machine{run: r, name: fmt.Sprintf("n%d", i+1)}
+		m.faults.Store(new(conditions))
+		if i < s.Voters {
+			m.wipe(joining)
+		}
+		r.machines = append(r.machines, m)
+	}
+	begun := time.Now()
+	go r.watchHealth(tick)
+	r.check()
+	for _, step := range s.Steps {
+		if r.failure.Load() == nil {
+			r.log.Info(step.String())
+			verbs[step.Verb].take(r, step)
+		}
+	}
+	r.finish()
+	if v := r.failure.Load(); v != nil {
+		r.report.Rule, r.report.Violation = string(v.rule), v.text
+	}
+	r.report.Simulated, r.report.Acknowledged = time.Since(begun), r.ledger.acknowledgedCount()
+	return r.report
+}
+
+// violate records the first broken rule, which ends the run.
+func (r *run) violate(broken rule, format string, args ...any) {
+	v := &violation{broken, fmt.Sprintf(format, args...)}
+	if r.failure.CompareAndSwap(nil, v) {
+		r.log.Error("VIOLATION", "rule", broken, "text", v.text)
+		close(r.failed)
+	}
+}
+
+// must ends the run if the simulator itself has failed.
+func (r *run) must(err error) {
+	if err != nil {
+		r.violate(ruleSchedule, "%v", err)
+	}
+}
+
+// wait lets time pass, and reports whether the run continues.
+func (r *run) wait(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-r.failed:
+		return false
+	}
+}
+
+func (r *run) newDir(machine string) string {
+	r.dirs++
+	return filepath.Join(r.dir, fmt.Sprintf("%s-%d", machine, r.dirs))
+}
+
+func (r *run) removalAsked(m *machine) bool {
+	_, asked := r.removals.Load(m)
+	return asked
+}
+
+// where returns the machines that match, except the spares.
+func (r *run) where(match func(*machine) bool) (found []*machine) {
+	for _, m := range r.machines {
+		if m.role != spare && match(m) {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+func (r *run) processes() (running []*process) {
+	for _, m := range r.machines {
+		if p := m.running(); p != nil {
+			running = append(running, p)
+		}
+	}
+	return running
+}
+
+// anyProcess returns nil if all machines are down.
+func (r *run) anyProcess() *process {
+	if running := r.processes(); len(running) > 0 {
+		return oneOf(r.dice, running...)
+	}
+	return nil
+}
+
+// leader returns the serving leader with the highest term, or nil.
+func (r *run) leader() (leader *process) {
+	for _, p := range r.processes() {
+		if p.Leads() && (leader == nil || p.Status().Term > leader.Status().Term) {
+			leader = p
+		}
+	}
+	return leader
+}

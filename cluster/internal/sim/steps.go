@@ -1,0 +1,228 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// verb is a kind of step.
+type verb struct {
+	arguments string
+	take      func(*run, Step)
+}
+
+// verbs are the steps that a schedule can take. DESIGN.md describes them.
+var verbs = map[string]verb{
+	"wait":  {"DURATION", func(r *run, s Step) { r.wait(s.Duration) }},
+	"await": {"EVENT NODES [DURATION]", (*run).await},
+	"flood": {"", func(r *run, _ Step) { r.flood() }},
+	"heal":  {"", func(r *run, _ Step) { r.heal() }},
+	"check": {"", func(r *run, _ Step) { r.check() }},
+
+	"start": {"NODES", each(func(m *machine, _ Step) { m.start() })},
+	"stop":  {"NODES", fault(func(m *machine, _ Step) { m.stop() })},
+	"kill":  {"NODES", fault(func(m *machine, _ Step) { m.crash(false) })},
+	"power": {"NODES", fault(func(m *machine, _ Step) { m.crash(true) })},
+
+	"isolate": {"NODES", (*run).isolate},
+	"cut":     {"NODES NODES", (*run).cut},
+	"reset":   {"NODES", fault(func(m *machine, _ Step) { m.run.net.reset(m.name) })},
+	"delay":   {"NODES DURATION", fault(func(m *machine, s Step) { m.run.net.slowDown(m.name, s.Duration) })},
+
+	"slow-disk":  {"NODES DURATION", condition(func(c *conditions, s Step) { c.fsync = s.Duration })},
+	"slow-apply": {"NODES DURATION", condition(func(c *conditions, s Step) { c.apply = s.Duration })},
+	"fill-disk":  {"NODES", condition(func(c *conditions, _ Step) { c.noSpace, c.looksFull = true, true })},
+	"fill-quota": {"NODES", condition(func(c *conditions, _ Step) { c.noSpace = true })},
+	"clock":      {"NODES DURATION", fault(skewClock)},
+
+	"transfer": {"NODES", each(func(m *machine, _ Step) { m.run.transfer(m) })},
+	"add":      {"", (*run).add},
+	"remove":   {"NODES", fault(remove)},
+	"replace":  {"NODES", fault(replace)},
+}
+
+// each applies a step to each of its machines.
+func each(f func(*machine, Step)) func(*run, Step) {
+	return func(r *run, s Step) {
+		for _, m := range r.aim(s.Targets[0]) {
+			f(m, s)
+		}
+	}
+}
+
+// fault is each for a step after which the cluster may be unavailable.
+func fault(f func(*machine, Step)) func(*run, Step) {
+	return each(func(m *machine, s Step) {
+		m.run.calm = false
+		f(m, s)
+	})
+}
+
+func condition(f func(*conditions, Step)) func(*run, Step) {
+	return fault(func(m *machine, s Step) { m.afflict(func(c *conditions) { f(c, s) }) })
+}
+
+var targetWords = []string{"all", "any", "leader", "follower", "it", "others"}
+
+func validTarget(target string) bool {
+	return slices.Contains(targetWords, target) || len(target) == 2 && target[0] == 'n' && target[1] >= '1' && target[1] < '1'+maxMachines
+}
+
+// resolve returns the machines that a target stands for now. There may be none.
+func (r *run) resolve(target string) []*machine {
+	leader := r.leader()
+	found := r.where(func(m *machine) bool {
+		switch target {
+		case "all", "any":
+			return true
+		case "leader":
+			return leader != nil && m == leader.machine
+		case "follower":
+			return m.running() != nil && m.running() != leader
+		case "it":
+			return m == r.it
+		case "others":
+			return m != r.it
+		}
+		return m.name == target
+	})
+	if (target == "any" || target == "follower") && len(found) > 1 {
+		return []*machine{oneOf(r.dice, found...)}
+	}
+	return found
+}
+
+// aim resolves the first target of a step. If that names a single machine, it becomes "it".
+func (r *run) aim(target string) []*machine {
+	found := r.resolve(target)
+	if len(found) == 1 && target != "others" && target != "all" {
+		r.it = found[0]
+		r.log.Info("it is " + r.it.name)
+	}
+	return found
+}
+
+// await waits for an event. Without a duration, the event must happen.
+func (r *run) await(s Step) {
+	timeout := s.Duration
+	if timeout == 0 {
+		timeout = recoveryTime
+	}
+	var machines []*machine
+	switch s.Targets[0] {
+	case "any":
+		machines = r.machines
+	case "follower":
+		machines = r.where(func(m *machine) bool { return !slices.Contains(r.resolve("leader"), m) })
+	default:
+		machines = r.resolve(s.Targets[0])
+	}
+	if m := await(&r.trigger, s.Event, machines, timeout); m != nil {
+		r.it = m
+		r.report.Events[string(s.Event)]++
+		r.log.Info("it is " + m.name)
+	} else if s.Duration == 0 {
+		r.violate(ruleSchedule, "%q did not happen, so the schedule no longer tests what it was written for", s)
+	}
+}
+
+// isolate cuts some machines off from the rest, in both directions.
+func (r *run) isolate(s Step) {
+	r.calm = false
+	inside := r.aim(s.Targets[0])
+	for _, a := range inside {
+		for _, b := range r.machines {
+			if !slices.Contains(inside, b) {
+				r.net.cut(a.name, b.name)
+				r.net.cut(b.name, a.name)
+			}
+		}
+	}
+}
+
+// cut holds up what the first machines send to the second.
+func (r *run) cut(s Step) {
+	r.calm = false
+	for _, from := range r.resolve(s.Targets[0]) {
+		for _, to := range r.resolve(s.Targets[1]) {
+			r.net.cut(from.name, to.name)
+		}
+	}
+}
+
+// heal ends all faults, and starts the machines that are down.
+func (r *run) heal() {
+	r.net.heal()
+	for _, m := range r.machines {
+		m.faults.Store(new(conditions))
+	}
+	for _, m := range r.machines {
+		m.start()
+	}
+}
+
+func (r *run) count(roles ...role) int {
+	return len(r.where(func(m *machine) bool { return slices.Contains(roles, m.role) }))
+}
+
+func (r *run) hasWrongClock() bool {
+	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.conditions().clock != 0 })
+}
+
+// skewClock makes one clock wrong, unless it could be that of the only voter.
+func skewClock(m *machine, s Step) {
+	if m.run.count(voter) >= 2 && !m.run.hasWrongClock() {
+		m.afflict(func(c *conditions) { c.clock = s.Duration })
+	}
+}
+
+func (r *run) add(Step) {
+	if i := slices.IndexFunc(r.machines, func(m *machine) bool { return m.role == spare }); i >= 0 {
+		r.calm, r.it = false, r.machines[i]
+		r.it.wipe(joining)
+		r.it.start()
+	}
+}
+
+// remove asks a node to remove a voter. The next check repeats that until it has happened.
+func remove(m *machine, _ Step) {
+	r := m.run
+	if left := r.count(voter) - 1; m.role != voter || left <= r.count(replacing) || left < 2 && r.hasWrongClock() {
+		return
+	}
+	m.become(leaving)
+	r.removals.Store(m, true)
+	if p := r.anyProcess(); p != nil {
+		r.operators.Go(func() { r.log.Info("removal of "+m.name, "error", p.Remove(context.Background(), m.name, "")) })
+	}
+}
+
+// replace restarts a voter on an empty directory, if a quorum keeps its data.
+func replace(m *machine, _ Step) {
+	if m.role == voter && m.run.count(voter)-1 > m.run.count(replacing)+1 {
+		m.wipe(replacing)
+		m.start()
+	}
+}
+
+// maxTransferTime is less than the shortest election timeout.
+const maxTransferTime = 700 * time.Millisecond
+
+// transfer moves leadership to a machine. In a calm cluster that must succeed in one election.
+func (r *run) transfer(to *machine) {
+	p := r.anyProcess()
+	switch begun := time.Now(); {
+	case p == nil:
+	case !r.calm:
+		r.operators.Go(func() {
+			_, err := p.Transfer(context.Background(), to.name)
+			r.log.Info("transfer to "+to.name, "error", err)
+		})
+	default:
+		if _, err := p.Transfer(context.Background(), to.name); err != nil || time.Since(begun) > maxTransferTime {
+			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
+		}
+		r.calm = false // The other nodes need a moment to learn of it.
+	}
+}

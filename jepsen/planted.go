@@ -45,7 +45,7 @@ func parsePlanted(args []string, errOut io.Writer) (*planted, error) {
 	f.SetOutput(errOut)
 	only := f.String("only", "", "comma-separated bugs to plant (default: all); see jepsen list")
 	quick := f.Bool("quick", false, "plant only the bugs that are detected within seconds")
-	f.IntVar(&p.tries, "tries", 3, "maximum number of runs per bug")
+	f.IntVar(&p.tries, "tries", 3, "maximum number of harness runs per bug")
 	f.Uint64Var(&p.seed, "seed", 0, "seed of each bug's first run, incremented for each later run (0: the seed in the bug's file)")
 	f.StringVar(&p.out, "out", "", "directory for each run's results (default: a new temporary directory)")
 	if err := f.Parse(args); err != nil {
@@ -86,12 +86,14 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 	fmt.Fprintf(out, "%d bugs, results in %s\n", len(p.bugs), p.out)
 	var all []finding
 	for _, m := range p.bugs {
-		found, err := p.look(ctx, m)
-		if err != nil {
-			return err
+		for _, look := range p.searches(m) {
+			found, err := look(ctx, m)
+			if err != nil {
+				return err
+			}
+			all = append(all, found)
+			fmt.Fprintf(out, "%s: %s\n", m.Name, found.verdict())
 		}
-		all = append(all, found)
-		fmt.Fprintf(out, "%s: %s\n", m.Name, found.verdict())
 	}
 	if err := writeFindings(all, out); err != nil {
 		return err
@@ -100,6 +102,17 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 		return errUnnoticed
 	}
 	return nil
+}
+
+// searches returns the ways in which a bug must be found.
+func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.Mutant) (finding, error)) {
+	if m.Args != nil {
+		all = append(all, p.look)
+	}
+	if m.Rules != nil {
+		all = append(all, p.simulate)
+	}
+	return all
 }
 
 // look makes runs with the bug until it is found.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -146,7 +147,7 @@ func TestBugsHaveGoodRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &planted{out: t.TempDir()}
-	for _, m := range all {
+	for _, m := range slices.DeleteFunc(all, func(m mutant.Mutant) bool { return m.Args == nil }) {
 		o, err := p.options(m, 0)
 		if err != nil {
 			t.Error(err)
@@ -178,5 +179,17 @@ func TestFindingsTellFoundFromNot(t *testing.T) {
 	var out bytes.Buffer
 	if err := writeFindings([]finding{f, {bug: mutant.Mutant{Name: "other"}}}, &out); err != nil || !strings.Contains(out.String(), "NOT FOUND") {
 		t.Errorf("%v, table:\n%s", err, out.String())
+	}
+}
+
+func TestTheSimulatorMustBreakANamedRule(t *testing.T) {
+	const out = "a log\nFAILED seed=7 rule=reads cpu=2.5s saved=out/7.txt: a stale read\n8 runs from seed 5\n"
+	f := finding{bug: mutant.Mutant{Rules: []string{"keys", "reads"}}}
+	if !f.judgeSimulation(out, 5) || f.tries != 3 || f.verdict() != "found by simulator/reads after 2.5 s: a stale read" {
+		t.Errorf("found: %+v, %s", f, f.verdict())
+	}
+	f = finding{bug: mutant.Mutant{Rules: []string{"keys"}}}
+	if f.judgeSimulation("8 runs from seed 5\n", 5) || !f.judgeSimulation(out, 5) || f.verdict() != "NOT FOUND" {
+		t.Errorf("found by another rule: %+v", f)
 	}
 }

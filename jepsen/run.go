@@ -324,7 +324,7 @@ func (o *options) build(ctx context.Context) error {
 		if err := os.MkdirAll(o.workDir(), 0o755); err != nil {
 			return err
 		}
-		return m.Build(ctx, o.workDir(), o.binary)
+		return m.Build(ctx, mutant.Server, o.workDir(), o.binary)
 	}
 	return mutant.BuildServer(ctx, o.binary)
 }

@@ -1,5 +1,5 @@
-// Package mutant plants bugs in the real server, so that the harness can show
-// that it finds them.
+// Package mutant plants bugs in the real server, so that the harness and the
+// cluster simulator can show that they find them.
 //
 // A bug is a file below bugs: what it breaks, the flags of a run that finds it,
 // the checkers of which one has to, and texts of the server's source with what
@@ -15,6 +15,9 @@
 //	the text as it is
 //	+++
 //	the text that takes its place
+//
+// A line "simulator: keys, reads" names rules of which the bug must break one in
+// the simulator. It can take the place of "run" and "found by".
 //
 // Invariants:
 //

@@ -23,6 +23,7 @@ type Mutant struct {
 	Breaks string   // in a few words
 	Args   []string // of the run that finds it
 	Finder []string // the checkers of which one has to find it
+	Rules  []string // the simulator's rules, of which it must break one
 	Quick  bool     // a few seconds are enough
 	Edits  []Edit
 }
@@ -88,7 +89,9 @@ func parse(text string) (m Mutant, err error) {
 		case key == "run":
 			m.Args = strings.Fields(value)
 		case key == "found by":
-			m.Finder = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
+			m.Finder = strings.Split(value, ", ")
+		case key == "simulator":
+			m.Rules = strings.Split(value, ", ")
 		case key == "quick":
 			m.Quick = value == "yes"
 		default:
@@ -103,8 +106,8 @@ func parse(text string) (m Mutant, err error) {
 		}
 		m.Edits = append(m.Edits, Edit{file, strings.TrimPrefix(before, "\n"), strings.TrimSuffix(after, "\n")})
 	}
-	if m.Breaks == "" || len(m.Args) == 0 || len(m.Finder) == 0 {
-		return m, fmt.Errorf("it must say what breaks, how to run it and which checker detects it")
+	if m.Breaks == "" || (m.Args == nil) != (m.Finder == nil) || m.Args == nil && m.Rules == nil {
+		return m, fmt.Errorf("it must say what breaks, and name a run with its checkers or rules of the simulator")
 	}
 	return m, nil
 }
@@ -137,9 +140,15 @@ func Root(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// Build builds the server with the bug into the file. The directory takes the
+// The programs that can have a bug.
+const (
+	Server    = "./cmd/spoolraft"
+	Simulator = "./cluster/internal/sim/simulate"
+)
+
+// Build builds a program with the bug into the file. The directory takes the
 // changed sources.
-func (m Mutant) Build(ctx context.Context, dir, file string) error {
+func (m Mutant) Build(ctx context.Context, program, dir, file string) error {
 	root, err := Root(ctx)
 	if err != nil {
 		return err
@@ -169,14 +178,16 @@ func (m Mutant) Build(ctx context.Context, dir, file string) error {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
-	if err := BuildServer(ctx, file, "-overlay", path); err != nil {
+	if err := build(ctx, program, file, "-overlay", path); err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	return nil
 }
 
-// BuildServer builds the server into the file, as it is but for the flags.
-func BuildServer(ctx context.Context, file string, flags ...string) error {
+// BuildServer builds the server without a bug into the file.
+func BuildServer(ctx context.Context, file string) error { return build(ctx, Server, file) }
+
+func build(ctx context.Context, program, file string, flags ...string) error {
 	root, err := Root(ctx)
 	if err != nil {
 		return err
@@ -184,10 +195,10 @@ func BuildServer(ctx context.Context, file string, flags ...string) error {
 	if file, err = filepath.Abs(file); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build"}, flags...), "-o", file, "./cmd/spoolraft")...)
+	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build"}, flags...), "-o", file, program)...)
 	cmd.Dir = root
 	if text, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the server: %w\n%s", err, bytes.TrimSpace(text))
+		return fmt.Errorf("build %s: %w\n%s", program, err, bytes.TrimSpace(text))
 	}
 	return nil
 }

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
+	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
+)
+
+// simulatedRuns is how many seeds the simulator gets to find a bug.
+const simulatedRuns = 1000
+
+// simulatorFailure matches the line with which the simulator reports a failed run.
+var simulatorFailure = regexp.MustCompile(`(?m)^FAILED seed=(\d+) rule=(\w+) cpu=(\S+) saved=.*?\.txt: (.*)$`)
+
+// simulate builds the simulator with the bug, and runs generated schedules until one fails.
+func (p *planted) simulate(ctx context.Context, m mutant.Mutant) (finding, error) {
+	f, dir := finding{bug: m}, filepath.Join(p.out, m.Name+"-simulator")
+	binary, err := filepath.Abs(filepath.Join(dir, "simulate"))
+	if err == nil {
+		err = os.MkdirAll(dir, 0o755)
+	}
+	if err == nil {
+		err = m.Build(ctx, mutant.Simulator, dir, binary)
+	}
+	if err != nil {
+		return f, err
+	}
+	defer os.Remove(binary)
+	first := max(p.seed, 1)
+	out, err := exec.CommandContext(ctx, binary, "-seed", fmt.Sprint(first), "-runs", fmt.Sprint(simulatedRuns), "-time", "1h", "-out", dir).Output()
+	if ctx.Err() != nil {
+		return f, fmt.Errorf("the runs were interrupted: %w", ctx.Err())
+	}
+	if !f.judgeSimulation(string(out), first) {
+		f.problem = err
+	}
+	return f, nil
+}
+
+// judgeSimulation reads the simulator's output, and reports whether a run has failed. The time of
+// the finding is the CPU time of all runs until then.
+func (f *finding) judgeSimulation(out string, firstSeed uint64) bool {
+	match := simulatorFailure.FindStringSubmatch(out)
+	if match == nil {
+		return false
+	}
+	f.seed, _ = strconv.ParseUint(match[1], 10, 64) // The expression has checked both.
+	f.after, _ = time.ParseDuration(match[3])
+	f.tries = int(f.seed-firstSeed) + 1
+	if rule := match[2]; slices.Contains(f.bug.Rules, rule) {
+		f.by = &checker.Violation{Checker: "simulator", Rule: rule, Text: match[4]}
+	} else {
+		f.others = []string{"simulator/" + rule}
+	}
+	return true
+}

@@ -69,6 +69,7 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 	defer beginSettlement(ctx)()
 	errs := make([]error, len(settles))
 	outcomes, err := c.runBatch(ctx, len(settles), batch{
+		check:  func(i int) error { return settles[i].check() },
 		size:   func(int) int { return 0 },
 		effect: func(int) effect { return once },
 		group:  func(int) string { return "" },
@@ -77,6 +78,7 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 	for i, o := range outcomes {
 		if o.err != nil {
 			errs[i] = o.err
+			noteLeaseError(ctx, settles[i].Lease, o.err)
 		}
 	}
 	return errs, err
@@ -85,7 +87,10 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 func (c *Client) settleBatchCall(settles []Settle, items []int) call {
 	withOptions := func(b []byte, i int) []byte { return settles[i].appendWithOptions(b) }
 	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, nil)
-	if slices.ContainsFunc(items, func(i int) bool { return settles[i].Backoff != nil || settles[i].LeaseFor > 0 }) {
+	if slices.ContainsFunc(items, func(i int) bool {
+		_, delayed := settles[i].delaySeconds()
+		return delayed && settles[i].Op == OpNack || settles[i].LeaseFor > 0
+	}) {
 		k.body = appendBatch(nil, batchOptions, items, withOptions)
 		return c.repeatable(k)
 	}
@@ -104,7 +109,8 @@ func batchCall(path string, query url.Values, body []byte) call {
 // batch is what there is to know of items that are carried out together. They have
 // the numbers from 0 on.
 type batch struct {
-	size   func(i int) int // of what makes an item large
+	check  func(i int) error // why an item cannot be sent; may be nil
+	size   func(i int) int   // of what makes an item large
 	effect func(i int) effect
 	group  func(i int) string // "": none
 	call   func(items []int) call
@@ -124,9 +130,15 @@ func (b *batch) failGroup(i int) {
 func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, error) {
 	outcomes := make([]itemOutcome, n)
 	b.failedGroups = map[string]bool{}
-	left := make([]int, n)
-	for i := range left {
-		left[i] = i
+	left := make([]int, 0, n)
+	for i := range n {
+		if b.check != nil {
+			if err := b.check(i); err != nil {
+				outcomes[i].err = invalid(err)
+				continue
+			}
+		}
+		left = append(left, i)
 	}
 	for len(left) > 0 {
 		part := b.part(left)

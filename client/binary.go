@@ -113,7 +113,8 @@ func (m *Message) append(b []byte) []byte {
 func (s *Settle) append(b []byte) []byte {
 	b = append(b, byte(s.Op))
 	if s.Op == OpRelease {
-		b = binary.AppendUvarint(b, uint64(wholeSeconds(s.Delay)))
+		seconds, _ := s.delaySeconds()
+		b = binary.AppendUvarint(b, uint64(seconds))
 	}
 	return append(b, s.Lease...)
 }

@@ -46,6 +46,8 @@ type call struct {
 	retrying context.Context // if set, its end stops retries but not an attempt in flight
 	fallback *call           // the request for a cluster that does not support this one
 
+	ownRateWait bool // the caller waits out a rate limit, so RateLimited is not retried
+
 	// read takes what a 2xx answer has. It is false where that is none that the
 	// contract gives: the page of a proxy, say.
 	read func(*answer) bool
@@ -82,7 +84,8 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			return a, nil
 		}
 		attempts.record(err, p)
-		if !c.again(err, k.effect) || !p.next(cmp.Or(k.retrying, ctx), err) {
+		if !c.again(err, k.effect) || k.ownRateWait && err.Kind == RateLimited || !p.next(cmp.Or(k.retrying, ctx), err) {
+			noteLeaseError(ctx, k.header.Get(headerLease), err)
 			return nil, gaveUp(err, p.attempts, attempts.unknown)
 		}
 	}
@@ -165,7 +168,7 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 		return false
 	}
 	if p.c.config.OnRetry != nil {
-		p.c.config.OnRetry(e)
+		notify(ctx, "OnRetry", func() { p.c.config.OnRetry(e) })
 	}
 	p.attempts++
 	return sleep(ctx, wait)
@@ -259,7 +262,7 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*answer, *
 		return nil, invalid(err)
 	}
 	change := k.effect != reads
-	res, err := c.http.Do(req)
+	res, err := c.exchange(req)
 	if err != nil {
 		return nil, lost(err, connected.Load() || !asked.Load(), change)
 	}
@@ -276,6 +279,17 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*answer, *
 		return nil, foreign(a, change)
 	}
 	return a, nil
+}
+
+// exchange sends a request, and survives the failure of a transport that the user supplied.
+func (c *Client) exchange(req *http.Request) (res *http.Response, err error) {
+	if c.config.Transport == sharedTransport() {
+		return c.http.Do(req)
+	}
+	if failure := isolate(context.Background(), "the transport", func() { res, err = c.http.Do(req) }); failure != nil {
+		return nil, errors.New(failureReason(failure))
+	}
+	return res, err
 }
 
 func (c *Client) request(ctx context.Context, node string, k call) (*http.Request, error) {

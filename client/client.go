@@ -43,14 +43,14 @@ type Config struct {
 	// you send to. 0: DefaultRetryFor. A negative value turns retries off, except that
 	// a request which certainly had no effect is tried once at each node.
 	RetryFor time.Duration
-	// OnRetry, if set, is called before each retry.
+	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
 	// Repeatable uses receive keys and repeatable settlements even if RetryFor is
 	// negative, for programs with their own retry loop. Other clients always use them.
 	Repeatable bool
 
 	// Transport carries the requests, for example with custom certificates. nil: a
-	// transport that all clients share.
+	// transport that all clients share. A panic in it counts as a lost connection.
 	Transport http.RoundTripper
 }
 
@@ -86,11 +86,6 @@ func (c *Client) WithRetries(retryFor, failoverAfter time.Duration, onRetry func
 	return &derived
 }
 
-// impatient returns a client for requests that race against a lease or a shutdown.
-func (c *Client) impatient(firstTimeout time.Duration) *Client {
-	return c.WithRetries(DefaultRetryFor, firstTimeout, c.config.OnRetry)
-}
-
 // New returns a client, or an error if the configuration is invalid. It makes no request.
 func New(config Config) (*Client, error) {
 	if len(config.Nodes) == 0 {
@@ -99,7 +94,10 @@ func New(config Config) (*Client, error) {
 	if config.Spool == "" {
 		config.Spool = DefaultSpool
 	}
-	if config.Timeout <= 0 {
+	if config.Timeout < 0 {
+		return nil, errors.New("the timeout must not be negative; 0 selects the default")
+	}
+	if config.Timeout == 0 {
 		config.Timeout = DefaultTimeout
 	}
 	if config.RetryFor == 0 {
@@ -140,8 +138,9 @@ func parseNode(address string) (string, error) {
 const (
 	// dialTimeout is short, since another node may do.
 	dialTimeout = 3 * time.Second
-	// idleConns are kept for each node: a goroutine that calls has one of its own.
-	idleConns = 100
+	// idleConns is how many unused connections to one node are kept. It exceeds any likely
+	// concurrency, because the pool holds only connections that were once needed together.
+	idleConns = 10_000
 	// idleTimeout is shorter than the servers', so that a call seldom meets a
 	// connection that is just being closed.
 	idleTimeout = time.Minute

@@ -93,7 +93,7 @@ func (c *Client) open(ctx context.Context, node string, k call) (*answer, *Error
 		cancel(err)
 		return nil, invalid(err)
 	}
-	res, err := c.http.Do(req)
+	res, err := c.exchange(req)
 	late.Stop()
 	if err != nil {
 		cancel(err)

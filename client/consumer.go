@@ -22,6 +22,8 @@ const (
 	failoverAfter = 2 * time.Second
 	// errorPause follows a request that failed in spite of the client's retries.
 	errorPause = time.Second
+	// maxRatePause limits the wait for a token, because the queue's rate limit may be raised meanwhile.
+	maxRatePause = 10 * time.Second
 	// cancelGrace is how long a cancelled handler gets to return before it is abandoned.
 	cancelGrace = 2 * time.Second
 	// settleGrace is how long a settlement is still tried after the drain deadline or the end of its lease.
@@ -32,6 +34,9 @@ const (
 
 // Consumer receives messages from a queue and passes each to a handler, renewing the lease
 // while the handler runs. Delivery is at least once, so the handler must be idempotent.
+//
+// No callback can stop a consumer. It survives a panic or runtime.Goexit in any of them, and
+// waits at most two seconds for those other than Handle.
 type Consumer struct {
 	Client *Client
 	Queue  string
@@ -55,11 +60,11 @@ type Consumer struct {
 	// its timeout is abandoned: its message is nacked and its worker moves on. 0: no limit.
 	Timeout time.Duration
 	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. It is how
-	// long the messages of a crashed process wait for redelivery. 0: the queue's.
+	// long the messages of a crashed process wait for redelivery, at most a year. 0: the queue's.
 	LeaseFor time.Duration
-	// Backoff returns the delay before a failed message is retried. If it is nil, the queue's
-	// retry backoff applies, or without one an exponential backoff with jitter from one
-	// second to five minutes.
+	// Backoff returns the delay before a failed message is retried, at most a week. If it is nil
+	// or fails, the queue's retry backoff applies, or without one an exponential backoff with
+	// jitter from one second to five minutes.
 	Backoff func(d *Delivery, err error) time.Duration
 }
 
@@ -70,6 +75,9 @@ type consumerRun struct {
 	working   context.Context // ends at the drain deadline
 	tasks     sync.WaitGroup
 	held      chan struct{} // a semaphore of maxHeld
+	window    *pollWindow
+
+	leaseForIgnored sync.Once
 }
 
 // Run consumes until ctx ends. It then stops receiving, lets running handlers finish,
@@ -84,14 +92,18 @@ func (c *Consumer) Run(ctx context.Context) error {
 	if c.Client == nil || c.Handle == nil {
 		return errors.New("a Consumer needs a Client and a Handle function")
 	}
+	if c.Workers < 0 || c.Timeout < 0 || c.LeaseFor < 0 {
+		return errors.New("a Consumer's Workers, Timeout and LeaseFor must not be negative; 0 selects the default")
+	}
+	workers := max(c.Workers, 1)
 	receiving, stop := context.WithCancel(ctx)
 	defer stop()
 	working, cancel := withGrace(receiving, cmp.Or(c.DrainFor, DefaultDrainFor))
 	defer cancel()
-	r := &consumerRun{Consumer: c, receiving: receiving, working: working, held: make(chan struct{}, maxHeld)}
+	r := &consumerRun{Consumer: c, receiving: receiving, working: working, held: make(chan struct{}, maxHeld), window: newPollWindow(workers)}
 	var rejection error
 	var once sync.Once
-	for range max(c.Workers, 1) {
+	for range workers {
 		r.tasks.Go(func() {
 			if err := r.work(); err != nil {
 				once.Do(func() { rejection = err })
@@ -107,9 +119,11 @@ func (c *Consumer) Run(ctx context.Context) error {
 func (r *consumerRun) work() error {
 	polling, cancel := withGrace(r.receiving, pollWait+failoverAfter)
 	defer cancel()
-	for r.receiving.Err() == nil {
+	for r.window.enter(r.receiving) {
 		d, err := r.next(polling)
-		if err != nil {
+		limited := errors.Is(err, RateLimited)
+		r.window.leave(d != nil, limited)
+		if err != nil && !limited {
 			return err
 		}
 		if d != nil {
@@ -119,25 +133,29 @@ func (r *consumerRun) work() error {
 	return nil
 }
 
-// next polls with one receive key until it gets a message. It returns nil if the key is
-// spent or the shutdown has begun.
+// next polls with one receive key until it knows that the key holds a message or none, or until
+// the shutdown. It returns [RateLimited] only after it has waited for the next token.
 func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
-	c, key := r.Client.impatient(failoverAfter), rand.Text()
+	c, key := r.impatient(failoverAfter), rand.Text()
 	k := c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}).keyed(key)
-	k.retrying = r.receiving
+	k.retrying, k.ownRateWait = r.receiving, true
 	setLeaseFor(k.query, min(r.LeaseFor, longestLease))
 	unresolved := false // an attempt without a response may have leased a message
 	for r.receiving.Err() == nil {
 		d, retried, err := c.receiveOne(polling, r.Queue, k)
 		unresolved = unresolved || retried || errors.Is(err, Unknown)
 		switch {
-		case d != nil, errors.Is(err, ReceiveKeySpent):
+		case d != nil, errors.Is(err, ReceiveKeySpent), err == nil && !unresolved:
 			return d, nil
 		case err == nil, r.receiving.Err() != nil:
 		case !temporary(err):
 			return nil, err
 		case errors.Is(err, RateLimited):
-			sleep(r.receiving, errorPause)
+			e, _ := errors.AsType[*Error](err)
+			sleep(r.receiving, min(cmp.Or(e.RetryAfter, errorPause), maxRatePause))
+			if !unresolved {
+				return nil, err
+			}
 		default:
 			r.report(nil, err)
 			sleep(r.receiving, errorPause)
@@ -153,6 +171,19 @@ func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 	return nil, nil
 }
 
+// impatient returns a client for requests that race against a lease or a shutdown. They
+// do not wait for OnRetry.
+func (r *consumerRun) impatient(firstTimeout time.Duration) *Client {
+	var onRetry func(*Error)
+	if own := r.Client.config.OnRetry; own != nil {
+		onRetry = func(e *Error) {
+			e = new(*e)
+			go notifyBriefly("OnRetry", func() { own(e) })
+		}
+	}
+	return r.Client.WithRetries(DefaultRetryFor, firstTimeout, onRetry)
+}
+
 // temporary reports whether a consumer should wait for the cause of an error to go away.
 func temporary(err error) bool {
 	e, ok := errors.AsType[*Error](err)
@@ -162,6 +193,11 @@ func temporary(err error) bool {
 // process runs the handler for one delivery and settles it.
 func (r *consumerRun) process(d *Delivery) {
 	l := r.keep(d)
+	if d.legacy && r.LeaseFor > 0 {
+		r.leaseForIgnored.Do(func() {
+			r.reportLater(nil, errors.New("the queue's lease timeout applies instead of the worker's until every node is upgraded"))
+		})
+	}
 	if r.receiving.Err() != nil {
 		l.settle(Settle{Op: OpRelease})
 		return
@@ -183,7 +219,7 @@ func (r *consumerRun) process(d *Delivery) {
 		}
 		return
 	}
-	defer r.report(d, err) // afterwards, so that a callback that blocks cannot strand the lease
+	defer r.report(d, err) // afterwards, so that a slow callback does not delay the settlement
 	switch _, permanent := errors.AsType[permanentError](err); {
 	case permanent:
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
@@ -197,12 +233,9 @@ func (r *consumerRun) process(d *Delivery) {
 // retry nacks a message so that it is delivered again after a backoff.
 func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
 	nack := Settle{Op: OpNack, Reason: failureReason(err)}
-	delay := defaultBackoff(d.Retries)
-	if r.Backoff != nil {
-		delay = min(r.Backoff(d, err), longestDelay)
-	}
+	delay, own := r.backoff(d, err)
 	if !d.legacy {
-		if r.Backoff != nil || !d.queueBackoff {
+		if own || !d.queueBackoff {
 			nack.Backoff = &delay
 		}
 		l.settle(nack)
@@ -220,12 +253,17 @@ func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
 func (c *Consumer) report(d *Delivery, err error) {
 	switch {
 	case d != nil && c.OnDeliveryError != nil:
-		c.OnDeliveryError(d, err)
+		notifyBriefly("OnDeliveryError", func() { c.OnDeliveryError(new(*d), err) })
 	case c.OnError != nil:
-		c.OnError(err)
-	default:
+		notifyBriefly("OnError", func() { c.OnError(err) })
+	case d != nil:
 		logPanic(d, err)
 	}
+}
+
+// reportLater reports an error without delaying a renewal or a settlement.
+func (r *consumerRun) reportLater(d *Delivery, err error) {
+	r.tasks.Go(func() { r.report(d, err) })
 }
 
 // withGrace returns a context that ends the grace period after its parent does, or after

@@ -208,3 +208,81 @@ func TestConsumerOutlastsPages(t *testing.T) {
 		})
 	}
 }
+
+// TestLeaseIsGone: every response that means the lease is gone cancels the handler, whether the
+// consumer's renewal or the handler's own request gets it.
+func TestLeaseIsGone(t *testing.T) {
+	t.Parallel()
+	for kind, status := range map[string]int{"stale_token": 410, "invalid_token": 400, "spool_not_found": 404} {
+		for name, lease := range map[string]time.Duration{"renewal": 1500 * time.Millisecond, "handler": time.Hour} {
+			t.Run(kind+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				var rejections atomic.Int32
+				c := delivering(t, lease, func(w http.ResponseWriter, r *http.Request) {
+					rejections.Add(1)
+					refusal(status, kind)(w, r)
+				})
+				ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+				defer stop()
+				ended := make(chan error, 1)
+				go func() {
+					_ = (&client.Consumer{Client: c, Queue: "q", Handle: func(work context.Context, d *client.Delivery) error {
+						if stop(); name == "handler" {
+							_, _ = c.Renew(work, d.Lease)
+						}
+						<-work.Done()
+						ended <- context.Cause(work)
+						return client.ErrSettled
+					}}).Run(ctx)
+				}()
+				if cause := <-ended; !errors.Is(cause, client.ErrLeaseLost) || rejections.Load() > 1 {
+					t.Errorf("the handler ended with %v after %d rejections", cause, rejections.Load())
+				}
+			})
+		}
+	}
+}
+
+// TestIdleWorkersCostNothing: at a rate limit, the number of receives follows the messages and not
+// the workers, also if the server does not let a receive wait for the limit.
+func TestIdleWorkersCostNothing(t *testing.T) {
+	t.Parallel()
+	const messages, workers = 30, 100
+	for name, waits := range map[string]bool{"current": true, "7edd4ac": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSpool(t, address, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 30_000, Burst: 1}})
+			s.send(make([]client.Message, messages)...)
+			var receives atomic.Int32
+			c := newClient(t, func(c *client.Config) {
+				c.Spool = s.name
+				c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+					if strings.HasSuffix(r.URL.Path, "/recv") {
+						receives.Add(1)
+					}
+					if !waits {
+						r.Header.Del("Prefer")
+					}
+					return http.DefaultTransport.RoundTrip(r)
+				})
+			})
+			consume(t, client.Consumer{Client: c, Queue: "q", Workers: workers, Handle: succeed}, func(s client.Stats) bool { return s.AckedTotal == messages })
+			if n := receives.Load(); n >= 4*messages {
+				t.Errorf("%d receives for %d messages", n, messages)
+			}
+		})
+	}
+}
+
+// TestEveryWorkerGetsAMessage: a backlog occupies all workers, although only one polls at first.
+func TestEveryWorkerGetsAMessage(t *testing.T) {
+	t.Parallel()
+	const workers = 20
+	s := newSpool(t, address, client.Settings{})
+	s.send(make([]client.Message, workers)...)
+	consume(t, client.Consumer{Client: s.Client, Queue: "q", Workers: workers, DrainFor: time.Millisecond,
+		Handle: func(ctx context.Context, _ *client.Delivery) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}, func(s client.Stats) bool { return s.Pending == workers })
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
-	"runtime/debug"
 	"time"
 )
 
@@ -21,11 +20,6 @@ var ErrLeaseLost = errors.New("the lease was lost, so the message may be deliver
 // ErrHandlerTimeout is the cause of a handler's cancellation after [Consumer.Timeout].
 var ErrHandlerTimeout = errors.New("the handler timed out")
 
-var (
-	errAbandoned = errors.New("the handler ignored its cancellation and is still running")
-	errExited    = errors.New("the handler exited its goroutine without returning")
-)
-
 // Permanent marks a handler's error as one that retrying cannot fix. The message fails at
 // once, and moves to the dead-letter queue if there is one. Permanent(nil) is nil.
 func Permanent(err error) error {
@@ -38,13 +32,6 @@ func Permanent(err error) error {
 type permanentError struct{ error }
 
 func (e permanentError) Unwrap() error { return e.error }
-
-type panicError struct {
-	value any
-	stack []byte
-}
-
-func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n\n%s", e.value, e.stack) }
 
 // logPanic keeps a panic visible in a program that has no error callback.
 func logPanic(d *Delivery, err error) {
@@ -70,21 +57,15 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	waiting, stopWaiting := withGrace(allowed, cancelGrace)
 	defer stopWaiting()
 
-	result, own := make(chan error, 1), *d // an abandoned handler may still write to its copy
-	go func() {
-		err := errExited
-		defer func() {
-			if value := recover(); value != nil {
-				err = &panicError{value, debug.Stack()}
-			}
-			result <- err
-		}()
-		err = r.Handle(ctx, &own)
-	}()
-	err := errAbandoned
-	select {
-	case err = <-result:
-	case <-waiting.Done():
+	own := *d // an abandoned handler may still write to its copy
+	var returned error
+	err := isolate(waiting, "the handler", func() {
+		returned = r.Handle(ctx, &own)
+		// The error's methods are the user's code too. If they panic, they must do so here.
+		_, _ = errors.Is(returned, errExited), failureReason(returned)
+	})
+	if err == nil {
+		err = returned
 	}
 	if err != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(err, ErrHandlerTimeout) {
 		return fmt.Errorf("%w after %v: %w", ErrHandlerTimeout, r.Timeout, err)
@@ -103,6 +84,21 @@ const (
 	maxDefaultBackoff = 5 * time.Minute
 	longestDelay      = 7 * 24 * time.Hour // that the server accepts
 )
+
+// backoff returns the delay before a retry, and whether it comes from the user's function.
+func (r *consumerRun) backoff(d *Delivery, cause error) (_ time.Duration, own bool) {
+	if r.Backoff != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), callbackWait)
+		defer cancel()
+		var delay time.Duration
+		err := isolate(ctx, "it", func() { delay = r.Backoff(new(*d), cause) })
+		if err == nil {
+			return min(delay, longestDelay), true
+		}
+		r.reportLater(d, fmt.Errorf("the message is retried as if there were no Backoff function, which failed: %w", err))
+	}
+	return defaultBackoff(d.Retries), false
+}
 
 // defaultBackoff is between half of and all of 2^retries seconds, up to maxDefaultBackoff.
 func defaultBackoff(retries int) time.Duration {

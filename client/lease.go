@@ -41,12 +41,25 @@ func beginSettlement(ctx context.Context) (end func()) {
 	return l.settlements.RUnlock
 }
 
+// leaseGone reports whether the error of a request with a lease means that the lease has ended.
+// A restored cluster rejects earlier leases as invalid, and may lack their spool.
+func leaseGone(err error) bool {
+	return errors.Is(err, StaleToken) || errors.Is(err, InvalidToken) || errors.Is(err, SpoolNotFound)
+}
+
+// noteLeaseError cancels a handler if its own request has found that its lease is gone.
+func noteLeaseError(ctx context.Context, lease string, err error) {
+	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && lease == l.delivery.Lease && leaseGone(err) {
+		go l.loseAfterSettlements()
+	}
+}
+
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	patience := failoverAfter
 	if d.left > 0 { // four attempts fit between the first renewal and the lease's end
 		patience = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
-	l := &keptLease{run: r, delivery: d, client: r.Client.impatient(patience)}
+	l := &keptLease{run: r, delivery: d, client: r.impatient(patience)}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
 	renewing, stop := context.WithCancel(context.WithoutCancel(r.working))
 	l.stopRenewing = stop
@@ -72,12 +85,12 @@ func (l *keptLease) renewWithin(ctx context.Context, left time.Duration) time.Du
 		if err == nil {
 			return renewed
 		}
-		if errors.Is(err, StaleToken) {
+		if leaseGone(err) {
 			go l.loseAfterSettlements() // close must not wait for an abandoned handler's request
 			return 0
 		}
 		if ctx.Err() == nil {
-			l.run.report(l.delivery, err)
+			l.run.reportLater(l.delivery, err)
 		}
 	}
 	l.cancel(ErrLeaseLost)
@@ -103,9 +116,9 @@ func (l *keptLease) settle(s Settle) {
 	}
 	switch {
 	case err == nil:
-	case !errors.Is(err, StaleToken):
+	case !leaseGone(err):
 		l.run.report(l.delivery, err)
-	case !errors.Is(err, Unknown): // otherwise an earlier attempt probably succeeded, without a receipt
+	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken): // otherwise an earlier attempt probably succeeded, without a receipt
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}
 }

@@ -45,6 +45,18 @@ type ReceiveOptions struct {
 	Key string
 }
 
+func (o ReceiveOptions) check() error {
+	// The server's 400 for a bad key would look like a server without receive keys.
+	blank := o.Key != "" && strings.Trim(o.Key, " ") == ""
+	if blank || len(o.Key) > maxReceiveKey || strings.ContainsFunc(o.Key, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return errors.New("the receive key must be 1 to 256 printable ASCII characters, and not only spaces")
+	}
+	if o.LeaseFor < 0 {
+		return errNegativeLease
+	}
+	return nil
+}
+
 // Receive leases the next message, waiting up to a minute for one. It returns nil if none
 // arrived. If a response is lost, the retry returns the same lease. If ctx ends while a
 // request is in flight, Receive takes up to a second more to release what that request leased.
@@ -54,7 +66,7 @@ func (c *Client) Receive(ctx context.Context, queue string, wait time.Duration) 
 
 // ReceiveWith is [Client.Receive] with options.
 func (c *Client) ReceiveWith(ctx context.Context, queue string, o ReceiveOptions) (*Delivery, error) {
-	return withReceiveKey(ctx, c, queue, o.Key, func(key string) (*Delivery, error) {
+	return withReceiveKey(ctx, c, queue, o, func(key string) (*Delivery, error) {
 		d, _, err := c.receiveOne(ctx, queue, c.receiveCall(queue, "/recv", o).keyed(key))
 		return d, err
 	})
@@ -70,8 +82,8 @@ func (c *Client) ReceiveBatch(ctx context.Context, queue string, max int, wait t
 func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o ReceiveOptions) ([]*Delivery, error) {
 	k := c.receiveCall(queue, "/recv-batch", o)
 	k.query.Set("max", strconv.Itoa(max))
-	k.header = http.Header{"Accept": {typeBatch + ";traceparent=1;metadata=1"}}
-	return withReceiveKey(ctx, c, queue, o.Key, func(key string) (deliveries []*Delivery, err error) {
+	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1")
+	return withReceiveKey(ctx, c, queue, o, func(key string) (deliveries []*Delivery, err error) {
 		k.read = func(a *answer) (ok bool) {
 			deliveries, ok = readDeliveries(a.body)
 			return ok || a.status == http.StatusNoContent
@@ -108,11 +120,11 @@ const (
 )
 
 // withReceiveKey runs a receive with the caller's key, or else with one that it manages.
-func withReceiveKey[T any](ctx context.Context, c *Client, queue, key string, receive func(key string) (T, error)) (received T, err error) {
-	// The server's 400 for a bad key would look like a server without receive keys.
-	if len(key) > maxReceiveKey || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
-		return received, invalid(errors.New("the receive key must be 1 to 256 printable ASCII characters"))
+func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o ReceiveOptions, receive func(key string) (T, error)) (received T, err error) {
+	if err := o.check(); err != nil {
+		return received, invalid(err)
 	}
+	key := o.Key
 	if key != "" || !c.config.Repeatable {
 		return receive(key)
 	}
@@ -134,9 +146,15 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	if o.PerGroup != 0 && o.PerGroup != 1 {
 		q.Set("perGroup", strconv.Itoa(o.PerGroup))
 	}
+	h := http.Header{}
+	if c.config.RetryFor > 0 { // a 429 would only be retried
+		h.Set("Prefer", "wait-for-rate-limit")
+	}
 	// Giving up on a receive without a key can strand a lease, so it always gets the full timeout.
-	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, wait: o.Wait, timeout: c.config.Timeout}
+	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
+
+var errNegativeLease = errors.New("the lease length must not be negative")
 
 func setLeaseFor(q url.Values, leaseFor time.Duration) {
 	if leaseFor > 0 {

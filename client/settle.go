@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -26,14 +27,15 @@ const (
 var opRoutes = map[Op]string{OpAck: "ack", OpNack: "nack", OpRelease: "release", OpFail: "fail", OpDiscard: "discard", OpRenew: "renew"}
 
 // Settle is an operation on a lease with its options, for [Client.Settle] and
-// [Client.SettleBatch]. Durations are rounded up to whole seconds.
+// [Client.SettleBatch]. Durations are rounded up to whole seconds. An option that the
+// operation does not have is an error.
 type Settle struct {
 	Lease string
 	Op    Op
-	Delay time.Duration // OpRelease: how long the message stays invisible
-
-	// Backoff is the delay of an OpNack. It overrides the queue's retry backoff, even if
-	// it is zero. nil: the queue decides.
+	// Delay is how long the message stays invisible after an OpRelease or OpNack. 0: no delay
+	// after a release, and the queue's retry backoff after a nack.
+	Delay time.Duration
+	// Backoff is like Delay, but overrides the queue's retry backoff even if it is zero.
 	Backoff *time.Duration
 	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
 	// with the message, if the cluster supports failure reasons.
@@ -42,11 +44,31 @@ type Settle struct {
 	LeaseFor time.Duration
 }
 
+// check rejects options that could not take effect.
+func (s *Settle) check() error {
+	route, known := opRoutes[s.Op]
+	switch {
+	case !known:
+		return fmt.Errorf("%d is not an operation on a lease", s.Op)
+	case (s.Delay != 0 || s.Backoff != nil) && s.Op != OpNack && s.Op != OpRelease:
+		return fmt.Errorf("a delay applies only to nack and release, not to %s", route)
+	case s.Delay != 0 && s.Backoff != nil && s.Delay != *s.Backoff:
+		return errors.New("set Delay or Backoff, not both")
+	case s.Reason != "" && s.Op != OpNack && s.Op != OpFail:
+		return fmt.Errorf("a reason applies only to nack and fail, not to %s", route)
+	case s.LeaseFor != 0 && s.Op != OpRenew:
+		return fmt.Errorf("a lease length applies only to renew, not to %s", route)
+	case s.LeaseFor < 0:
+		return errNegativeLease
+	}
+	return nil
+}
+
 func (s *Settle) delaySeconds() (seconds int64, given bool) {
 	if s.Backoff != nil {
 		return wholeSeconds(max(*s.Backoff, 0)), true
 	}
-	return wholeSeconds(s.Delay), s.Op == OpRelease && s.Delay > 0
+	return wholeSeconds(max(s.Delay, 0)), s.Delay > 0
 }
 
 // Ack settles a delivery as done and removes the message.
@@ -83,20 +105,17 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 
 // Settle performs one operation on a lease, with options.
 func (c *Client) Settle(ctx context.Context, s Settle) error {
-	route, known := opRoutes[s.Op]
-	if !known {
-		return invalid(fmt.Errorf("%d is not an operation on a lease", s.Op))
+	if err := s.check(); err != nil {
+		return invalid(err)
 	}
 	defer beginSettlement(ctx)()
-	k := c.tokenCall(route, headerLease, s.Lease)
+	k := c.tokenCall(opRoutes[s.Op], headerLease, s.Lease)
 	setLeaseFor(k.query, s.LeaseFor)
 	if seconds, given := s.delaySeconds(); given {
 		k.header.Set(headerDelay, strconv.FormatInt(seconds, 10))
 	}
 	if s.Reason != "" {
-		if s.Op == OpNack || s.Op == OpFail { // with any other operation, the rejection must reach the caller
-			k = k.withFallback()
-		}
+		k = k.withFallback()
 		k.header.Set(headerReason, url.PathEscape(truncateReason(s.Reason)))
 	}
 	if s.Op != OpRenew {
@@ -120,6 +139,9 @@ func (c *Client) RenewFor(ctx context.Context, lease string, leaseFor time.Durat
 }
 
 func (c *Client) renew(ctx context.Context, lease string, leaseFor time.Duration) (at time.Time, left time.Duration, err error) {
+	if leaseFor < 0 {
+		return time.Time{}, 0, invalid(errNegativeLease)
+	}
 	k := c.tokenCall("renew", headerLease, lease)
 	setLeaseFor(k.query, leaseFor)
 	a, err := c.do(ctx, k)

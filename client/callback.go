@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"runtime/debug"
+	"time"
+)
+
+// callbackWait is how long a consumer waits for a callback other than its handler.
+const callbackWait = 2 * time.Second
+
+var (
+	errAbandoned = errors.New("did not return in time and is still running")
+	errExited    = errors.New("exited its goroutine without returning")
+)
+
+type panicError struct {
+	value any
+	stack []byte
+}
+
+func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n\n%s", e.value, e.stack) }
+
+// isolate calls the user's code in its own goroutine, and turns a panic or runtime.Goexit into an
+// error. If ctx ends first, it abandons the goroutine, so the caller may read what f writes
+// only if the error is nil. The name is the subject of the error's text.
+func isolate(ctx context.Context, name string, f func()) error {
+	result := make(chan error, 1)
+	go func() {
+		returned := false
+		defer func() {
+			if value := recover(); value != nil {
+				result <- &panicError{value, debug.Stack()}
+			} else if !returned {
+				result <- fmt.Errorf("%s %w", name, errExited)
+			}
+			close(result)
+		}()
+		f()
+		returned = true
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("%s %w", name, errAbandoned)
+	}
+}
+
+// notify calls a callback that has no result, and logs a panic or runtime.Goexit.
+func notify(ctx context.Context, name string, f func()) {
+	if err := isolate(ctx, name, f); err != nil && !errors.Is(err, errAbandoned) {
+		log.Printf("spoolraft: a callback failed: %v", err)
+	}
+}
+
+// notifyBriefly is [notify] with a limit of callbackWait.
+func notifyBriefly(name string, f func()) {
+	ctx, cancel := context.WithTimeout(context.Background(), callbackWait)
+	defer cancel()
+	notify(ctx, name, f)
+}

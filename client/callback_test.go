@@ -28,45 +28,40 @@ func TestFailingCallbacks(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			for _, callback := range []string{"OnError", "OnDeliveryError"} {
-				t.Run(callback, func(t *testing.T) {
-					t.Parallel()
-					s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
-					s.send(client.Message{Payload: []byte("bad")}, client.Message{})
-					var receives atomic.Int32
-					consumer := client.Consumer{
-						Queue: "q",
-						Client: newClient(t, func(c *client.Config) {
-							c.Spool, c.OnRetry = s.name, func(*client.Error) { fail(t) }
-							c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
-								res, err := http.DefaultTransport.RoundTrip(r)
-								if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 { // the first message is leased by now
-									res.Body.Close()
-									if how != "block" {
-										fail(t)
-									}
-									return nil, errors.New("lost")
-								}
-								return res, err
-							})
-						}),
-						Backoff: func(d *client.Delivery, _ error) time.Duration { d.Lease = ""; fail(t); return 0 },
-						OnError: func(error) { fail(t) },
-						Handle: func(_ context.Context, d *client.Delivery) error {
-							if len(d.Payload) > 0 {
-								return errors.New("no")
+			s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
+			s.send(client.Message{Payload: []byte("bad")}, client.Message{})
+			var receives atomic.Int32
+			consumer := client.Consumer{
+				Queue: "q",
+				Client: newClient(t, func(c *client.Config) {
+					c.Spool, c.OnRetry = s.name, func(*client.Error) { fail(t) }
+					c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+						res, err := http.DefaultTransport.RoundTrip(r)
+						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 { // the first message is leased by now
+							res.Body.Close()
+							if how != "block" {
+								fail(t)
 							}
-							return nil
-						},
+							return nil, errors.New("lost")
+						}
+						return res, err
+					})
+				}),
+				Backoff: func(d *client.Delivery, _ error) time.Duration { d.Lease = ""; fail(t); return 0 },
+				OnError: func(error) { fail(t) },
+				Handle: func(_ context.Context, d *client.Delivery) error {
+					if len(d.Payload) > 0 {
+						return errors.New("no")
 					}
-					if callback == "OnDeliveryError" {
-						consumer.OnDeliveryError = func(*client.Delivery, error) { fail(t) }
-					}
-					consume(t, consumer, func(s client.Stats) bool { return s.AckedTotal == 1 })
-					if m := s.messages(); len(m) != 1 || m[0].FailedBy != "nack" || m[0].Reason != "no" {
-						t.Errorf("the queue holds %+v", m)
-					}
-				})
+					return nil
+				},
+			}
+			if how == "goexit" { // it replaces OnError
+				consumer.OnDeliveryError = func(*client.Delivery, error) { fail(t) }
+			}
+			consume(t, consumer, func(s client.Stats) bool { return s.AckedTotal == 1 })
+			if m := s.messages(); len(m) != 1 || m[0].FailedBy != "nack" || m[0].Reason != "no" {
+				t.Errorf("the queue holds %+v", m)
 			}
 		})
 	}

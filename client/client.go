@@ -128,6 +128,9 @@ func New(config Config) (*Client, error) {
 
 func parseNode(address string) (string, error) {
 	u, err := url.Parse(address)
+	if err == nil && u.User != nil {
+		return "", fmt.Errorf("the API address %q has a user name, but requests are authenticated only by the API key", u.Redacted())
+	}
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("the API address is %q, but it must look like http://127.0.0.1:8080", address)
 	}

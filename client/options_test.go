@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,6 +72,7 @@ func TestUnusableOptionsAreRejected(t *testing.T) {
 	}
 	for name, err := range map[string]error{
 		"client timeout":      second(client.New(client.Config{Nodes: []string{address}, Timeout: -1})),
+		"password":            second(client.New(client.Config{Nodes: []string{"http://user:password@" + strings.TrimPrefix(address, "http://")}})),
 		"workers":             run(client.Consumer{Workers: -1}),
 		"handler timeout":     run(client.Consumer{Timeout: -1}),
 		"consumer lease":      run(client.Consumer{LeaseFor: -1}),
@@ -83,6 +85,8 @@ func TestUnusableOptionsAreRejected(t *testing.T) {
 		"blank group":         second(s.Send(ctx, "q", client.Message{Group: " "})),
 		"key and hash":        second(s.Send(ctx, "q", client.Message{Key: "k", KeyHash: "00112233445566778899aabbccddeeff"})),
 		"attribute in batch":  second(s.SendBatch(ctx, "q", []client.Message{{Attributes: map[string]string{"a": "\xff"}}})),
+		"trace":               second(s.Send(ctx, "q", client.Message{Traceparent: "00-abc"})),
+		"trace in batch":      second(s.SendBatch(ctx, "q", []client.Message{{Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-0000000000000000-01"}})),
 		"rate of a purge":     second(s.OpenJob(ctx, "q", client.Job{ID: "j", Action: client.DiscardAll, PerSecond: 1})),
 		"target of a purge":   second(s.OpenJob(ctx, "q", client.Job{ID: "j", Action: client.DiscardAll, To: "q"})),
 		"key without a spool": second(s.PutKey(ctx, client.Key{ID: client.KeyID(client.NewKey()), Name: "none", Scopes: []string{"read"}, Spools: []string{}})),

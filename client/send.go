@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -50,7 +51,8 @@ type Message struct {
 
 	// Traceparent is the context of the sender's trace as the W3C's header has it, which
 	// propagators of OpenTelemetry write. Receivers get it with the message. "": that which the
-	// Transport sets, if it is instrumented. Nodes of the first release refuse one in a batch.
+	// Transport sets, if it is instrumented. A malformed one is an error, so pass a caller's header
+	// through a propagator first. Nodes of the first release refuse one in a batch.
 	Traceparent string
 
 	Delay  time.Duration // it stays invisible for so long; up to whole seconds
@@ -142,7 +144,7 @@ func (m *Message) call(path string) call {
 }
 
 func (c *Client) post(ctx context.Context, k call, m Message) (Sent, error) {
-	if err := checkAttributes(m.Attributes); err != nil {
+	if err := cmp.Or(checkAttributes(m.Attributes), checkTraceparent(m.Traceparent)); err != nil {
 		return Sent{}, invalid(err)
 	}
 	a, err := c.do(ctx, k)

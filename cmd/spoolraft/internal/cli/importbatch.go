@@ -15,6 +15,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
@@ -71,8 +72,8 @@ func (item batchItem) payload() []byte { return append(item.PayloadBase64, item.
 func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
-		Delay: time.Duration(item.DelaySeconds) * time.Second, Traceparent: item.Traceparent,
-		Group: item.Group, Attributes: item.Attributes,
+		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Attributes: item.Attributes,
+		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // the batch format ignores a malformed one
 	}
 }
 
@@ -152,7 +153,7 @@ func checkItem(raw []byte, item batchItem) error {
 		case messageIDPattern.MatchString(item.ID) && slices.Contains(deliveryFields, name.(string)):
 			continue
 		case name == "attributesOmitted":
-			return errors.New("the export lacks this message's attributes; export it with recv --json, or remove attributesOmitted to import it without them")
+			return errors.New("the export lacks this message's attributes; export the queue with recv --json --count 1000 --per-group 1000, or remove attributesOmitted to import it without them")
 		case name == "dedupString" && !blank(item.DedupString) && httpapi.CheckSendItem(fmt.Appendf(nil, `{"payload":%s}`, value)) == nil:
 			value = []byte(`"valid"`)
 		}

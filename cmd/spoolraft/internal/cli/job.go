@@ -50,7 +50,8 @@ func queueMoveCommand() *cobra.Command {
 		Use:   "move QUEUE --to QUEUE",
 		Short: "Move all messages to another queue, or those in one state",
 		Long: `Move all messages to the end of another queue, or those in one state. They get
-new IDs and their retry counts are reset. Leased messages stay with their consumers.` + jobHelp,
+new IDs and their retry counts are reset. Leased messages stay with their consumers,
+and the command reports them.` + jobHelp,
 		Example: `  spoolraft queue move jobs --to parked --state failed`,
 	})
 }
@@ -61,7 +62,7 @@ func queueRedriveCommand() *cobra.Command {
 		Short: "Move the messages of a dead-letter queue back to the queues they failed in",
 		Long: `Move each message of a dead-letter queue back to the end of the queue that it failed in.
 It gets a new ID, a reset retry count and fresh retention. A message is skipped if it has
-no origin, or if that queue is missing or draining.` + jobHelp,
+no origin, if that queue is missing or draining, or if a consumer has leased it.` + jobHelp,
 		Example: `  spoolraft queue redrive jobs-dead --per-second 50`,
 	})
 }
@@ -118,7 +119,10 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		} else {
 			err = printJobs(c.OutOrStdout(), now)
 		}
-		return cmp.Or(err, jobOutcome(now))
+		if err = cmp.Or(err, jobOutcome(now)); err != nil || j.Action != client.MoveAll || j.State != "" || now.Running() {
+			return err
+		}
+		return reportPassedOver(c, api, args[0], now)
 	})
 }
 
@@ -167,7 +171,8 @@ func jobOutcome(j client.Job) error {
 		return unfinished{fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
 	case j.Skipped > 0 && !j.Running():
 		return unfinished{fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
-			"A message is skipped if its origin is unknown, missing, draining or the source itself, or if an earlier message of its group stays behind", j.Done, j.Skipped)}
+			"A message is skipped if its origin is unknown, missing, draining or the source itself, or if an earlier message of its group stays behind. "+
+			"Messages that were leased stay too, and are not counted", j.Done, j.Skipped)}
 	}
 	return nil
 }

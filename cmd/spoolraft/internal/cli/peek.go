@@ -13,6 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
+const maxPeek = 1000
+
 func peekCommand() *cobra.Command {
 	var (
 		r     remote
@@ -25,7 +27,8 @@ func peekCommand() *cobra.Command {
 		GroupID:    groupMessages,
 		SuggestFor: []string{"browse", "head", "view"},
 		Long: `Read messages without leasing them, oldest first. This neither delays their delivery
-nor counts a retry. Consumers may receive them at any time.
+nor counts a retry. Consumers may receive them at any time. If fewer than --count are
+visible, the command reports the messages in other states.
 
 Exits with code 3 if there are none.`,
 		Example: `  spoolraft peek jobs
@@ -35,7 +38,7 @@ Exits with code 3 if there are none.`,
 	c.Flags().StringVar(&state, "state", "visible", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
 	c.Flags().IntVar(&limit, "count", 1, "number of messages to read, up to 1000")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if limit < 1 || limit > 1000 {
+		if limit < 1 || limit > maxPeek {
 			return usagef("--count must be 1 to 1000")
 		}
 		page, err := api.Messages(c.Context(), args[0], client.MessageList{State: state, Limit: limit, Handles: true})
@@ -45,6 +48,9 @@ Exits with code 3 if there are none.`,
 		found, err := inspectAll(c.Context(), api, page.Items)
 		if err != nil {
 			return err
+		}
+		if limit > 1 && (page.Next == "" || limit == maxPeek) { // a smaller count asks for a sample
+			notePeekLeftOut(c, api, args[0], page.Next != "")
 		}
 		if len(found) == 0 {
 			return errNothing

@@ -46,6 +46,7 @@ type receiver struct {
 	first          *client.Client // for a receive; without --follow it reports a failure immediately
 	patient        *client.Client // retries, for requests that concern a message that may be leased
 	printed        int
+	grouped        bool // a printed message belongs to an ordered group
 }
 
 func recvCommand() *cobra.Command {
@@ -61,6 +62,10 @@ If it is interrupted or cannot print a message, it releases that message.
 
 --ack acknowledges a message as soon as it is printed, even if it is still waiting in a
 pipe. To acknowledge a message only after it has been processed, use "spoolraft work".
+
+A rate limit is waited out within --wait. If fewer than --count messages arrive, the command
+reports what the queue still holds. An ordered group delivers no more than --per-group
+messages until those are settled.
 
 Exits with code 3 if no message arrived. With --follow, it continues until it is
 interrupted, and waits for a cluster that is unreachable.
@@ -158,10 +163,13 @@ func (r *receiver) run(ctx context.Context) error {
 			pause(ctx, emptyPause)
 		}
 	}
-	switch {
-	case ctx.Err() != nil && !r.follow:
+	if ctx.Err() != nil && !r.follow {
 		return context.Cause(ctx)
-	case r.printed == 0:
+	}
+	if r.count > 1 && r.printed < r.count {
+		r.noteLeftOut(ctx)
+	}
+	if r.printed == 0 {
 		return errNothing
 	}
 	return nil
@@ -202,8 +210,23 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	return nil, advise(lost, "No message was printed for this request, and none is lost.")
 }
 
+// request receives, and waits out a rate limit if that ends within --wait.
 func (r *receiver) request(ctx context.Context, api *client.Client, key string) ([]*client.Delivery, error) {
-	o := client.ReceiveOptions{Wait: time.Duration(r.wait), LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
+	wait := time.Duration(r.wait)
+	for end := time.Now().Add(wait); ; wait = max(time.Until(end), 0) {
+		deliveries, err := r.requestOnce(ctx, api, key, wait)
+		e, failed := errors.AsType[*client.Error](err)
+		if !failed || e.Kind != client.RateLimited || e.Outcome == client.Unknown || e.RetryAfter == 0 || e.RetryAfter > time.Until(end) {
+			return deliveries, err
+		}
+		if pause(ctx, e.RetryAfter); ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key string, wait time.Duration) ([]*client.Delivery, error) {
+	o := client.ReceiveOptions{Wait: wait, LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
 	size := 1 // the leases of a batch would run while its messages wait for a slow reader
 	switch {
 	case r.follow:
@@ -233,6 +256,7 @@ func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.D
 		}
 		deliveries = deliveries[1:]
 		r.printed++
+		r.grouped = r.grouped || d.Group != ""
 		if !r.ack {
 			continue
 		}

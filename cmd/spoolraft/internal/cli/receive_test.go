@@ -163,3 +163,17 @@ func TestFollowPausesBetweenEmptyReceives(t *testing.T) {
 		t.Errorf("exit code %d after %d receives", code, receives)
 	}
 }
+
+func TestRecvWaitsOutARateLimit(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q --recv-rate-limit 100000:1")
+	s.exits(ExitDone, "", "a\nb\nc\nd\ne\nf\n", "send q --lines --group g")
+	if got := s.ok("recv q --count 3 --ack --raw") + s.ok("recv q --count 3 --per-group 3 --ack --raw"); got != "abcdef" {
+		t.Errorf("received %q", got)
+	}
+
+	s.ok("queue create slow --recv-rate-limit 3600000000:1")
+	s.exits(ExitDone, "", "a\nb\n", "send slow --lines")
+	s.exits(ExitUnknown, "rate_limited", "", "recv slow --count 2 --wait 60")
+}

@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+// The commands that read or move many messages say which ones they left out.
+
+const perGroupAdvice = "An ordered group delivers no more until its earlier messages are settled, so add --per-group or --ack to get the rest"
+
+// describeStates lists the states that have messages, or returns "".
+func describeStates(s client.Stats) string {
+	var parts []string
+	for _, state := range []struct {
+		name string
+		n    int64
+	}{{"visible", s.Visible}, {"leased", s.Pending}, {"delayed", s.Delayed}, {"failed", s.Failed}, {"unavailable", s.Unavailable}} {
+		if state.n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", state.n, state.name))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// noteLeftOut reports what the queue still holds after recv got fewer messages than it asked for.
+func (r *receiver) noteLeftOut(ctx context.Context) {
+	q, err := r.first.QueueCounts(ctx, r.queue)
+	if err != nil { // the API key may lack the read scope
+		if r.grouped && !r.ack {
+			notef(r.stderr, "messages may have been left out. %s", perGroupAdvice)
+		}
+		return
+	}
+	if !r.ack {
+		q.Stats.Pending -= int64(r.printed)
+	}
+	left, why := describeStates(q.Stats.Stats), ""
+	switch {
+	case left == "":
+		return
+	case q.Settings.Paused:
+		why = ". The queue is paused"
+	case q.Stats.Visible > 0 && r.grouped && !r.ack:
+		why = ". " + perGroupAdvice
+	case q.Stats.Visible > 0 && q.Stats.Groups > q.Stats.ReadyGroups:
+		why = ". A leased, delayed or failed message blocks the rest of its ordered group"
+	}
+	notef(r.stderr, "received %d messages and left out %s%s", r.printed, left, why)
+}
+
+// notePeekLeftOut reports the messages that peek cannot read at once, or that are in a state
+// which the user has not ruled out.
+func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncated bool) {
+	if truncated {
+		notef(c.ErrOrStderr(), "left out the messages after the first %d; recv can export any number", maxPeek)
+	}
+	if c.Flags().Changed("state") {
+		return
+	}
+	q, _ := api.QueueCounts(c.Context(), queue) // the listing needs the same scope, and has just succeeded
+	q.Stats.Visible = 0
+	if left := describeStates(q.Stats.Stats); left != "" {
+		notef(c.ErrOrStderr(), "left out messages in other states (%s); select them with --state", left)
+	}
+}
+
+// reportPassedOver reports the leased messages that a finished move of all states has passed
+// over, which the job does not count. They are the older messages that are still in the queue.
+// Only a redrive fails for them, because a move off a queue with consumers normally leaves some.
+func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
+	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPeek})
+	if err != nil && !errors.Is(err, client.QueueNotFound) { // a draining queue is removed once it is empty
+		notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))
+	}
+	left, atLeast := 0, ""
+	for _, m := range page.Items {
+		if !m.CreatedAt.After(j.OpenedAt) {
+			left++
+		}
+	}
+	if left == 0 {
+		return nil
+	}
+	if left == maxPeek {
+		atLeast = "at least "
+	}
+	text := fmt.Sprintf("the job moved %d messages and passed over %s%d that consumers had leased, which stay in %s. "+
+		"To move them, stop those consumers and start a new job", j.Done, atLeast, left, queue)
+	if j.ToOrigin {
+		return unfinished{text}
+	}
+	notef(c.ErrOrStderr(), "%s", text)
+	return nil
+}

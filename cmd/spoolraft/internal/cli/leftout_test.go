@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+func TestExportsSayWhatTheyLeftOut(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for _, queue := range []string{"blocked", "whole"} {
+		s.ok("queue create --lease-timeout 1h", queue)
+		s.exits(ExitDone, "", "a\nb\nc\n", "send --lines --group g", queue)
+	}
+	s.ok("send blocked later --delay 1h")
+	s.exits(ExitDone, "received 1 messages and left out 2 visible, 1 delayed. "+perGroupAdvice, "", "recv blocked --count 1000 --wait 0 --json")
+	s.exits(ExitNothing, "2 visible, 1 leased, 1 delayed. A leased, delayed or failed message blocks", "", "recv blocked --count 1000 --wait 0 --ack")
+	s.exits(ExitDone, "other states (1 leased, 1 delayed)", "", "peek blocked --count 1000 --json")
+	for _, line := range []string{"peek whole --count 1000 --json", "recv whole --json --count 1000 --per-group 1000 --wait 0"} {
+		if got := s.exits(ExitDone, "", "", line); got.stderr != "" || strings.Count(got.stdout, "\n") != 3 {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+}
+
+func TestMovesReportLeasedMessages(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create dead --lease-timeout 1h")
+	s.ok("queue create q --dead-letter-queue dead")
+	for range 2 {
+		s.ok("send q x")
+		s.ok("fail", s.lease("q"))
+	}
+	s.await("dead", func(c client.Counts) bool { return c.Total == 2 })
+	lease := s.lease("dead")
+	s.exits(ExitUnknown, "moved 1 messages and passed over 1 that consumers had leased", "", "queue redrive dead")
+	s.exits(ExitDone, "passed over 1", "", "queue move dead --to q")
+	s.ok("release", lease)
+	if got := s.exits(ExitDone, "", "", "queue redrive dead"); got.stderr != "" || s.counts("q").Total != 2 {
+		t.Errorf("the last redrive: %+v", got)
+	}
+}

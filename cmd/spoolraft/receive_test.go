@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -27,8 +28,13 @@ func TestRecvStrandsNothing(t *testing.T) {
 	payload := make([]byte, 500_000) // more than a pipe holds
 	signals := func(all ...syscall.Signal) func(*exec.Cmd, io.ReadCloser) {
 		return func(cmd *exec.Cmd, _ io.ReadCloser) {
-			for _, s := range all {
-				_ = cmd.Process.Signal(s) // it may have ended
+			_ = cmd.Process.Signal(all[0]) // it may have ended
+			for _, s := range all[1:] {
+				go func() { // signals that arrive together count as one
+					for cmd.Process.Signal(s) == nil {
+						time.Sleep(100 * time.Millisecond)
+					}
+				}()
 			}
 		}
 	}

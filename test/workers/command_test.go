@@ -25,9 +25,11 @@ type shellSite struct {
 	binary string
 }
 
-func (s shellSite) work(args ...string) *process {
-	return s.run(exec.Command(s.binary, append([]string{"work", "--spool", s.spool}, args...)...))
+func (s shellSite) command(args ...string) *exec.Cmd {
+	return exec.Command(s.binary, append([]string{"work", "--spool", s.spool}, args...)...)
 }
+
+func (s shellSite) work(args ...string) *process { return s.run(s.command(args...)) }
 
 // testCommand covers what only spoolraft work does. Every test also proves that no child is left
 // behind, because stop and wait return only when nothing holds the worker's output open.
@@ -35,10 +37,13 @@ func testCommand(t *testing.T, binary string) {
 	nodes := parts.StartClusterOf(t, binary, 1)
 	each := together{t: t}
 	defer each.Wait()
-	for name, test := range map[string]func(*testing.T, shellSite){
+	tests := map[string]func(*testing.T, shellSite){
 		"input": commandInput, "reason": commandReason, "children": commandChildren, "killed": commandOfKilledWorker,
 		"group-signal": commandGetsSignalToo, "finishes": commandFinishes, "unrunnable": commandCannotStart, "exit-codes": commandExitCodes,
-	} {
+		"spool": commandUsesWorkersSpool,
+	}
+	maps.Copy(tests, systemCommandTests)
+	for name, test := range tests {
 		each.run(name, func(t *testing.T) {
 			test(t, shellSite{newSite(t, kind{name: "shell"}, nodes, client.Settings{MaxRetries: new(0)}), binary})
 		})
@@ -122,6 +127,19 @@ func commandChildren(t *testing.T, s shellSite) {
 	worker.stop()
 	if stats.AckedTotal != 1 || stats.Failed != 1 {
 		t.Errorf("the queue is %+v", stats.Stats)
+	}
+}
+
+// commandUsesWorkersSpool: a spoolraft that the command runs stays in the worker's spool.
+func commandUsesWorkersSpool(t *testing.T, s shellSite) {
+	_, err := s.CreateQueue(t.Context(), "bills", client.Settings{})
+	must(t, err)
+	s.send("order")
+	worker := s.work("q", "--", s.binary, "send", "bills")
+	s.awaitIdle()
+	worker.stop()
+	if bills, err := s.QueueCounts(t.Context(), "bills"); bills.Stats.Total != 1 {
+		t.Errorf("the worker's spool has %+v, %v", bills.Stats.Stats, err)
 	}
 }
 

@@ -46,7 +46,15 @@ func TestWorkers(t *testing.T) {
 				} {
 					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
-				if k.name != "go" && !legacy { // a Go program handles signals itself
+				if legacy {
+					continue
+				}
+				for name, scenario := range map[string]func(*testing.T, kind, target){
+					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
+				} {
+					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
+				}
+				if k.name != "go" { // a Go program handles signals itself
 					each.run("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
 				}
 			}
@@ -184,7 +192,11 @@ func secondSignal(t *testing.T, k kind, on target) {
 	worker := s.start("--concurrency", "2", "--drain-timeout", "600")
 	s.awaitLines("start ", 2)
 	worker.signal(syscall.SIGTERM)
-	worker.signal(syscall.SIGINT) // two pending signals of one kind would merge
+	go func() { // signals that arrive together count as one
+		for worker.cmd.Process.Signal(syscall.SIGTERM) == nil {
+			time.Sleep(pollEvery)
+		}
+	}()
 	if state := worker.wait(); state.Success() {
 		t.Errorf("the worker ended with %v", state)
 	}

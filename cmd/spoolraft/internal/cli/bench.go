@@ -71,7 +71,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	flags := c.Flags()
 	flags.StringSliceVar(&f.config.Nodes, "nodes", nil, "API addresses, separated by commas; clients are spread over them")
 	flags.StringVar(&f.config.Key, "key", "", "API key; prefer SPOOLER_KEY, which does not show in the process list")
-	flags.StringVar(&f.config.Spool, "spool", "default", "spool (namespace) to use")
+	flags.StringVar(&f.config.Spool, "spool", "default", spoolUsage)
 	flags.StringSliceVar(&f.config.Queues, "queues", nil, "existing queues to use instead of new ones, separated by commas")
 	flags.IntVar(&f.fresh, "new-queues", 1, "number of queues to create; clients are spread over them")
 	flags.IntVar(&f.config.Clients, "clients", 64, "number of concurrent connections")
@@ -100,6 +100,9 @@ func (f *benchFlags) complete(c *cobra.Command) error {
 	}
 	if f.config.Key == "" {
 		return usagef("no API key: set SPOOLER_KEY or --key (spoolraft dev accepts any key)")
+	}
+	if spool := os.Getenv("SPOOLER_SPOOL"); spool != "" && !c.Flags().Changed("spool") {
+		f.config.Spool = spool
 	}
 	if f.config.Mode == bench.ModeWait && !c.Flags().Changed("rate") {
 		f.config.RatePerSecond = defaultWaitRate

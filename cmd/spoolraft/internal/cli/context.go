@@ -94,8 +94,14 @@ func (r *remote) settle(f *pflag.FlagSet) error {
 	if r.context != "" && r.api != "" {
 		return usagef("use --context or --api, not both")
 	}
-	apiSet, keySet := os.Getenv("SPOOLER_API"), os.Getenv("SPOOLER_KEY")
+	apiSet, keySet, spoolSet := os.Getenv("SPOOLER_API"), os.Getenv("SPOOLER_KEY"), os.Getenv("SPOOLER_SPOOL")
+	useSpool := func(name string) {
+		if spool := f.Lookup("spool"); spool != nil && !spool.Changed && name != "" {
+			r.spool = name
+		}
+	}
 	if r.context == "" && cmp.Or(r.api, apiSet) != "" {
+		useSpool(spoolSet)
 		r.api, r.key = cmp.Or(r.api, apiSet), cmp.Or(r.key, keySet)
 		return nil
 	}
@@ -112,11 +118,10 @@ func (r *remote) settle(f *pflag.FlagSet) error {
 	r.api = cmp.Or(from.API, defaultAPI)
 	if r.context != "" {
 		r.key = cmp.Or(r.key, from.Key, keySet)
+		useSpool(from.Spool)
 	} else {
 		r.key = cmp.Or(r.key, keySet, from.Key)
-	}
-	if spool := f.Lookup("spool"); spool != nil && !spool.Changed && from.Spool != "" {
-		r.spool = from.Spool
+		useSpool(cmp.Or(spoolSet, from.Spool))
 	}
 	return nil
 }

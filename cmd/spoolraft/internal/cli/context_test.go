@@ -46,6 +46,16 @@ func TestContexts(t *testing.T) {
 			t.Errorf("%+v: %s %s, want %s", tt, last.line, last.header.Get("Authorization"), tt.want)
 		}
 	}
+	t.Setenv("SPOOLER_API", "")
+	t.Setenv("SPOOLER_SPOOL", "inherited")
+	for line, want := range map[string]string{
+		"ack l": "inherited", "ack l --api " + testAPI: "inherited", "ack l --spool b": "b", "ack l --context test": "team-a",
+	} {
+		must(line)
+		if seen := test.requests(); seen[len(seen)-1].line != "POST /v1/spools/"+want+"/ack" {
+			t.Errorf("%s: %s, want the spool %s", line, seen[len(seen)-1].line, want)
+		}
+	}
 	t.Setenv("SPOOLER_KEY", "")
 	if got := runAlone("", []string{"ack", "l", "--api", productionAPI}); got.code != ExitUsage || !strings.Contains(got.stderr, "no API key") {
 		t.Errorf("a context's key for another address: %+v", got)

@@ -36,11 +36,14 @@ type remote struct {
 	answer     answerRecorder
 }
 
-const defaultAPI = "http://127.0.0.1:8080"
+const (
+	defaultAPI = "http://127.0.0.1:8080"
+	spoolUsage = "spool (namespace) to use (env SPOOLER_SPOOL)"
+)
 
 // command makes run a command that speaks to a server about a spool.
 func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
-	c.Flags().StringVar(&r.spool, "spool", "default", "spool (namespace) to use")
+	c.Flags().StringVar(&r.spool, "spool", "default", spoolUsage)
 	return r.spoolless(c, run)
 }
 
@@ -85,7 +88,11 @@ func (r *remote) client(f *pflag.FlagSet) (*client.Client, error) {
 
 // retry makes the clients that are created from now on retry temporary failures, and say so.
 func (r *remote) retry(d time.Duration, stderr io.Writer) {
-	r.retryFor, r.onRetry = d, func(e *client.Error) { notef(stderr, "retrying: %s", oneLine(e)) }
+	r.retryFor, r.onRetry = d, func(e *client.Error) {
+		if e.Kind != client.RateLimited { // that is no failure
+			notef(stderr, "retrying: %s", oneLine(e))
+		}
+	}
 }
 
 func (r *remote) addresses() []string { return strings.Split(strings.ReplaceAll(r.api, " ", ""), ",") }
@@ -118,6 +125,8 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 var transport = func() *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DialContext = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // every slot of a worker keeps its connection
+	t.IdleConnTimeout = time.Minute                   // shorter than the server's
 	return t
 }()
 

@@ -14,10 +14,9 @@ const (
 	// stopGrace is how long an interrupted command waits for a step that is in progress.
 	stopGrace = 5 * time.Second
 
-	// minCleanup is the time after the first signal that a second one cannot cut short.
-	// timeout(1) and some supervisors deliver one stop request twice: to the process and to
-	// its group.
-	minCleanup = 500 * time.Millisecond
+	// sameRequest is how long after the first signal further ones count as the same stop request.
+	// timeout(1) signals both the process and its group, and systemd can add SIGHUP to SIGTERM.
+	sameRequest = 500 * time.Millisecond
 )
 
 // interruption is the cause of a context that a signal canceled. A command that returns it
@@ -55,16 +54,10 @@ func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Con
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go func() {
-		first, ok := (<-signals).(syscall.Signal)
-		if !ok {
-			return
-		}
-		cancel(interruption{first})
-		time.Sleep(minCleanup)
-		if second, ok := (<-signals).(syscall.Signal); ok {
+		if second, ok := awaitTwoRequests(signals, cancel, func() { time.Sleep(sameRequest) }); ok {
 			beforeExit()
-			interruption{second}.raise()
-			os.Exit(interruption{second}.ExitCode())
+			second.raise()
+			os.Exit(second.ExitCode())
 		}
 	}()
 	return ctx, sync.OnceFunc(func() {
@@ -73,6 +66,20 @@ func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Con
 		close(signals)
 		cancel(nil)
 	})
+}
+
+// awaitTwoRequests cancels at the first signal, drops those that arrive until settle returns, and
+// returns the next one. It reports false if the channel is closed first.
+func awaitTwoRequests(signals <-chan os.Signal, cancel context.CancelCauseFunc, settle func()) (interruption, bool) {
+	if first, ok := (<-signals).(syscall.Signal); ok {
+		cancel(interruption{first})
+		settle()
+	}
+	for len(signals) > 0 {
+		<-signals
+	}
+	second, ok := (<-signals).(syscall.Signal)
+	return interruption{second}, ok
 }
 
 // outlive returns a context that ends a grace period after its parent does.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
 )
 
 const (
@@ -30,27 +31,32 @@ type workFlags struct {
 	commandLimit seconds
 	drain        seconds
 	lease        seconds
+	linger       seconds
 
 	log       *slog.Logger
 	lastNoted atomic.Pointer[time.Time]
 }
 
 func workCommand() *cobra.Command {
-	w := &workFlags{drain: seconds(client.DefaultDrainFor)}
+	w := &workFlags{drain: seconds(client.DefaultDrainFor), linger: seconds(time.Second)}
 	c := &cobra.Command{
 		Use:        "work QUEUE -- COMMAND [ARG...]",
 		Short:      "Run a command for each message",
 		GroupID:    groupMessages,
 		SuggestFor: []string{"worker", "exec", "run"},
 		Long: `Run a command for each message of a queue, until SIGINT or SIGTERM. The command gets the
-payload on standard input. It is started directly, without a shell, and the message's lease
-is renewed while it runs.
+payload on standard input. It is started directly, without a shell or a terminal to prompt
+at, and the message's lease is renewed while it runs.
 
 The command's exit code settles the message:
   0      ack: the message is removed
   65     fail: the message is not retried
   other  nack: the message is retried after a backoff, while it has retries left
 The end of the command's standard error is stored as the failure reason.
+
+The message is settled when the processes that the command started have ended too. On Linux,
+those that read a pipe, like the gzip of "exec > >(gzip > FILE)", get as long as they need.
+Other processes are stopped after --linger, which is logged.
 
 These variables describe the message, and are empty if they do not apply:
   SPOOLER_SPOOL, SPOOLER_QUEUE, SPOOLER_MESSAGE_ID, SPOOLER_MESSAGE_RETRIES,
@@ -70,6 +76,7 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands run at a time")
 	f.Var(&w.drain, "drain-timeout", "how long running commands may continue after the first signal")
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
+	f.Var(&w.linger, "linger", "how long background processes may continue after their command has exited")
 	c.PreRun = func(*cobra.Command, []string) {
 		w.timeout, w.retryFor = seconds(client.DefaultTimeout), client.DefaultRetryFor
 		w.onRetry = func(e *client.Error) { w.noteOutage(e) }
@@ -93,6 +100,9 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	if _, err := exec.LookPath(args[1]); err != nil {
 		return usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
 	}
+	if err := proctree.RunAsInit(); err != nil {
+		return Failure{fmt.Errorf("the worker cannot run as process 1; start it with an init process, such as docker run --init: %w", err)}
+	}
 
 	aborted, abort := context.WithCancel(context.WithoutCancel(c.Context()))
 	defer abort()
@@ -115,7 +125,10 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 		w.log = slog.New(slog.NewJSONHandler(log, nil))
 	}
 
-	job := workJob{argv: args[1:], spool: w.spool, queue: args[0], stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), aborted: aborted}
+	job := workJob{
+		argv: args[1:], spool: w.spool, queue: args[0], stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
+		linger: time.Duration(w.linger), log: w.log, aborted: aborted,
+	}
 	var started atomic.Int64
 	consumer := client.Consumer{
 		Client: api, Queue: args[0], Workers: w.concurrency,
@@ -166,8 +179,12 @@ func releaseDelivery(ctx context.Context, api *client.Client, d *client.Delivery
 	return client.ErrSettled
 }
 
-// noteOutage logs a failed request, unless another was logged recently.
+// noteOutage logs an error. It leaves out a failed request if another was logged recently.
 func (w *workFlags) noteOutage(err error) {
+	if _, ofRequest := errors.AsType[*client.Error](err); !ofRequest {
+		w.log.Warn(err.Error())
+		return
+	}
 	last := w.lastNoted.Load()
 	if errors.Is(err, client.RateLimited) || last != nil && time.Since(*last) < outageLogEvery {
 		return

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"runtime"
@@ -18,16 +20,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
 )
 
 const (
 	// exitPermanent fails a message without retries. It is EX_DATAERR of sysexits.h.
 	exitPermanent = 65
 
-	// killAfter is the time between SIGTERM and SIGKILL. Together with stderrWait it is less than
-	// the two seconds that a Consumer waits, so a command is gone before its message returns.
-	killAfter = time.Second
 	// stderrWait limits the wait for the end of standard error, which a daemon may keep open.
+	// Together with the cancellation of a process tree, it is less than the two seconds that a
+	// Consumer waits, so a command is gone before its message returns.
 	stderrWait = 500 * time.Millisecond
 
 	maxReasonBytes = 256 // that the server stores
@@ -48,46 +50,50 @@ type workJob struct {
 	argv           []string
 	spool, queue   string
 	stdout, stderr io.Writer
+	linger         time.Duration
+	log            *slog.Logger
 	aborted        context.Context // ends at the second signal
 }
 
-// run runs the command for one message, and ends every process that the command started.
+// run runs the command for one message, and returns when the processes that it started have ended.
 // The error is a [Failure] if no other message would fare better.
 func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	// Linux sends the parent-death signal when the thread that started the command exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(j.aborted, func() { cancel(errAborted) })()
 
 	cmd := exec.Command(j.argv[0], j.argv[1:]...)
 	cmd.Env, cmd.Stdout = append(os.Environ(), j.environment(d)...), j.stdout
 	tail := &stderrTail{copyTo: j.stderr, ended: make(chan struct{})}
-	tree, err := startWithPipes(cmd, d.Payload, tail)
+	tree, input, err := startWithPipes(cmd, tail, j.log.With("id", d.ID))
 	if err != nil {
 		return Failure{fmt.Errorf("the command could not be started, so its message was released: %w", err)}
 	}
-	exited := make(chan error, 1)
+	defer tree.Close()
+	defer input.Close()
+	go func() {
+		_, _ = input.Write(d.Payload) // a command need not read its input
+		input.Close()
+	}()
+	exited, finished := make(chan error, 1), false
 	go func() { exited <- cmd.Wait() }()
 	select {
 	case err = <-exited:
-	case <-j.aborted.Done():
-		err = errAborted
-		tree.kill()
-		<-exited
+		finished = tree.Finish(ctx, j.linger)
 	case <-ctx.Done():
-		err = context.Cause(ctx) // a command that exits with 0 on SIGTERM has not done its work
-		if errors.Is(err, context.Canceled) {
-			err = errDrained
-		}
-		tree.terminate()
-		select {
-		case <-exited:
-		case <-time.After(killAfter):
-			tree.kill()
-			<-exited
-		}
 	}
-	tree.close()
-	tail.awaitEnd(func() bool { return ctx.Err() != nil || j.aborted.Err() != nil })
+	if !finished {
+		cause := context.Cause(ctx)
+		if errors.Is(cause, context.Canceled) {
+			cause = errDrained
+		}
+		tree.Cancel(j.aborted, cause)
+		err = cmp.Or(err, cause) // a command that exits with 0 on SIGTERM has not done its work
+	}
+	tail.awaitEnd(func() bool { return ctx.Err() != nil })
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() != exitPermanent && readerIsGone(j.stdout) {
 		return Failure{errOutputClosed}
 	}
@@ -96,31 +102,30 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 
 // startWithPipes starts a command with pipes that Wait does not wait for, because background
 // processes inherit them.
-func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail) (tree processTree, err error) {
+func startWithPipes(cmd *exec.Cmd, stderr *stderrTail, log *slog.Logger) (tree *proctree.Tree, stdin *os.File, err error) {
+	inRead, inWrite, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer inRead.Close()
 	errRead, errWrite, err := os.Pipe()
 	if err != nil {
-		return tree, err
+		inWrite.Close()
+		return nil, nil, err
 	}
 	defer errWrite.Close()
-	cmd.Stderr = errWrite
-	in, err := cmd.StdinPipe()
-	if err == nil {
-		tree, err = startTree(cmd)
-	}
-	if err != nil {
+	cmd.Stdin, cmd.Stderr = inRead, errWrite
+	if tree, err = proctree.Start(cmd, log); err != nil {
+		inWrite.Close()
 		errRead.Close()
-		return tree, err
+		return nil, nil, err
 	}
-	go func() {
-		_, _ = in.Write(stdin) // a command need not read its input
-		in.Close()
-	}()
 	go func() {
 		defer close(stderr.ended)
 		defer errRead.Close()
 		_, _ = io.Copy(stderr, errRead)
 	}()
-	return tree, nil
+	return tree, inWrite, nil
 }
 
 // commandError adds as much of the end of standard error as fits in a failure reason.

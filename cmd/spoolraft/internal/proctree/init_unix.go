@@ -1,0 +1,54 @@
+//go:build !windows
+
+package proctree
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+)
+
+// RunAsInit returns nil at once, unless this is process 1, which inherits every orphan of its
+// container. It then runs the program again as a child, passes stop signals on, reaps all
+// children, and exits as that child does. One process cannot do both jobs, because waiting
+// for any child would take the exit statuses that os/exec waits for.
+func RunAsInit() error {
+	if os.Getpid() != 1 {
+		return nil
+	}
+	self, err := os.Executable()
+	if err != nil { // /proc is not mounted
+		if self, err = exec.LookPath(os.Args[0]); err != nil {
+			return err
+		}
+	}
+	signals := make(chan os.Signal, 4)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	child, err := os.StartProcess(self, os.Args, &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
+	if err != nil {
+		return err
+	}
+	go func() {
+		for s := range signals {
+			_ = child.Signal(s) // it may have exited
+		}
+	}()
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		switch {
+		case err != nil && !errors.Is(err, syscall.EINTR):
+			return err
+		case pid != child.Pid:
+		case status.Signaled():
+			os.Exit(128 + int(status.Signal()))
+		default:
+			os.Exit(status.ExitStatus())
+		}
+	}
+}

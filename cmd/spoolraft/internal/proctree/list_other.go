@@ -1,0 +1,5 @@
+//go:build !linux && !windows && !darwin
+
+package proctree
+
+func (table) list(int) (all []process, ok bool) { return nil, false }

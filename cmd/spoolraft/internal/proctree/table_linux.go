@@ -1,0 +1,104 @@
+package proctree
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// table reads the process table from /proc.
+type table struct {
+	mark    string      // an environment entry that identifies descendants whose parents have exited
+	started int         // when the command started, in clock ticks since boot
+	input   fs.FileInfo // the command's standard input
+}
+
+// start also makes the kernel kill the command when the calling thread exits, and so when
+// this process is killed.
+func (t *table) start(cmd *exec.Cmd) error {
+	t.mark = "SPOOLER_RUN_ID=" + rand.Text()
+	cmd.Env = append(cmd.Environ(), t.mark)
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	if f, ok := cmd.Stdin.(*os.File); ok {
+		t.input, _ = f.Stat() // it is open
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	if procIsOurs() {
+		_, t.started, _ = readStat(cmd.Process.Pid)
+	}
+	return nil
+}
+
+// procIsOurs reports false if /proc is missing, or belongs to another PID namespace.
+var procIsOurs = sync.OnceValue(func() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+})
+
+// list returns the running processes of a session that are no older than the command.
+func (t *table) list(session int) (all []process, ok bool) {
+	if !procIsOurs() {
+		return nil, false
+	}
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil, false
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(0)
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		if err != nil {
+			continue
+		}
+		if session != anySession { // this is much cheaper than reading a file
+			if id, _ := unix.Getsid(pid); id != session {
+				continue
+			}
+		}
+		if p, started, running := readStat(pid); running && started >= t.started {
+			all = append(all, p)
+		}
+	}
+	return all, err == nil
+}
+
+func procPath(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+
+// readStat parses the file that proc_pid_stat(5) describes.
+func readStat(pid int) (p process, started int, running bool) {
+	text, _ := os.ReadFile(procPath(pid, "stat")) // the process may have exited
+	open, end := bytes.IndexByte(text, '('), bytes.LastIndexByte(text, ')')
+	fields := strings.Fields(string(text[end+1:]))
+	if open < 0 || end < open || len(fields) < 20 {
+		return p, 0, false
+	}
+	number := func(field int) int { // as the manual counts them
+		n, _ := strconv.Atoi(fields[field-3])
+		return n
+	}
+	p = process{pid: pid, name: string(text[open+1 : end]), parent: number(4), group: number(5), session: number(6)}
+	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // other threads can outlive the first
+	return p, number(22), !exited
+}
+
+// readsPipe reports whether a process's standard input is a pipe other than the command's.
+func (t *table) readsPipe(pid int) bool {
+	input, err := os.Stat(procPath(pid, "fd/0"))
+	return err == nil && input.Mode()&fs.ModeNamedPipe != 0 && !os.SameFile(input, t.input)
+}
+
+func (t *table) hasMark(pid int) bool {
+	environment, _ := os.ReadFile(procPath(pid, "environ")) // that of another user's process is not readable
+	return bytes.Contains(environment, []byte(t.mark))
+}

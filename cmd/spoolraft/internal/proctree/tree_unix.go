@@ -1,0 +1,109 @@
+//go:build !windows
+
+package proctree
+
+import (
+	"os/exec"
+	"slices"
+	"syscall"
+)
+
+// system is a tree on Unix.
+type system struct {
+	table
+	leader   int          // the command's pid, which is also its group and its session
+	sessions map[int]bool // that the command and its descendants are known to have started
+	filters  map[int]bool // by pid; a filter may close its input before it has finished
+}
+
+func (s *system) start(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := s.table.start(cmd); err != nil {
+		return err
+	}
+	s.leader = cmd.Process.Pid
+	s.sessions, s.filters = map[int]bool{s.leader: true}, map[int]bool{}
+	return nil
+}
+
+// Close releases the tree's resources.
+func (*system) Close() {}
+
+// members lists the command's session.
+func (s *system) members() []process {
+	all, ok := s.list(s.leader)
+	if !ok {
+		return s.group()
+	}
+	for _, p := range all {
+		s.filters[p.pid] = s.filters[p.pid] || s.readsPipe(p.pid)
+	}
+	propagate(all, func(p process) bool { return !s.filters[p.pid] && s.filters[p.parent] }, func(p process) { s.filters[p.pid] = true })
+	for i := range all {
+		all[i].filter = s.filters[all[i].pid]
+	}
+	return all
+}
+
+// descendants lists the command's session and the daemons that have left it.
+func (s *system) descendants() []process {
+	all, ok := s.list(anySession)
+	if !ok {
+		return s.group()
+	}
+	ours := map[int]bool{}
+	add := func(p process) {
+		ours[p.pid] = true
+		if p.session == p.pid {
+			s.sessions[p.session] = true
+		}
+	}
+	for _, p := range all {
+		if s.sessions[p.session] || s.hasMark(p.pid) {
+			add(p)
+		}
+	}
+	propagate(all, func(p process) bool { return !ours[p.pid] && (ours[p.parent] || s.sessions[p.session]) }, add)
+	return slices.DeleteFunc(all, func(p process) bool { return !ours[p.pid] })
+}
+
+// anySession selects all processes in a listing.
+const anySession = 0
+
+// propagate adds processes until none is missing.
+func propagate(all []process, missing func(process) bool, add func(process)) {
+	for again := true; again; {
+		again = false
+		for _, p := range all {
+			if missing(p) {
+				add(p)
+				again = true
+			}
+		}
+	}
+}
+
+// group stands in for a listing on a system that has none. A negative pid names a process group.
+func (s *system) group() []process {
+	if syscall.Kill(-s.leader, 0) != nil {
+		return nil
+	}
+	return []process{{pid: -s.leader, name: "group", group: s.leader}}
+}
+
+// signalAll signals the command's group in one step, so that a script cannot continue after
+// its current step has ended, and then the other processes.
+func (s *system) signalAll(all []process, kill bool) {
+	s.signalEach([]process{{pid: -s.leader}}, kill)
+	s.signalEach(slices.DeleteFunc(slices.Clone(all), func(p process) bool { return p.group == s.leader }), kill)
+}
+
+func (*system) signalEach(all []process, kill bool) {
+	signal := syscall.SIGTERM
+	if kill {
+		signal = syscall.SIGKILL
+	}
+	for _, p := range all {
+		_ = syscall.Kill(p.pid, signal) // the next listing shows whether it worked
+	}
+}

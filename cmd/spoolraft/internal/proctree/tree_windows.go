@@ -1,0 +1,72 @@
+package proctree
+
+import (
+	"os/exec"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// system is a tree on Windows: a job object, which no descendant can leave.
+type system struct{ job windows.Handle }
+
+func (s *system) start(cmd *exec.Cmd) (err error) {
+	if s.job, err = windows.CreateJobObject(nil, nil); err != nil {
+		return err
+	}
+	// A new process group keeps the console's Ctrl-C from reaching the command.
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
+	if err := cmd.Start(); err != nil {
+		s.Close()
+		return err
+	}
+	// This fails if the command has exited already. Otherwise it must not run outside the job.
+	if err := s.add(cmd.Process.Pid); err != nil {
+		_ = cmd.Process.Kill()
+	}
+	return nil
+}
+
+func (s *system) add(pid int) error {
+	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false, uint32(pid))
+	if err != nil {
+		return err
+	}
+	defer windows.CloseHandle(process)
+	return windows.AssignProcessToJobObject(s.job, process)
+}
+
+// Close releases the tree's resources.
+func (s *system) Close() {
+	s.signalAll(nil, true) // in case the job could not be listed
+	_ = windows.CloseHandle(s.job)
+}
+
+// members lists the first processes of the job.
+func (s *system) members() (all []process) {
+	list := new(struct { // JOBOBJECT_BASIC_PROCESS_ID_LIST
+		assigned, listed uint32
+		pids             [256]uintptr
+	})
+	// A longer list is an error, but still fills the buffer.
+	_, _, _ = queryJob.Call(uintptr(s.job), windows.JobObjectBasicProcessIdList, uintptr(unsafe.Pointer(list)), unsafe.Sizeof(*list), 0)
+	for _, pid := range list.pids[:min(int(list.listed), len(list.pids))] {
+		all = append(all, process{pid: int(pid), name: "process"})
+	}
+	return all
+}
+
+// queryJob is called directly, because only Call keeps a buffer in place that is passed as a uintptr.
+var queryJob = windows.NewLazySystemDLL("kernel32.dll").NewProc("QueryInformationJobObject")
+
+func (s *system) descendants() []process { return s.members() }
+
+// signalAll kills at once, because Windows has no SIGTERM.
+func (s *system) signalAll([]process, bool) { _ = windows.TerminateJobObject(s.job, 1) }
+
+// signalEach ends the whole job, in which no process counts as a filter.
+func (s *system) signalEach(all []process, kill bool) { s.signalAll(all, kill) }
+
+// RunAsInit does nothing, because Windows has no zombies.
+func RunAsInit() error { return nil }

@@ -1,0 +1,94 @@
+package workers
+
+import (
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+// proxy makes the site's workers use a proxy that passes each request to see, and returns
+// the count of their connections.
+func (s *site) proxy(see func(*http.Request)) *atomic.Int64 {
+	node, err := url.Parse(s.nodes[0])
+	must(s.t, err)
+	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(node)
+			see(r.Out)
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+	})
+	connections := new(atomic.Int64)
+	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	server.Start()
+	s.t.Cleanup(server.Close)
+	s.nodes = []string{server.URL}
+	return connections
+}
+
+// invalidLease: a restored cluster rejects earlier leases with invalid_token. The first such
+// rejection cancels the handler, which frees the only slot.
+func invalidLease(t *testing.T, k kind, on target) {
+	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
+	var renewals atomic.Int64
+	s.proxy(func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/renew") && len(s.out.lines("start ")) < 2 {
+			renewals.Add(1)
+			r.Header.Set("Spooler-Lease", "from-another-cluster")
+		}
+	})
+	s.send("wait", "order")
+	worker := s.start()
+	s.awaitLines("done order", 1)
+	worker.stop()
+	if n := renewals.Load(); n > 2 { // one may have been repeated at a slow node
+		t.Errorf("the handler outlasted %d rejected renewals", n)
+	}
+}
+
+// idleSlots: the receives at a rate-limited queue follow its messages, not the worker's slots.
+func idleSlots(t *testing.T, k kind, on target) {
+	const messages, slots = 30, 40
+	s := newSite(t, k, on.nodes, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})
+	var receives atomic.Int64
+	s.proxy(func(r *http.Request) {
+		if strings.Contains(r.URL.Path, "/recv") && len(s.out.lines("start ")) < messages {
+			receives.Add(1)
+		}
+	})
+	s.send(numbered(0, messages)...)
+	worker := s.start("--concurrency", strconv.Itoa(slots))
+	s.awaitIdle()
+	worker.stop()
+	t.Logf("%d receives for %d messages", receives.Load(), messages)
+	if receives.Load() > slots+4*messages {
+		t.Error("idle slots poll for every token")
+	}
+}
+
+// connectionsAreReused: the connections follow the worker's slots, not its messages.
+func connectionsAreReused(t *testing.T, k kind, on target) {
+	const messages, slots = 150, 12
+	s := newSite(t, k, on.nodes, client.Settings{})
+	connections := s.proxy(func(*http.Request) {})
+	s.send(numbered(0, messages)...)
+	worker := s.start("--concurrency", strconv.Itoa(slots))
+	s.awaitIdle()
+	worker.stop()
+	t.Logf("%d connections for %d slots", connections.Load(), slots)
+	if connections.Load() > 2*slots {
+		t.Error("the worker does not keep its connections")
+	}
+}

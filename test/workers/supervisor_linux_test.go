@@ -1,0 +1,126 @@
+package workers
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+var systemCommandTests = map[string]func(*testing.T, shellSite){
+	"filter": commandWithFilter, "hung-filter": commandWithHungFilter, "descendants": commandDescendants, "daemon": commandStartsDaemon,
+	"terminal": commandPrompts, "process-1": workerIsProcessOne,
+}
+
+// commandWithFilter: the ack waits for an output filter for longer than --linger, even if a
+// background process holds the filter's pipe open.
+func commandWithFilter(t *testing.T, s shellSite) {
+	s.send("order")
+	worker := s.work("q", "--", "bash", "-c", `exec > >(text=$(cat); until [ -e go ]; do sleep 0.2; done; echo "$text" > output); sleep 600 & cat`)
+	worker.awaitLog("still being processed")
+	worker.awaitLog("sleep[")
+	if stats := s.stats(); stats.Pending != 1 {
+		t.Errorf("while the filter runs, the queue is %+v", stats.Stats)
+	}
+	s.touch("go")
+	if stats := s.awaitIdle(); stats.AckedTotal != 1 || string(s.read("output")) != "order\n" {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	worker.stop()
+}
+
+// commandWithHungFilter: a message whose output was cut off is not acked.
+func commandWithHungFilter(t *testing.T, s shellSite) {
+	s.send("order")
+	worker := s.work("q", "--drain-timeout", "0", "--", "bash", "-c", `exec > >(sleep 600)`)
+	worker.awaitLog("still being processed")
+	worker.stop()
+	if stats := s.stats(); stats.Visible != 1 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+}
+
+func running(pid string) bool {
+	stat, err := os.ReadFile(filepath.Join("/proc", pid, "stat"))
+	return err == nil && !strings.Contains(string(stat), ") Z ")
+}
+
+// commandDescendants: no way of leaving the command's process group escapes a cancellation.
+func commandDescendants(t *testing.T, s shellSite) {
+	s.send("order")
+	must(t, os.WriteFile(filepath.Join(s.dir, "step"), []byte("trap '' TERM; echo start $$; exec sleep 600 > /dev/null 2>&1"), 0o600))
+	worker := s.work("q", "--drain-timeout", "0", "--", "sh", "-c", `
+		timeout 600 sh step &
+		(env -i timeout 600 sh step &)
+		env -i setsid sh step &
+		(setsid sh step &)
+		wait`)
+	s.awaitLines("start ", 4)
+	worker.signal(syscall.SIGTERM)
+	s.await("the message returns", func(c client.Counts) bool { return c.Visible == 1 })
+	for _, pid := range s.out.lines("start ") {
+		if running(pid) {
+			t.Errorf("process %s outlived the cancellation", pid)
+		}
+		worker.awaitLog("[" + pid + "]")
+	}
+	worker.wait()
+}
+
+// commandStartsDaemon: a daemon, such as a shared SSH connection, outlives a command that succeeds.
+func commandStartsDaemon(t *testing.T, s shellSite) {
+	s.send("order")
+	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `setsid sh -c 'until [ -e go ]; do sleep 0.2; done; echo done now' 2> /dev/null &`)
+	s.awaitIdle()
+	s.touch("go")
+	s.awaitLines("done ", 1)
+	worker.stop()
+}
+
+// commandPrompts: at a terminal, a command that prompts fails instead of being stopped forever.
+func commandPrompts(t *testing.T, s shellSite) {
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
+	must(t, err)
+	defer keyboard.Close()
+	must(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+	must(t, err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|syscall.O_NOCTTY, 0)
+	must(t, err)
+	defer terminal.Close()
+
+	s.send("order")
+	cmd := s.command("q", "--", "sh", "-c", `read answer < /dev/tty`)
+	cmd.Stdin, cmd.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	worker := s.run(cmd)
+	s.awaitIdle()
+	worker.stop()
+	if failed := s.messages("failed"); len(failed) != 1 || !strings.Contains(failed[0].Reason, "/dev/tty") {
+		t.Errorf("the failed messages are %+v", failed)
+	}
+}
+
+// workerIsProcessOne: the worker reaps orphans, and still sees exit codes and stop signals.
+func workerIsProcessOne(t *testing.T, s shellSite) {
+	container := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+	probe := exec.Command("true")
+	if probe.SysProcAttr = container; probe.Run() != nil {
+		t.Skip("needs the right to create a PID namespace")
+	}
+	s.send("0", "3")
+	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.
+	cmd := s.command("q", "--", "sh", "-c", `orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
+	cmd.SysProcAttr = container
+	worker := s.run(cmd)
+	if stats := s.awaitIdle(); stats.AckedTotal != 1 || stats.Failed != 1 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	worker.stop()
+}

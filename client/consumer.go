@@ -24,8 +24,8 @@ const (
 	errorPause = time.Second
 	// maxRatePause limits the wait for a token, because the queue's rate limit may be raised meanwhile.
 	maxRatePause = 10 * time.Second
-	// cancelGrace is how long a cancelled handler gets to return before it is abandoned.
-	cancelGrace = 2 * time.Second
+	// defaultAbandonAfter is the default of [Consumer.AbandonAfter].
+	defaultAbandonAfter = 2 * time.Second
 	// settleGrace is how long a settlement is still tried after the drain deadline or the end of its lease.
 	settleGrace = 5 * time.Second
 	// maxHeld limits the failed messages that wait out their backoff without occupying a worker.
@@ -56,9 +56,11 @@ type Consumer struct {
 	// OnDeliveryError, if set, is called instead of OnError for errors that concern one message.
 	OnDeliveryError func(d *Delivery, err error)
 
-	// Timeout limits one call of Handle. A handler that has not returned two seconds after
-	// its timeout is abandoned: its message is nacked and its worker moves on. 0: no limit.
+	// Timeout limits one call of Handle. 0: no limit.
 	Timeout time.Duration
+	// AbandonAfter is how long a handler gets to return after its Timeout or the drain deadline.
+	// Its message is then settled while it still runs, and its worker moves on. 0: two seconds.
+	AbandonAfter time.Duration
 	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. It is how
 	// long the messages of a crashed process wait for redelivery, at most a year. 0: the queue's.
 	LeaseFor time.Duration
@@ -82,7 +84,7 @@ type consumerRun struct {
 
 // Run consumes until ctx ends. It then stops receiving, lets running handlers finish,
 // settles their messages and returns nil. After DrainFor it cancels the remaining handlers
-// and releases their messages without counting a retry. It waits at most two more seconds
+// and releases their messages without counting a retry. It waits at most AbandonAfter
 // for handlers that ignore their context.
 //
 // Run outlasts outages, rate limits and a suspended spool. If the cluster rejects receives
@@ -92,8 +94,8 @@ func (c *Consumer) Run(ctx context.Context) error {
 	if c.Client == nil || c.Handle == nil {
 		return errors.New("a Consumer needs a Client and a Handle function")
 	}
-	if c.Workers < 0 || c.Timeout < 0 || c.LeaseFor < 0 {
-		return errors.New("a Consumer's Workers, Timeout and LeaseFor must not be negative; 0 selects the default")
+	if c.Workers < 0 || c.Timeout < 0 || c.AbandonAfter < 0 || c.LeaseFor < 0 {
+		return errors.New("a Consumer's Workers, Timeout, AbandonAfter and LeaseFor must not be negative; 0 selects the default")
 	}
 	workers := max(c.Workers, 1)
 	receiving, stop := context.WithCancel(ctx)

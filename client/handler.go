@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	defer cancel()
 	allowed, cancelAllowed := r.withTimeout(r.working)
 	defer cancelAllowed()
-	waiting, stopWaiting := withGrace(allowed, cancelGrace)
+	waiting, stopWaiting := withGrace(allowed, cmp.Or(r.AbandonAfter, defaultAbandonAfter))
 	defer stopWaiting()
 
 	own := *d // an abandoned handler may still write to its copy

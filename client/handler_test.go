@@ -60,6 +60,19 @@ func TestHandlerFailures(t *testing.T) {
 	}
 }
 
+// TestAbandonAfter: the message of a cancelled handler stays leased while the handler cleans up.
+func TestAbandonAfter(t *testing.T) {
+	t.Parallel()
+	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
+	_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, AbandonAfter: time.Hour, Handle: func(context.Context, *client.Delivery) error {
+		time.Sleep(2500 * time.Millisecond) // a cleanup that outlasts the default
+		return errors.New("cleaned up")
+	}})
+	if m := s.messages()[0]; !strings.HasSuffix(m.Reason, "cleaned up") {
+		t.Errorf("the message is %+v", m)
+	}
+}
+
 // TestWhoseBackoff: the consumer's own backoff comes before the queue's, and that before the default.
 func TestWhoseBackoff(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,9 @@ const (
 	// abortFor is how long a second signal leaves for releasing messages. It lets a
 	// receive that is in flight finish.
 	abortFor = 3 * time.Second
+	// stopJobWithin is far longer than it takes to end a command's processes, even on an overloaded
+	// machine. A cancelled message must not return before they have ended.
+	stopJobWithin = time.Minute
 	// sharedSignalWait is how long a stop signal that ended a command may take to reach the worker too.
 	sharedSignalWait = 500 * time.Millisecond
 	// outageLogEvery limits the log lines about a cluster that cannot be used.
@@ -133,8 +136,9 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	consumer := client.Consumer{
 		Client: api, Queue: args[0], Workers: w.concurrency,
 		Timeout: time.Duration(w.commandLimit), LeaseFor: time.Duration(w.lease),
-		DrainFor: max(time.Duration(w.drain), time.Nanosecond), // zero would select the default
-		OnError:  w.noteOutage,
+		DrainFor:     max(time.Duration(w.drain), time.Nanosecond), // zero would select the default
+		AbandonAfter: stopJobWithin,
+		OnError:      w.noteOutage,
 		OnDeliveryError: func(d *client.Delivery, err error) {
 			w.log.Warn("processing failed", "id", d.ID, "retries", d.Retries, "error", err.Error())
 		},

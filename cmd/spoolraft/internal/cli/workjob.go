@@ -28,8 +28,6 @@ const (
 	exitPermanent = 65
 
 	// stderrWait limits the wait for the end of standard error, which a daemon may keep open.
-	// Together with the cancellation of a process tree, it is less than the two seconds that a
-	// Consumer waits, so a command is gone before its message returns.
 	stderrWait = 500 * time.Millisecond
 
 	maxReasonBytes = 256 // that the server stores

@@ -61,10 +61,9 @@ func (t *table) list(session int) (all []process, ok bool) {
 		if err != nil {
 			continue
 		}
-		if session != anySession { // this is much cheaper than reading a file
-			if id, _ := unix.Getsid(pid); id != session {
-				continue
-			}
+		// This is much cheaper than reading a file. Kernel threads have no session.
+		if id, _ := unix.Getsid(pid); id <= 0 || session != anySession && id != session {
+			continue
 		}
 		if p, started, running := readStat(pid); running && started >= t.started {
 			all = append(all, p)

@@ -15,7 +15,7 @@ const (
 	killAfter = time.Second
 	// killWait limits the wait after SIGKILL, which cannot end a process of another user or one
 	// that is stuck in the kernel.
-	killWait = 400 * time.Millisecond
+	killWait = time.Second
 
 	firstPoll, slowestPoll = 2 * time.Millisecond, 100 * time.Millisecond
 )

@@ -10,7 +10,7 @@ assumed=(
   # The standard utilities.
   awk base64 basename bash cat chmod chown cksum cmp comm cp cut date dd df diff dirname du echo env expr false find fold
   grep gunzip gzip head id install kill ln ls mkdir mkfifo mktemp mv nice nl nohup od paste printf ps pwd readlink
-  realpath rm rmdir sed seq sh sha256sum sleep sort split stat stty sync tac tail tar tee test timeout touch tr true truncate
+  realpath rm rmdir sed seq setsid sh sha256sum sleep sort split stat stty sync tac tail tar tee test timeout touch tr true truncate
   uname uniq wc whoami xargs yes
   # A test must ask for the permission to use these.
   mount umount

@@ -17,7 +17,7 @@ type MessageInfo struct {
 	LeaseExpiresAt time.Time `json:"leaseExpiresAt"`
 	ExpiresAt      time.Time `json:"expiresAt"`
 	FailedAt       time.Time `json:"failedAt"`
-	FailedBy       string    `json:"failedBy"` // fail, nack or lease; "": it has not failed, or nobody noted why
+	FailedBy       string    `json:"failedBy"` // fail, nack, lease or expiry; "": it has not failed, or nobody noted why
 	Handle         string    `json:"handle"`   // where asked for
 	MovedFrom      Origin    `json:"movedFrom,omitzero"`
 	Reason         string    `json:"reason,omitempty"` // the latest failure reason

@@ -36,6 +36,9 @@ type Settings struct {
 	RetryBackoff     *RetryBackoff `json:"retryBackoff,omitempty"`     // zero: none
 	DeadLetterQueue  *string       `json:"deadLetterQueue,omitempty"`  // the queue that failed messages move to; "": none
 	UnlimitedRetries *bool         `json:"unlimitedRetries,omitempty"` // true: MaxRetries does not apply
+
+	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them.
+	DeadLetterExpired *bool `json:"deadLetterExpired,omitempty"`
 }
 
 // body returns the settings in the form that the API expects, which removes a setting with null.
@@ -69,9 +72,10 @@ type AppliedSettings struct {
 	RecvRateLimit             *RateLimit `json:"recvRateLimit"`             // nil: none
 	Paused                    bool       `json:"paused,omitempty"`
 
-	RetryBackoff     RetryBackoff `json:"retryBackoff,omitzero"` // zero: none
-	DeadLetterQueue  string       `json:"deadLetterQueue,omitempty"`
-	UnlimitedRetries bool         `json:"unlimitedRetries,omitempty"`
+	RetryBackoff      RetryBackoff `json:"retryBackoff,omitzero"` // zero: none
+	DeadLetterQueue   string       `json:"deadLetterQueue,omitempty"`
+	UnlimitedRetries  bool         `json:"unlimitedRetries,omitempty"`
+	DeadLetterExpired bool         `json:"deadLetterExpired,omitempty"`
 }
 
 // Queue is a queue as it is.

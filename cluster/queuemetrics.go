@@ -16,6 +16,9 @@ var (
 	descSpoolFailedGroups = desc("spool_failed_groups", "Ordered groups of a spool that are blocked by a failed message.", "spool")
 	descSpoolDeadLetters  = desc("spool_dead_letters", "Messages in the queues of a spool that another queue names as its dead-letter queue.", "spool")
 	descSpoolStuck        = desc("spool_stuck_dead_letters", "Failed messages of a spool that cannot move because their dead-letter queue is missing or draining.", "spool")
+	descSpoolExpired      = desc("spool_expired_messages", "Messages that have expired in the existing queues of a spool, by outcome: deleted or dead_lettered. It falls when a queue is deleted.", "spool", "outcome")
+	descSpoolBlocked      = desc("spool_blocked_seconds", "The maximum of spoolraft_queue_blocked_seconds over all queues of a spool.", "spool")
+	descSpoolBlockedRatio = desc("spool_blocked_retention_ratio", "The largest fraction of its queue's retention that a message of a spool has spent blocked in its ordered group.", "spool")
 
 	descDepth        = desc("queue_messages", "Messages in a queue, by state. Every node reports the same value, so do not sum over nodes.", "spool", "queue", "state")
 	descOldest       = desc("queue_oldest_message_age_seconds", "The age of a queue's oldest message in any state.", "spool", "queue")
@@ -23,6 +26,10 @@ var (
 	descKeys         = desc("queue_dedup_keys", "Deduplication keys that a queue remembers.", "spool", "queue")
 	descPaused       = desc("queue_paused", "1 while a queue is paused.", "spool", "queue")
 	descNacked       = desc("queue_nacked_total", "Nacks since a queue was created. Every node reports the same value.", "spool", "queue")
+	descSent         = desc("queue_sent_total", "Messages sent or moved to a queue since it was created, without duplicates. Every node reports the same value.", "spool", "queue")
+	descAcked        = desc("queue_acked_total", "Acks since a queue was created. Every node reports the same value.", "spool", "queue")
+	descExpired      = desc("queue_expired_total", "Messages that expired since a queue was created, by outcome: deleted or dead_lettered. Every node reports the same value.", "spool", "queue", "outcome")
+	descBlocked      = desc("queue_blocked_seconds", "The longest time that a visible message has waited behind another of its ordered group, or 0 if a deliverable message has waited as long. It is absent without groups.", "spool", "queue")
 	descConsumers    = desc("queue_waiting_receives", "Long polls that are waiting for a queue at all nodes. Only the leader reports it.", "spool", "queue")
 	descLastReceive  = desc("queue_last_receive_timestamp_seconds", "The Unix time of a queue's last delivery. It is absent before the first.", "spool", "queue")
 	descGroups       = desc("queue_groups", "Ordered groups of a queue, by the state of their first message: ready, failed, or busy (leased or delayed). It is absent without groups.", "spool", "queue", "state")
@@ -32,6 +39,7 @@ var (
 
 	queueDescs = []*prometheus.Desc{
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
+		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
 	}
 )
@@ -46,7 +54,9 @@ type queueSample struct {
 	spool, name      string
 	stats            fsm.Stats
 	paused, draining bool
-	waitingMs        int64  // how long the next message to deliver has waited
+	waitingMs        int64 // how long the next message to deliver has waited
+	blockedMs        int64 // how long a message has waited behind another of its group
+	retentionMs      int64
 	deadLetterQueue  string // the setting
 	holdsDeadLetters bool   // another queue names this one as its dead-letter queue
 	stuck            uint64 // failed messages whose dead-letter queue is unavailable
@@ -57,7 +67,8 @@ type spoolSample struct {
 	fsm.SpoolRecord
 	stats                      fsm.Stats
 	queues, deadLetters, stuck uint64
-	waitingMs                  int64 // the maximum over the queues
+	waitingMs, blockedMs       int64   // the maximum over the queues
+	blockedRatio               float64 // the maximum of blockedMs divided by the retention
 }
 
 // series receives the metrics of one scrape.
@@ -93,11 +104,14 @@ func sampleQueues(image *fsm.Image, nowMs int64) []*queueSample {
 	for q := range image.Queues() {
 		r := q.Record()
 		s := &queueSample{
-			number: r.Number, spool: r.Spool, name: r.Name, stats: q.Stats(nowMs),
+			number: r.Number, spool: r.Spool, name: r.Name, stats: q.Stats(nowMs), retentionMs: q.RetentionMs(),
 			paused: r.Settings.Paused, draining: r.State == fsm.QueueDraining, deadLetterQueue: r.Settings.DeadLetterQueue,
 		}
 		if since := waitingSince(q, nowMs); since != 0 {
 			s.waitingMs = nowMs - since
+		}
+		if since, ok := q.BlockedSinceMs(); ok {
+			s.blockedMs = max(0, nowMs-since)
 		}
 		queues = append(queues, s)
 		named[[2]string{s.spool, s.name}] = s
@@ -127,7 +141,8 @@ func sumBySpool(image *fsm.Image, queues []*queueSample) map[string]*spoolSample
 		s.stats.Add(&q.stats)
 		s.queues++
 		s.stuck += q.stuck
-		s.waitingMs = max(s.waitingMs, q.waitingMs)
+		s.waitingMs, s.blockedMs = max(s.waitingMs, q.waitingMs), max(s.blockedMs, q.blockedMs)
+		s.blockedRatio = max(s.blockedRatio, float64(q.blockedMs)/float64(q.retentionMs))
 		if q.holdsDeadLetters {
 			s.deadLetters += q.stats.Total
 		}
@@ -139,6 +154,9 @@ func (s *spoolSample) report(ch series) {
 	perState(&s.stats, func(state string, messages uint64) { ch.gauge(descSpoolDepth, float64(messages), s.Name, state) })
 	ch.gauge(descSpoolWaiting, float64(s.waitingMs)/1000, s.Name)
 	ch.gauge(descSpoolFailedGroups, float64(s.stats.FailedGroups), s.Name)
+	ch.gauge(descSpoolBlocked, float64(s.blockedMs)/1000, s.Name)
+	ch.gauge(descSpoolBlockedRatio, s.blockedRatio, s.Name)
+	perExpiry(&s.stats.Totals, func(outcome string, messages uint64) { ch.gauge(descSpoolExpired, float64(messages), s.Name, outcome) })
 	ch.gauge(descSpoolDeadLetters, float64(s.deadLetters), s.Name)
 	ch.gauge(descSpoolStuck, float64(s.stuck), s.Name)
 	for _, of := range []struct {
@@ -170,6 +188,9 @@ func (q *queueSample) report(nowMs int64, ch series) {
 	ch.gauge(descWaiting, float64(q.waitingMs)/1000, q.spool, q.name)
 	ch.gauge(descKeys, float64(s.DedupKeys), q.spool, q.name)
 	ch.gauge(descPaused, paused, q.spool, q.name)
+	ch.counter(descSent, s.Totals.Added, q.spool, q.name)
+	ch.counter(descAcked, s.Totals.Acked, q.spool, q.name)
+	perExpiry(&s.Totals, func(outcome string, messages uint64) { ch.counter(descExpired, messages, q.spool, q.name, outcome) })
 	ch.counter(descNacked, s.Totals.Nacked, q.spool, q.name)
 	if s.LastReceiveMs != 0 {
 		ch.gauge(descLastReceive, float64(s.LastReceiveMs)/1000, q.spool, q.name)
@@ -178,6 +199,7 @@ func (q *queueSample) report(nowMs int64, ch series) {
 		ch.gauge(descGroups, float64(s.ReadyGroups), q.spool, q.name, "ready")
 		ch.gauge(descGroups, float64(s.FailedGroups), q.spool, q.name, "failed")
 		ch.gauge(descGroups, float64(s.Groups-s.ReadyGroups-s.FailedGroups), q.spool, q.name, "busy")
+		ch.gauge(descBlocked, float64(q.blockedMs)/1000, q.spool, q.name)
 	}
 	if q.deadLetterQueue != "" {
 		ch.counter(descDeadLettered, s.Totals.DeadLettered, q.spool, q.name)
@@ -190,6 +212,11 @@ func perState(s *fsm.Stats, yield func(state string, messages uint64)) {
 	yield("visible", s.Visible)
 	yield("pending", s.Pending)
 	yield("failed", s.Failed)
+}
+
+func perExpiry(t *fsm.Totals, yield func(outcome string, messages uint64)) {
+	yield("deleted", t.Expired)
+	yield("dead_lettered", t.FailedByExpiry)
 }
 
 // mostTelling returns at most n queues: a third each of those with the most failed messages,

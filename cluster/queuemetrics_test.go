@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/history"
@@ -91,6 +93,50 @@ func TestDeliveryMetrics(t *testing.T) {
 	expect("after the move", map[string]float64{
 		"spool_stuck_dead_letters default": 0, "spool_dead_letters default": 1, "spool_failed_groups default": 0, "queue_groups q default ready": 1,
 	})
+}
+
+func TestExpiryMetrics(t *testing.T) {
+	t.Parallel()
+	var ahead atomic.Int64
+	n := newCluster(t, 1, func(_ string, c *Config) {
+		c.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		c.tuning.clockLimit = 24 * time.Hour
+	}).nodes["a"]
+	makeQueue(t, n, "dead")
+	envelope, err := fsm.NewEnvelope("g", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for queue, keeps := range map[string]bool{"keeps": true, "deletes": false} {
+		settings := fsm.Settings{RetentionSeconds: 10_000, DeadLetterQueue: "dead", DeadLetterExpired: keeps}
+		mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: queue, Patch: fsm.FullPatch(settings)})
+		for range 3 {
+			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Envelope: envelope})
+		}
+	}
+	r := mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "keeps"})
+	mustDo(t, n, fsm.Command{Op: fsm.OpAck, Token: fsm.Token{Sort: fsm.Lease, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}})
+	mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "keeps"})
+
+	ahead.Store(int64(time.Hour))
+	got := gathered(t, n)
+	if got["queue_blocked_seconds keeps default"] < 3_000 || got["queue_blocked_seconds deletes default"] != 0 ||
+		got["spool_blocked_seconds default"] < 3_000 || got["spool_blocked_retention_ratio default"] < 0.3 {
+		t.Errorf("with one leased and one deliverable head: %v", got)
+	}
+
+	ahead.Store(int64(3 * time.Hour))
+	await.Until(t, "the expired messages are dead-lettered", func() bool { return gathered(t, n)["spool_dead_letters default"] == 2 })
+	got = gathered(t, n)
+	for id, want := range map[string]float64{
+		"queue_sent_total keeps default": 3, "queue_acked_total keeps default": 1,
+		"queue_expired_total dead_lettered keeps default": 2, "queue_expired_total deleted deletes default": 3,
+		"spool_expired_messages dead_lettered default": 2, "spool_expired_messages deleted default": 3,
+	} {
+		if got[id] != want {
+			t.Errorf("%s is %v, want %v", id, got[id], want)
+		}
+	}
 }
 
 // TestTenThousandQueues: a failed message in the last of them is told, and so is a spool

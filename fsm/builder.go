@@ -62,6 +62,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	case r.Number <= last, r.Number >= b.m.nextQueue, named, !ValidName(r.Name):
 		return fmt.Errorf("queue %d (%q) is out of order, or its name is invalid or taken", r.Number, r.Name)
 	case r.State != QueueActive && r.State != QueueDraining, !FullPatch(r.Settings).Valid(), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
+		r.Settings.DeadLetterExpired && r.Settings.DeadLetterQueue == "",
 		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, !r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
 		return fmt.Errorf("queue %d has an impossible state or setting", r.Number)
 	case len(r.Jobs) > MaxJobs:

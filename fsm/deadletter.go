@@ -4,7 +4,7 @@ package fsm
 // they failed. The result's ID has the number of that queue.
 //
 // The sweep never moves messages, because their new ids would depend on its progress. For the
-// same reason, overdue leases end first: they may have failed earlier than those known so far.
+// same reason, overdue expiries come first: they may fail messages earlier than those known so far.
 func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {
@@ -21,6 +21,10 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	for work := receiveWork; work > 0 && moved < c.Count; work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= m.nowMs {
 			q.live(lease.number, m.nowMs)
+			continue
+		}
+		if number, x, ok := q.firstToExpire(); ok && q.settings.DeadLetterExpired && q.gone(x, m.nowMs) {
+			q.expireMessage(number, x, m.nowMs)
 			continue
 		}
 		first, ok := q.failures.Min()
@@ -50,6 +54,14 @@ func (m *Machine) findTarget(sp *spool, name string) (*queue, Code) {
 		return nil, CodeQueueDeleting
 	default:
 		return to, CodeOK
+	}
+}
+
+// indexFailure lets a failed message move to the dead-letter queue. One that has expired must be
+// the head of its group first, because a predecessor's retention can end later than its own.
+func (q *queue) indexFailure(number uint64, x *message) {
+	if x.failure() != FailedByExpiry || x.group == nil || q.groups.members.head(x.group) == number {
+		q.failures.Set(timed{x.dueMs, number})
 	}
 }
 

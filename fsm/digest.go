@@ -43,6 +43,9 @@ func (h digest) settings(s *Settings) digest {
 	if b := s.RetryBackoff; b != (Backoff{}) || s.DeadLetterQueue != "" || s.UnlimitedRetries {
 		h = h.word(uint64(b.InitialSeconds)).word(uint64(b.MaxSeconds)).text(s.DeadLetterQueue).flag(s.UnlimitedRetries)
 	}
+	if s.DeadLetterExpired {
+		h = h.word(2)
+	}
 	if s.Paused { // others keep the digest that the first release has of them
 		h = h.word(1)
 	}

@@ -49,10 +49,10 @@ func (m *Machine) findKey(nowMs int64, query *Query, a *Answer) {
 
 func (q *queue) found(number uint64, nowMs int64) Found {
 	x, ok := q.messages.get(number)
-	if x.leaseOver(nowMs) {
-		x = q.afterLease(x)
+	if ok {
+		x, ok = q.current(x, nowMs)
 	}
-	if !ok || q.gone(x, nowMs) {
+	if !ok {
 		return Found{Queue: q.name, MessageInfo: MessageInfo{ID: MessageID{q.number, number}}}
 	}
 	return Found{Queue: q.name, MessageInfo: q.describe(number, x, nowMs)}

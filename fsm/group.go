@@ -44,21 +44,24 @@ func (g *groups) replace(number uint64, old, x *message) {
 	}
 }
 
-// remove takes a message out of its group as of atMs.
-func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) {
+// remove takes a message out of its group as of atMs. If that gives the group a new head, it
+// returns that message.
+func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) (uint64, message) {
 	next, head := g.members.remove(x.group, number)
 	if head {
 		g.unindexHead(number, x)
 	}
 	atMs = max(atMs, g.takeUnblocked(number))
 	if next == 0 {
-		return
+		return 0, message{}
 	}
 	g.addUnblocked(next, max(atMs, g.takeUnblocked(next)))
-	if head {
-		successor, _ := all.get(next)
-		g.indexHead(next, &successor)
+	if !head {
+		return 0, message{}
 	}
+	successor, _ := all.get(next)
+	g.indexHead(next, &successor)
+	return next, successor
 }
 
 func (g *groups) indexHead(number uint64, x *message) {

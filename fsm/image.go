@@ -132,6 +132,20 @@ func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 	return first.atMs, ok
 }
 
+// BlockedSinceMs returns when the oldest message that waits behind another one of its group
+// became visible. It reports false if a deliverable message has waited at least as long.
+func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
+	first, ok := s.q.messages.firstQueued()
+	ready, some := s.q.firstReady()
+	if !ok || some && ready.atMs <= first.atMs {
+		return 0, false
+	}
+	return first.atMs, true
+}
+
+// RetentionMs is the queue's effective retention.
+func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
+
 // Len is how many messages the queue has.
 func (s SavedQueue) Len() int { return s.q.messages.len() }
 

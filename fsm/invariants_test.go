@@ -182,9 +182,10 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 	}
 	for _, x := range gone {
 		switch {
-		case x.ExpiresAtMs <= after.atMs, settled && x.ID == idOf(c.Token), c.Op == fsm.OpPurge && c.Queue == x.queue:
+		case x.ExpiresAtMs <= after.atMs && !before.queues[x.queue].Settings.DeadLetterExpired, settled && x.ID == idOf(c.Token), c.Op == fsm.OpPurge && c.Queue == x.queue:
 		case c.Op == fsm.OpDeadLetter:
 			a.require(9, x.State == fsm.StateFailed, "message %v was dead-lettered in state %d", x.ID, x.State)
+			a.require(9, x.Failure != fsm.FailedByExpiry || len(after.predecessors(x)) == 0, "expired message %v overtook its group", x.ID)
 			expected[x.content]++
 		case c.Op == fsm.OpWork && before.running[c.Queue].Action == fsm.ActionMove:
 			expected[x.content]++
@@ -266,6 +267,8 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
+		case x.Failure == fsm.FailedByExpiry: // its lease may have ended before
+			was.Retries += min(x.Moves-was.Moves-1, 1)
 		case was.State == fsm.StateFailed: // recovered
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000
 		case named && c.Op == fsm.OpNack:
@@ -330,7 +333,7 @@ func (a *auditor) auditProspects() {
 	m, deliverable, failed := a.machine.m, map[string]bool{}, map[string]bool{}
 	for _, x := range a.view.messages {
 		deliverable[x.queue] = deliverable[x.queue] || x.State == fsm.StateVisible && len(a.view.predecessors(x)) == 0
-		failed[x.queue] = failed[x.queue] || x.State == fsm.StateFailed
+		failed[x.queue] = failed[x.queue] || x.State == fsm.StateFailed && (x.Failure != fsm.FailedByExpiry || len(a.view.predecessors(x)) == 0)
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {

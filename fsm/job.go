@@ -124,7 +124,7 @@ func (j *Job) takes(x message) bool {
 		return j.State == StateVisible
 	}
 	// It was delayed at the point, unless it was under a lease that has expired since.
-	return j.State == StateDelayed && (x.dueMs == x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
+	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 
 func (j *Job) end(as JobStatus, nowMs int64) { j.Status, j.EndedAtMs = as, nowMs }
@@ -256,10 +256,8 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 		if number > j.AsOf.Last.Message {
 			return false
 		}
-		if x.leaseOver(nowMs) {
-			x = q.afterLease(x)
-		}
-		mine := !q.gone(x, nowMs) && j.takes(x)
+		x, stored := q.current(x, nowMs)
+		mine := stored && j.takes(x)
 		if more = looks == maxLooks || mine && len(numbers) == n; more {
 			return false
 		}

@@ -43,6 +43,7 @@ func everyCargo() []cargo {
 		setting(27, fsm.FieldRetryBackoff, func(*fsm.Settings) {}),
 		setting(27, fsm.FieldDeadLetterQueue, func(*fsm.Settings) {}),
 		setting(27, fsm.FieldUnlimitedRetries, func(*fsm.Settings) {}),
+		setting(28, fsm.FieldDeadLetterExpired, func(*fsm.Settings) {}),
 		{"Envelope", 27, sends, func(c *fsm.Command) { c.Envelope = fullEnvelope }},
 		{"Reason", 27, []fsm.Op{fsm.OpNack, fsm.OpFail}, func(c *fsm.Command) { c.Reason = "why" }},
 		{"ReceiveKey", 27, receives, func(c *fsm.Command) { c.ReceiveKey = aKey() }},

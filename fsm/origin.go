@@ -53,12 +53,19 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = false, 0, 0
 		return &o
 	}
-	o := &Origin{Queue: q.name, FailedAtMs: x.dueMs, Retries: uint32(x.retries), Failure: Failure(x.leaseMaxRetries)}
+	expired := x.failure() == FailedByExpiry
+	if expired && deadLetter && x.firstReceivedMs == 0 && was != nil && was.DeadLettered {
+		return was // a dead letter that nobody has received still belongs to the queue where it failed
+	}
+	o := &Origin{Queue: q.name, FailedAtMs: x.dueMs, Retries: uint32(x.retries), Failure: x.failure()}
 	if q.rules >= DeliveryOptions {
 		o.Reason, o.ID, o.CreatedAtMs = q.reason(number), MessageID{q.number, number}, x.createdAtMs
 	}
 	if deadLetter {
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, o.Retries+1, x.firstReceivedMs
+		if expired {
+			o.Receives-- // no delivery failed it
+		}
 		if was != nil {
 			o.Receives += min(was.Receives, math.MaxUint32-o.Receives)
 			o.FirstReceivedAtMs = cmp.Or(was.FirstReceivedAtMs, o.FirstReceivedAtMs)

@@ -39,6 +39,9 @@ type Totals struct {
 
 	// DeadLettered counts moves to the dead-letter queue. Like every move, they also count as Discarded.
 	DeadLettered uint64 `json:",omitempty"`
+	// FailedByExpiry counts the messages that [Settings.DeadLetterExpired] kept from deletion.
+	// They also count as Failed, but not as Expired.
+	FailedByExpiry uint64 `json:",omitempty"`
 }
 
 // Stats of a queue, or the sum over a spool's queues.
@@ -59,7 +62,7 @@ type Stats struct {
 	FailedGroups       uint64 `json:",omitempty"` // groups whose head has failed
 	DeliverableSinceMs int64  `json:",omitempty"` // when the next message to deliver became ready
 	OldestActiveMs     int64  `json:",omitempty"` // the earliest time at which a visible message became visible, or a leased one first did
-	FailedExpiresAtMs  int64  `json:",omitempty"` // the earliest end of retention among failed messages
+	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
 	LastReceiveMs      int64  `json:",omitempty"` // when a message was last granted
 
 	// WaitingConsumers counts long polls. They are not replicated, so the leader fills it in.
@@ -99,6 +102,8 @@ const (
 	FailedByCall  Failure = 1 // its receiver said so
 	FailedByNack  Failure = 2 // it was given back, and had no retry left
 	FailedByLease Failure = 3 // its lease ended, and it had no retry left
+
+	FailedByExpiry Failure = 4 // its retention ended: see [Settings.DeadLetterExpired]
 )
 
 // QueryKind says what a [Query] asks for.

@@ -39,7 +39,7 @@ type queue struct {
 	groups  groups
 	keyed   keyedLeases
 
-	failures   timeline // failed messages by when they failed
+	failures   timeline // failed messages that may move, by when they failed: see indexFailure
 	failedKept timeline // failed messages by the start of their retention
 
 	changes       uint64 // see [Point]
@@ -143,6 +143,9 @@ func (q *queue) digest() uint64 {
 		h = h.word(q.groups.content + q.keyed.content + q.invocations.digest() + q.metadataDigest).
 			word(q.changes).word(uint64(q.lastReceiveMs)).word(t.DeadLettered)
 	}
+	if t.FailedByExpiry > 0 {
+		h = h.word(t.FailedByExpiry)
+	}
 	for _, gap := range q.gaps {
 		h = h.word(gap.From).word(gap.To)
 	}
@@ -196,7 +199,9 @@ func (q *queue) change(number uint64, old, x message) {
 // remove deletes a message as of atMs, from when its successor in a group can be ready.
 func (q *queue) remove(number uint64, x message, atMs int64) {
 	if x.group != nil {
-		q.groups.remove(number, &x, atMs, &q.messages)
+		if head, successor := q.groups.remove(number, &x, atMs, &q.messages); successor.state == StateFailed {
+			q.indexFailure(head, &successor)
+		}
 	}
 	q.unindex(number, x)
 	q.messages.remove(number, x)
@@ -217,7 +222,7 @@ func (q *queue) index(number uint64, x message) {
 	}
 	switch x.state {
 	case StateFailed:
-		q.failures.Set(timed{x.dueMs, number})
+		q.indexFailure(number, &x)
 		q.failedKept.Set(timed{x.firstVisible(), number})
 	case StatePending:
 		q.pending.Set(timed{x.firstVisible(), number})
@@ -308,8 +313,8 @@ func (q *queue) live(number uint64, nowMs int64) (x message, ok, noticed bool) {
 	case !ok:
 		return x, false, false
 	case q.gone(x, nowMs):
-		q.expireMessage(number, x)
-		return x, false, true
+		x, ok = q.expireMessage(number, x, nowMs)
+		return x, ok, true
 	case x.leaseOver(nowMs):
 		return q.expireLease(number, x), true, true
 	default:

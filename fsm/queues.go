@@ -16,7 +16,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 		}
 		return Result{Code: CodeQueueExists}
 	}
-	if r := m.checkPatch(sp, c.Patch); r.Code != CodeOK {
+	if r := m.checkPatch(sp, c.Patch, m.defaults); r.Code != CodeOK {
 		return r
 	}
 	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
@@ -46,11 +46,11 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	case c.newMetadata() != nil && c.Metadata.Revision != q.metadata.Revision:
 		return Result{Code: CodeVersionConflict, Version: q.metadata.Revision}
 	}
-	if r := m.checkPatch(sp, c.Patch); r.Code != CodeOK {
+	if r := m.checkPatch(sp, c.Patch, q.settings); r.Code != CodeOK {
 		return r
 	}
 	next := c.Patch.apply(q.settings)
-	if next.RetentionSeconds != q.settings.RetentionSeconds {
+	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired {
 		q.sweep(m.nowMs, never) // what was due by the old setting stays due
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
@@ -66,8 +66,8 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	return Result{Queue: q.info()}
 }
 
-// checkPatch checks the settings whose validity depends on the spool.
-func (m *Machine) checkPatch(sp *spool, p Patch) Result {
+// checkPatch checks the settings whose validity depends on the spool or on the current settings.
+func (m *Machine) checkPatch(sp *spool, p Patch, current Settings) Result {
 	if limit := sp.caps.MaxRetentionSeconds; limit > 0 && p.Set&FieldRetention != 0 && p.To.RetentionSeconds > limit {
 		return Result{Code: CodeRetentionLimit, Max: uint64(limit)}
 	}
@@ -75,6 +75,9 @@ func (m *Machine) checkPatch(sp *spool, p Patch) Result {
 		if _, ok := m.peek(sp.name, name, m.nowMs); !ok {
 			return Result{Code: CodeTargetNotFound}
 		}
+	}
+	if next := p.apply(current); next.DeadLetterExpired && next.DeadLetterQueue == "" {
+		return Result{Code: CodeNoDeadLetterQueue}
 	}
 	return Result{}
 }

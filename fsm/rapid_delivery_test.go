@@ -115,6 +115,10 @@ func addRetrySettings(t *rapid.T, p *fsm.Patch) {
 		p.Set |= fsm.FieldUnlimitedRetries
 		p.To.UnlimitedRetries = oneOf(t, "unlimited", true, false)
 	}
+	if seldom(t, "set dead-letter expired", 4) {
+		p.Set |= fsm.FieldDeadLetterExpired
+		p.To.DeadLetterExpired = oneOf(t, "dead-letter expired", true, false)
+	}
 }
 
 func addJobOptions(t *rapid.T, c *fsm.Command) {
@@ -219,7 +223,7 @@ func (a *author) repeat(t *rapid.T) fsm.Command {
 	return c
 }
 
-// deliverySetup adopts version 27 and makes "b" the dead-letter queue of "a", which must exist.
+// deliverySetup adopts version 27 or 28 and makes "b" the dead-letter queue of "a", which must exist.
 func deliverySetup(t *rapid.T) []fsm.Command {
 	p := fsm.Patch{Set: fsm.FieldDeadLetterQueue | fsm.FieldRetention | fsm.FieldMaxRetries | fsm.FieldRetryBackoff, To: fsm.Settings{
 		DeadLetterQueue:  "b",
@@ -227,14 +231,19 @@ func deliverySetup(t *rapid.T) []fsm.Command {
 		MaxRetries:       oneOf[uint32](t, "retries", 1, 0, 3),
 		RetryBackoff:     oneOf(t, "backoff", fsm.Backoff{InitialSeconds: 1, MaxSeconds: 4}, fsm.Backoff{}, fsm.Backoff{InitialSeconds: 30, MaxSeconds: 90}),
 	}}
+	version := oneOf(t, "version", fsm.ExpiryOptions, fsm.ExpiryOptions, fsm.DeliveryOptions)
+	if version >= fsm.ExpiryOptions {
+		p.Set |= fsm.FieldDeadLetterExpired
+		p.To.DeadLetterExpired = oneOf(t, "dead-letter expired", true, true, false)
+	}
 	return []fsm.Command{
-		fsm.AdoptRules(fsm.DeliveryOptions, false),
+		fsm.AdoptRules(version, false),
 		{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "b"},
 		{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "a", Patch: p},
 	}
 }
 
-// TestDeliveryIsLikeTheModel concentrates on the features of version 27, which it adopts in a
+// TestDeliveryIsLikeTheModel concentrates on the features of versions 27 and 28, which it adopts in a
 // cluster that may already hold messages and jobs.
 func TestDeliveryIsLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -137,7 +137,7 @@ func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	s.LastReceiveMs, s.DeliverableSinceMs = q.lastReceiveMs, due(q.firstReady())
 	visibleMs := earlier(due(q.messages.firstWaiting()), due(q.messages.firstQueued()))
 	s.OldestActiveMs = earlier(visibleMs, due(q.pending.Min()))
-	if first, ok := q.failedKept.Min(); ok {
+	if first, ok := q.failedKept.Min(); ok && !q.settings.DeadLetterExpired {
 		s.FailedExpiresAtMs = first.atMs + q.retentionMs
 	}
 }
@@ -179,6 +179,7 @@ func (s *Stats) Add(o *Stats) {
 	t.Discarded += u.Discarded
 	t.Expired += u.Expired
 	t.DeadLettered += u.DeadLettered
+	t.FailedByExpiry += u.FailedByExpiry
 }
 
 func (m *Machine) readMessages(nowMs int64, q *Query, a *Answer) {
@@ -222,10 +223,10 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 		return
 	}
 	x, ok := found.messages.get(q.Token.Message)
-	if x.leaseOver(nowMs) {
-		x = found.afterLease(x)
+	if ok {
+		x, ok = found.current(x, nowMs)
 	}
-	if !ok || found.gone(x, nowMs) || x.moves != q.Token.Moves {
+	if !ok || x.moves != q.Token.Moves {
 		a.Code = CodeStaleToken
 		return
 	}
@@ -242,7 +243,7 @@ func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 	case x.state == StatePending:
 		info.LeaseExpiresAtMs = x.dueMs
 	case x.state == StateFailed:
-		info.FailedAtMs, info.Failure = x.dueMs, Failure(x.leaseMaxRetries)
+		info.FailedAtMs, info.Failure = x.dueMs, x.failure()
 	case x.state == StateVisible:
 		info.VisibleAtMs = x.dueMs
 		if x.dueMs > nowMs {

@@ -168,7 +168,7 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		if q.groups.len() > 0 { // an expired head may hide the successor whose turn it is
 			if number, x, _ := q.firstToExpire(); q.gone(x, nowMs) {
-				q.expireMessage(number, x)
+				q.expireMessage(number, x, nowMs)
 				continue
 			}
 		}
@@ -178,7 +178,7 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 		case leased && lease.atMs <= nowMs && (!waiting || lease.atMs <= first.atMs):
 			x, _ := q.messages.get(lease.number)
 			if q.gone(x, nowMs) {
-				q.expireMessage(lease.number, x)
+				q.expireMessage(lease.number, x, nowMs)
 			} else {
 				q.expireLease(lease.number, x)
 			}
@@ -187,7 +187,7 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 			if !q.gone(x, nowMs) {
 				return first.number, x, true
 			}
-			q.expireMessage(first.number, x)
+			q.expireMessage(first.number, x, nowMs)
 		default:
 			return 0, message{}, false
 		}

@@ -78,6 +78,7 @@ const (
 
 	CodeReceiveKeySpent   Code = 45 // the receive key was granted messages, and all their leases have ended
 	CodePredecessorFailed Code = 46 // from [Result.Item]: an earlier send of the command was refused
+	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
 )
 
 // Changed reports whether the command changed anything. A duplicate did not.

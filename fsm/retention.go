@@ -38,6 +38,32 @@ func (q *queue) restarted(x message, restart bool) message {
 	return x
 }
 
+// restartSuccessors makes the retention of the messages behind a group's member count from
+// fromMs at the earliest. For a job, it stops after the next message that the job will recover,
+// so that the job visits each message once.
+func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
+	if group == nil || q.rules < ExpiryOptions {
+		return
+	}
+	for {
+		_, _, next := q.groups.members.locate(group, number)
+		if next == 0 {
+			return
+		}
+		x, ok, _ := q.live(next, nowMs)
+		if !ok {
+			continue
+		}
+		if after := x; x.firstVisible() < fromMs {
+			after.firstVisibleMs = fromMs
+			q.replace(next, x, after)
+		}
+		if number = next; j != nil && next <= j.AsOf.Last.Message && j.takes(x) {
+			return
+		}
+	}
+}
+
 // expiresAtMs is when retention ends for x.
 func (q *queue) expiresAtMs(x message) int64 {
 	if q.rules < VisibleFirst {
@@ -48,6 +74,29 @@ func (q *queue) expiresAtMs(x message) int64 {
 
 // gone reports whether retention has ended for x, noticed or not.
 func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= nowMs }
+
+// current returns x as it is at nowMs, whether or not its expiries have been noticed. It reports
+// false if retention has deleted it.
+func (q *queue) current(x message, nowMs int64) (message, bool) {
+	if x.leaseOver(min(nowMs, q.expiresAtMs(x)-1)) {
+		x = q.afterLease(x)
+	}
+	if q.gone(x, nowMs) {
+		return q.afterRetention(x, nowMs), q.settings.DeadLetterExpired
+	}
+	return x, true
+}
+
+// afterRetention returns x as the end of its retention leaves it under
+// [Settings.DeadLetterExpired]: failed, and in the retention period that contains nowMs.
+func (q *queue) afterRetention(x message, nowMs int64) message {
+	endMs := q.expiresAtMs(x)
+	if x.state != StateFailed {
+		x = x.failed(endMs, FailedByExpiry)
+	}
+	x.firstVisibleMs = nowMs - (nowMs-endMs)%q.retentionMs
+	return x
+}
 
 // firstToExpire returns the message whose retention ends first.
 func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
@@ -106,6 +155,9 @@ func (q *queue) drainsAtMs() int64 {
 	if !some {
 		return 0
 	}
+	if q.settings.DeadLetterExpired {
+		return never
+	}
 	last := newest.createdAtMs
 	for _, kept := range q.keptIndexes() {
 		if late, some := kept.Max(); some && q.rules >= VisibleFirst {
@@ -115,12 +167,20 @@ func (q *queue) drainsAtMs() int64 {
 	return last + q.retentionMs
 }
 
-// expireMessage does what the end of retention does. A lease that ended before
-// counts first.
-func (q *queue) expireMessage(number uint64, x message) {
+// expireMessage does what the end of retention does, and reports whether the message is still
+// stored. A lease that ended before counts first.
+func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, bool) {
 	if x.leaseOver(q.expiresAtMs(x) - 1) {
 		x = q.expireLease(number, x)
 	}
-	q.remove(number, x, q.expiresAtMs(x))
-	q.totals.Expired++
+	if !q.settings.DeadLetterExpired {
+		q.remove(number, x, q.expiresAtMs(x))
+		q.totals.Expired++
+		return x, false
+	}
+	if x.state != StateFailed {
+		q.totals.Failed++
+		q.totals.FailedByExpiry++
+	}
+	return q.replace(number, x, q.afterRetention(x, nowMs)), true
 }

@@ -56,7 +56,11 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 	case x.state != StateFailed:
 		return Result{Code: CodeNotFailed}
 	default:
-		q.recover(number, x, m.nowMs+int64(c.DelaySeconds)*1000, c.DelaySeconds > 0 || c.RestartRetention)
+		visibleAtMs := m.nowMs + int64(c.DelaySeconds)*1000
+		q.recover(number, x, visibleAtMs, c.DelaySeconds > 0 || c.RestartRetention)
+		if c.RestartRetention {
+			q.restartSuccessors(x.group, number, visibleAtMs, m.nowMs, nil)
+		}
 	}
 	m.done(sp, q)
 	return Result{}

@@ -50,7 +50,7 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 		switch next.kind {
 		case retentionEnds:
 			number, x, _ := q.firstToExpire()
-			q.expireMessage(number, x)
+			q.expireMessage(number, x, nowMs)
 		case leaseEnds:
 			first, _ := q.leases.Min()
 			x, _ := q.messages.get(first.number)

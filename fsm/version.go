@@ -44,6 +44,10 @@ const (
 	// PayloadIdentity makes a moved message remember its [Birth]. A node that knows this version
 	// also keeps the payloads of its log when it installs a snapshot.
 	PayloadIdentity Version = 28
+
+	// ExpiryOptions adds [Settings.DeadLetterExpired], and makes a recovery restart the retention
+	// of the later messages of its group too.
+	ExpiryOptions Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].

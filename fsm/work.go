@@ -55,6 +55,9 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 			}
 		case ActionRecover:
 			q.recover(number, x, m.nowMs, j.RestartRetention)
+			if j.RestartRetention {
+				q.restartSuccessors(x.group, number, m.nowMs, m.nowMs, j)
+			}
 			j.Done++
 		default:
 			q.remove(number, x, m.nowMs)

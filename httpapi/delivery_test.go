@@ -79,6 +79,25 @@ func TestRetrySettings(t *testing.T) {
 	}
 }
 
+func TestExpiredMessagesAreDeadLetteredOnRequest(t *testing.T) {
+	s, b := newDeliveryServer(t, `{"retentionSeconds":60}`)
+	if p := wantProblem(t, do(s, "PATCH", testQueue, `{"deadLetterExpired":true}`), 400, ""); !strings.Contains(p.Message, "requires a deadLetterQueue") {
+		t.Error(p.Message)
+	}
+	if _, err := ParseSettings(`{"deadLetterExpired":true}`); err == nil {
+		t.Error("a queue file may lack the dead-letter queue")
+	}
+	if got := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"dead","deadLetterExpired":true}`)).Settings; !got.DeadLetterExpired {
+		t.Errorf("%+v", got)
+	}
+	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+	b.advance(time.Minute)
+	b.apply(fsm.Command{Op: fsm.OpDeadLetter, Spool: fsm.DefaultSpool, Queue: "orders", Count: 1})
+	if from := listedMessages(t, s, spoolURL+"/queues/dead")[0].MovedFrom; from.FailedBy != "expiry" || from.Reason != "expired" {
+		t.Errorf("%+v", from)
+	}
+}
+
 func TestBackoffAndNackDelay(t *testing.T) {
 	s, b := newDeliveryServer(t, `{"retryBackoff":{"initialSeconds":10,"maxSeconds":10}}`)
 	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)

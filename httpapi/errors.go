@@ -360,6 +360,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemReceiveKeySpent
 	case fsm.CodePredecessorFailed:
 		return problemPredecessorFailed
+	case fsm.CodeNoDeadLetterQueue:
+		return problemNoDeadLetterQueue
 	case fsm.CodeStaleToken:
 		return problemStaleToken
 	case fsm.CodeInvalidToken:

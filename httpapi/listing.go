@@ -101,11 +101,14 @@ func originOf(o *fsm.Origin) *originJSON {
 	if o.ID != (fsm.MessageID{}) {
 		out.ID = formatID(o.ID)
 	}
+	if o.Failure == fsm.FailedByExpiry && o.Reason == "" {
+		out.Reason = "expired"
+	}
 	return out
 }
 
 // failureNames are what made messages fail, in answers.
-var failureNames = map[fsm.Failure]string{fsm.FailedByCall: "fail", fsm.FailedByNack: "nack", fsm.FailedByLease: "lease"}
+var failureNames = map[fsm.Failure]string{fsm.FailedByCall: "fail", fsm.FailedByNack: "nack", fsm.FailedByLease: "lease", fsm.FailedByExpiry: "expiry"}
 
 // pageOf makes a page of what a query found. last is the key of an item.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {

@@ -51,9 +51,10 @@ func TestInvalidDeliveryOptions(t *testing.T) {
 	wantRejected(t, headerReason, "POST", spoolURL+"/ack", "", headerLease, lease, headerReason, "x")
 	wantRejected(t, headerDelay, "POST", spoolURL+"/nack", "", headerLease, lease, headerDelay, "604801")
 	for name, values := range map[string][]string{
-		"retryBackoff":     {`{}`, `5`, `{"initialSeconds":1}`, `{"maxSeconds":1}`, `{"initialSeconds":2,"maxSeconds":1}`, `{"initialSeconds":0,"maxSeconds":0}`},
-		"deadLetterQueue":  {`""`, `"orders"`, `"a/b"`, `5`},
-		"unlimitedRetries": {`null`, `"true"`},
+		"retryBackoff":      {`{}`, `5`, `{"initialSeconds":1}`, `{"maxSeconds":1}`, `{"initialSeconds":2,"maxSeconds":1}`, `{"initialSeconds":0,"maxSeconds":0}`},
+		"deadLetterQueue":   {`""`, `"orders"`, `"a/b"`, `5`},
+		"unlimitedRetries":  {`null`, `"true"`},
+		"deadLetterExpired": {`null`, `"true"`},
 	} {
 		for _, value := range values {
 			wantRejected(t, name, "PUT", testQueue, `{"`+name+`":`+value+`}`)

@@ -2198,6 +2198,7 @@ components:
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
         deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which failed messages move. Null removes it." }
         unlimitedRetries: { type: boolean, description: "If true, `maxRetries` does not apply." }
+        deadLetterExpired: { type: boolean, description: "If true, a message whose retention ends moves to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`, and ends when that is removed." }
     Settings:
       type: object
       additionalProperties: true
@@ -2213,6 +2214,7 @@ components:
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
         deadLetterQueue: { $ref: "#/components/schemas/Name" }
         unlimitedRetries: { type: boolean, description: Absent unless it is true. }
+        deadLetterExpired: { type: boolean, description: Absent unless it is true. }
     Queue:
       type: object
       additionalProperties: true
@@ -2401,7 +2403,7 @@ components:
         leaseExpiresAt: { $ref: "#/components/schemas/Time" }
         expiresAt: { $ref: "#/components/schemas/Time" }
         failedAt: { $ref: "#/components/schemas/Time" }
-        failedBy: { type: string, description: "How the message failed: by a `fail` request, by a `nack` with no retries left, or by an expired `lease` with no retries left." }
+        failedBy: { type: string, description: "How the message failed: by a `fail` request, by a `nack` with no retries left, by an expired `lease` with no retries left, or by `expiry` at the end of its retention." }
         movedFrom: { $ref: "#/components/schemas/Origin" }
         handle: { $ref: "#/components/schemas/Token" }
         reason: { $ref: "#/components/schemas/Reason" }

@@ -27,6 +27,7 @@ var settings = []setting{
 	{"retryBackoff", fsm.FieldRetryBackoff, 0, 0, nil},
 	{"deadLetterQueue", fsm.FieldDeadLetterQueue, 0, 0, nil},
 	{"unlimitedRetries", fsm.FieldUnlimitedRetries, 0, 0, nil},
+	{"deadLetterExpired", fsm.FieldDeadLetterExpired, 0, 0, nil},
 }
 
 var settingNames = namesOf(settings, func(s *setting) string { return s.name })
@@ -51,6 +52,8 @@ func parseSettings(body string) (fsm.Patch, *problem) {
 			return nil
 		case fsm.FieldUnlimitedRetries:
 			return readBool("setting unlimitedRetries", value, &patch.To.UnlimitedRetries)
+		case fsm.FieldDeadLetterExpired:
+			return readBool("setting deadLetterExpired", value, &patch.To.DeadLetterExpired)
 		}
 		n, ok := parseNumber(value, s.least, s.most)
 		if !ok {
@@ -65,7 +68,10 @@ func parseSettings(body string) (fsm.Patch, *problem) {
 	return patch, nil
 }
 
-var problemDeadLetterQueue = badRequest("The setting deadLetterQueue must be the name of another queue in the spool, or null for none")
+var (
+	problemDeadLetterQueue   = badRequest("The setting deadLetterQueue must be the name of another queue in the spool, or null for none")
+	problemNoDeadLetterQueue = badRequest("The setting deadLetterExpired requires a deadLetterQueue")
+)
 
 // readSettings reads the settings for the request's queue.
 func (c *call) readSettings() (fsm.Patch, *problem) {
@@ -80,6 +86,9 @@ func (c *call) readSettings() (fsm.Patch, *problem) {
 // alone, for whoever did not send it.
 func ParseSettings(body string) (fsm.Patch, error) {
 	patch, p := parseSettings(body)
+	if p == nil && patch.To.DeadLetterExpired && patch.To.DeadLetterQueue == "" {
+		p = problemNoDeadLetterQueue
+	}
 	if p != nil {
 		return patch, errors.New(strings.TrimSuffix(p.message, correctRequest))
 	}

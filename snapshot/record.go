@@ -119,6 +119,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	if version >= 4 {
 		dst = appendQueueV4(dst, &q)
 	}
+	if version >= 5 {
+		dst = appendUvarints(appendBool(dst, q.Settings.DeadLetterExpired), t.FailedByExpiry)
+	}
 	return dst
 }
 
@@ -388,6 +391,9 @@ func (d *decoder) queue() fsm.QueueRecord {
 	}
 	if d.version >= 4 {
 		d.queueV4(&q)
+	}
+	if d.version >= 5 {
+		q.Settings.DeadLetterExpired, q.Totals.FailedByExpiry = d.bool(), d.uvarint()
 	}
 	return q
 }

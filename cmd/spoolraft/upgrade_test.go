@@ -253,7 +253,7 @@ func (r *rollout) agree(state string) {
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures has what each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28}
 
 // featuresAfter returns what a release that knows only this version lacks.
 func featuresAfter(known fsm.Version) features {
@@ -321,6 +321,10 @@ var featuresOf27 = features{
 		_, err := c.ReceiveBatchWith(t.Context(), "features", 2, api.ReceiveOptions{PerGroup: 2})
 		return err
 	},
+}
+
+var featuresOf28 = features{
+	"dead-lettering at expiry": changes(api.Settings{DeadLetterQueue: new("dead"), DeadLetterExpired: new(true)}),
 }
 
 func changes(s api.Settings) func(*testing.T, *api.Client) error {

@@ -10,7 +10,7 @@ export const columns = [['Message', 'name'], ['State', 'two'], ['Failure reason'
 /** Explains to a read-only API key why payloads and actions are missing. */
 export const onlyLooks = () => !may('receive') && h('p', { class: 'soft looks' }, 'Your API key can list messages. Reading payloads, recovering and discarding need the receive scope.');
 
-const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left', lease: 'lease expired, no retries left' };
+const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left', lease: 'lease expired, no retries left', expiry: 'retention ended' };
 
 /** A message's latest failure reason, here or in the queue that it came from, made safe to display. */
 export const reasonOf = ({ reason, movedFrom }) => reveal(reason ?? movedFrom?.reason ?? '');

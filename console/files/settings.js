@@ -11,6 +11,7 @@ const settings = [
   ['retryBackoff', 'Retry backoff', backoff, 'The first and the longest delay, such as 1s to 5m. It doubles with each retry.'],
   ['unlimitedRetries', 'Unlimited retries.', flag, 'Ignore the maximum, and retry until the message expires.'],
   ['deadLetterQueue', 'Dead-letter queue', optionalName, 'An existing queue that failed messages move to, including those that have already failed.'],
+  ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'Move them to the dead-letter queue instead of deleting them.'],
   ['retentionSeconds', 'Retention', duration, 'How long a message is kept after it first becomes visible.'],
   ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 100/s or 100/s burst 500.'],
 ];

@@ -153,6 +153,26 @@ groups:
           summary: "{{ $value | humanize }} ordered groups in spool {{ $labels.spool }} of {{ $labels.job }} are blocked by a failed message"
           description: "Later messages of these groups wait until the failed one is recovered or discarded. The console shows the queues and failure reasons."
 
+      - alert: SpoolraftGroupStalled
+        expr: |
+          max by (job, spool) (spoolraft_spool_blocked_seconds) > 3600
+          or max by (job, spool) (spoolraft_spool_blocked_seconds and spoolraft_spool_blocked_retention_ratio > 0.25)
+        labels: {severity: warning}
+        annotations:
+          summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
+          description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it keep aging. `spoolraft_queue_blocked_seconds` names the queue."
+
+      - alert: SpoolraftMessagesExpired
+        # The metric falls when a queue is deleted, which increase() would mistake for a reset.
+        # The second comparison covers expiries during an outage that left no recent samples.
+        expr: |
+          max by (job, spool, outcome) (spoolraft_spool_expired_messages) - max by (job, spool, outcome) (min_over_time(spoolraft_spool_expired_messages[1h])) > 0
+          or max by (job, spool, outcome) (spoolraft_spool_expired_messages) - max by (job, spool, outcome) (last_over_time(spoolraft_spool_expired_messages[14d] offset 1h)) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} messages in spool {{ $labels.spool }} of {{ $labels.job }} expired in the last hour, with the outcome {{ $labels.outcome }}"
+          description: "Their retention ended before a consumer acked them. `spoolraft_queue_expired_total` names the queues. The setting `deadLetterExpired` keeps such messages."
+
       - alert: SpoolraftBacklogOld
         expr: max by (job, spool) (spoolraft_spool_waiting_seconds) > 3600
         for: 5m

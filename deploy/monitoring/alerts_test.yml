@@ -92,6 +92,32 @@ tests:
               description: Read their failure reasons in the console, fix the cause, and redrive or discard them before they expire.
       - {eval_time: 4m, alertname: SpoolraftMessagesDeadLettered}
 
+  - name: a group is stalled after an hour or a quarter of the retention
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="long"}', values: 0+60x70}
+      - {series: 'spoolraft_spool_blocked_retention_ratio{job="spoolraft", instance="a", spool="long"}', values: 0+0.0002x70}
+      - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="short"}', values: 0+60x9 0x60}
+      - {series: 'spoolraft_spool_blocked_retention_ratio{job="spoolraft", instance="a", spool="short"}', values: 0+0.1x9 0x60}
+    promql_expr_test:
+      - {expr: count by (spool) (ALERTS), eval_time: 2m}
+      - {expr: count by (spool) (ALERTS), eval_time: 3m, exp_samples: [{labels: '{spool="short"}', value: 1}]}
+      - {expr: count by (spool) (ALERTS), eval_time: 59m}
+      - {expr: count by (spool) (ALERTS), eval_time: 62m, exp_samples: [{labels: '{spool="long"}', value: 1}]}
+
+  - name: expiries alert for an hour, also after an outage, but a deleted queue or a restart does not
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_spool_expired_messages{job="spoolraft", instance="a", spool="deletion", outcome="deleted"}', values: 9x4 4x4 6x200}
+      - {series: 'spoolraft_spool_expired_messages{job="spoolraft", instance="a", spool="outage", outcome="deleted"}', values: 1x4 _x100 5x100}
+      - {series: 'spoolraft_spool_expired_messages{job="spoolraft", instance="a", spool="restart", outcome="deleted"}', values: 7x4 0 7x200}
+      - {series: 'spoolraft_spool_expired_messages{job="spoolraft", instance="b", spool="restart", outcome="deleted"}', values: 7x205}
+    promql_expr_test:
+      - {expr: count by (spool) (ALERTS), eval_time: 8m}
+      - {expr: count by (spool) (ALERTS), eval_time: 11m, exp_samples: [{labels: '{spool="deletion"}', value: 1}]}
+      - {expr: count by (spool) (ALERTS), eval_time: 110m, exp_samples: [{labels: '{spool="outage"}', value: 1}]}
+      - {expr: count by (spool) (ALERTS), eval_time: 180m}
+
   - name: a waiting Kafka partition alerts, unless the outage is short
     interval: 1m
     input_series:

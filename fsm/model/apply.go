@@ -163,6 +163,9 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
 	}
+	if expiresToNowhere(m.defaults, c.Patch) {
+		return refuse(fsm.CodeNoDeadLetterQueue)
+	}
 	if limit := m.caps.MaxQueues; limit > 0 && uint64(len(m.queues)) >= limit {
 		return fsm.Result{Code: fsm.CodeQueueLimit, Max: limit}
 	}
@@ -200,6 +203,9 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
 	}
+	if expiresToNowhere(q.settings, c.Patch) {
+		return refuse(fsm.CodeNoDeadLetterQueue)
+	}
 	if c.Metadata != nil {
 		q.metadata = fsm.Metadata{Text: c.Metadata.Text, Revision: q.metadata.Revision + 1}
 	}
@@ -222,6 +228,12 @@ func (m *Model) retentionAboveLimit(p fsm.Patch) bool {
 
 func (m *Model) lacksDeadLetterQueue(p fsm.Patch) bool {
 	return p.Set&fsm.FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue != "" && m.queueNamed(p.To.DeadLetterQueue) == nil
+}
+
+// expiresToNowhere reports whether a patch asks to dead-letter expired messages without a queue for them.
+func expiresToNowhere(s fsm.Settings, p fsm.Patch) bool {
+	change(&s, p)
+	return p.Set&fsm.FieldDeadLetterExpired != 0 && p.To.DeadLetterExpired && s.DeadLetterQueue == ""
 }
 
 func change(s *fsm.Settings, p fsm.Patch) {
@@ -251,6 +263,12 @@ func change(s *fsm.Settings, p fsm.Patch) {
 	}
 	if p.Set&fsm.FieldUnlimitedRetries != 0 {
 		s.UnlimitedRetries = p.To.UnlimitedRetries
+	}
+	if p.Set&fsm.FieldDeadLetterExpired != 0 {
+		s.DeadLetterExpired = p.To.DeadLetterExpired
+	}
+	if s.DeadLetterQueue == "" {
+		s.DeadLetterExpired = false
 	}
 }
 
@@ -437,18 +455,29 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	if msg.state != fsm.StateFailed {
 		return refuse(fsm.CodeNotFailed)
 	}
-	m.revive(q, msg, c.DelaySeconds, c.RestartRetention)
+	m.revive(q, msg, c.DelaySeconds, c.RestartRetention, nil)
 	return fsm.Result{}
 }
 
-// revive returns a failed message to its queue, at the position that it has in its group.
-func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool) {
+// revive returns a failed message to its queue, at the position that it has in its group. From
+// version 28 on, a restart of retention covers the messages behind it. A job leaves those behind
+// its next message for when it gets there.
+func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""
 	msg.comeBack(m.nowMs + int64(delaySeconds)*1000)
 	m.hide(msg, delaySeconds)
 	if restartRetention {
 		msg.keptFromMs = msg.visibleAtMs
+	}
+	if !restartRetention || m.rules < 28 {
+		return
+	}
+	for _, later := range q.successors(msg) {
+		later.keptFromMs = max(later.keptFromMs, msg.keptFromMs)
+		if j != nil && later.number <= j.AsOf.Last.Message && m.concerns(j, later) {
+			break
+		}
 	}
 }
 

@@ -80,7 +80,8 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 }
 
 // wellFormedPatch is about the settings of a queue, whose bounds are wide from version
-// 26 on, which brought the pause too. Version 27 added the settings for retries.
+// 26 on, which brought the pause too. Version 27 added the settings for retries, and
+// version 28 the one for expiry.
 func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	wide := rules >= 26
 	lease, retries, retention := uint64(43_200), uint64(1_000), uint64(1_209_600)
@@ -94,7 +95,7 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	noRate := rate == fsm.RateLimit{}
 	backoff := p.To.RetryBackoff
 	noBackoff := backoff == fsm.Backoff{}
-	return (p.Set < 32 || wide && p.Set < 64 || rules >= 27 && p.Set < 512) &&
+	return (p.Set < 32 || wide && p.Set < 64 || rules >= 27 && p.Set < 512 || rules >= 28 && p.Set < 1024) &&
 		(noBackoff || within(fsm.FieldRetryBackoff, uint64(backoff.InitialSeconds), 1, uint64(backoff.MaxSeconds))) &&
 		within(fsm.FieldRetryBackoff, uint64(backoff.MaxSeconds), 0, 604_800) &&
 		(p.Set&fsm.FieldDeadLetterQueue == 0 || p.To.DeadLetterQueue == "" || name.MatchString(p.To.DeadLetterQueue)) &&

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -170,7 +169,7 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 	}
 	switch {
 	case j.Action == fsm.ActionRecover:
-		m.revive(q, msg, 0, j.RestartRetention)
+		m.revive(q, msg, 0, j.RestartRetention, j)
 	case j.Action == fsm.ActionDiscard:
 		q.totals.Discarded++
 		q.remove(msg, m.nowMs)
@@ -214,7 +213,7 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 		return j.State == fsm.StateVisible
 	}
 	// It was delayed at the point, unless it has come back since.
-	delayed := msg.keptFromMs == msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
+	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed
 }
 
@@ -225,7 +224,6 @@ func (m *Model) deadLetter(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeQueueNotFound)
 	}
 	to := m.queueNamed(q.settings.DeadLetterQueue)
-	failed := slices.DeleteFunc(slices.Clone(q.messages), func(msg *message) bool { return msg.state != fsm.StateFailed })
 	switch {
 	case q.settings.DeadLetterQueue == "":
 		return refuse(fsm.CodeEmpty)
@@ -233,15 +231,28 @@ func (m *Model) deadLetter(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeTargetNotFound)
 	case to.draining:
 		return refuse(fsm.CodeQueueDeleting)
-	case len(failed) == 0:
+	case q.nextDeadLetter() == nil:
 		return refuse(fsm.CodeEmpty)
 	}
-	slices.SortStableFunc(failed, func(a, b *message) int { return cmp.Compare(a.failedAtMs, b.failedAtMs) })
-	for _, msg := range failed[:min(len(failed), int(c.Count))] {
+	for n := c.Count; n > 0 && q.nextDeadLetter() != nil; n-- {
 		q.totals.DeadLettered++
-		m.move(q, to, msg, true)
+		m.move(q, to, q.nextDeadLetter(), true)
 	}
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
+}
+
+// nextDeadLetter returns the message that failed first, or nil. An expired message never
+// overtakes an earlier one of its group.
+func (q *queue) nextDeadLetter() (next *message) {
+	for _, msg := range q.messages {
+		if msg.state != fsm.StateFailed || msg.failure == fsm.FailedByExpiry && q.blocked(msg) {
+			continue
+		}
+		if next == nil || msg.failedAtMs < next.failedAtMs {
+			next = msg
+		}
+	}
+	return next
 }
 
 // move appends a message to another queue as a new one, which waits for no longer than it did.
@@ -255,17 +266,23 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 		at = msg.visibleAtMs
 	}
 	origin := msg.origin
-	if msg.state == fsm.StateFailed {
+	expired := msg.state == fsm.StateFailed && msg.failure == fsm.FailedByExpiry
+	// A dead letter that expires without a delivery is passed on as it came.
+	passedOn := deadLetter && expired && msg.firstReceivedAtMs == 0 && origin != nil && origin.DeadLettered
+	if msg.state == fsm.StateFailed && !passedOn {
 		origin = &fsm.Origin{Queue: from.name, FailedAtMs: msg.failedAtMs, Failure: msg.failure, Retries: msg.retries}
 		if m.rules >= 27 {
 			origin.Reason, origin.ID, origin.CreatedAtMs = msg.reason, from.id(msg), msg.createdAtMs
 		}
 	}
-	if origin != nil {
+	if origin != nil && !passedOn {
 		o := *origin
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = deadLetter, 0, 0
 		if deadLetter {
-			o.Receives, o.FirstReceivedAtMs = msg.retries+1, msg.firstReceivedAtMs
+			o.Receives, o.FirstReceivedAtMs = msg.retries, msg.firstReceivedAtMs
+		}
+		if deadLetter && !expired {
+			o.Receives++ // the delivery that failed it
 		}
 		if before := msg.origin; deadLetter && before != nil && before.DeadLettered {
 			o.Receives, o.FirstReceivedAtMs = o.Receives+before.Receives, earliest(o.FirstReceivedAtMs, before.FirstReceivedAtMs)

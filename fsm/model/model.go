@@ -167,7 +167,11 @@ func (m *Model) catchUpQueues() {
 			if leaseOver && msg.leaseEndMs < expiresAtMs {
 				m.retry(q, msg, msg.leasedUnder, backoffMs(q, msg, msg.leasedUnder), msg.leaseEndMs, fsm.FailedByLease)
 			}
-			if expiresAtMs <= m.nowMs {
+			switch {
+			case expiresAtMs > m.nowMs:
+			case q.settings.DeadLetterExpired:
+				m.spare(q, msg)
+			default:
 				expired = append(expired, msg)
 			}
 		}
@@ -179,6 +183,17 @@ func (m *Model) catchUpQueues() {
 		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return q.forgetsAtMs(c) <= m.nowMs })
 	}
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
+}
+
+// spare keeps an expired message for the dead-letter queue. It fails unless it already has, and
+// each end of its retention starts another period.
+func (m *Model) spare(q *queue, msg *message) {
+	if msg.state != fsm.StateFailed {
+		m.fail(q, msg, m.expiresAtMs(q, msg), fsm.FailedByExpiry)
+		q.totals.FailedByExpiry++
+	}
+	periodMs := int64(m.effectiveRetentionSeconds(q)) * 1000
+	msg.keptFromMs += (m.nowMs - msg.keptFromMs) / periodMs * periodMs
 }
 
 func (m *Model) effectiveRetentionSeconds(q *queue) uint32 {

@@ -220,10 +220,14 @@ func (m *Model) addDeliveryStats(q *queue, s *fsm.Stats) {
 			s.ReadyGroups += heads
 			s.OldestActiveMs = earliest(s.OldestActiveMs, msg.visibleAtMs)
 		case fsm.StatePending:
-			s.OldestActiveMs = earliest(s.OldestActiveMs, msg.keptFromMs)
+			if msg.keptFromMs <= m.nowMs {
+				s.OldestActiveMs = earliest(s.OldestActiveMs, msg.keptFromMs)
+			}
 		case fsm.StateFailed:
 			s.FailedGroups += heads
-			s.FailedExpiresAtMs = earliest(s.FailedExpiresAtMs, m.expiresAtMs(q, msg))
+			if !q.settings.DeadLetterExpired {
+				s.FailedExpiresAtMs = earliest(s.FailedExpiresAtMs, m.expiresAtMs(q, msg))
+			}
 		}
 	}
 }
@@ -267,7 +271,8 @@ func sum(a, b fsm.Stats) fsm.Stats {
 			Discarded: a.Totals.Discarded + b.Totals.Discarded,
 			Expired:   a.Totals.Expired + b.Totals.Expired,
 
-			DeadLettered: a.Totals.DeadLettered + b.Totals.DeadLettered,
+			DeadLettered:   a.Totals.DeadLettered + b.Totals.DeadLettered,
+			FailedByExpiry: a.Totals.FailedByExpiry + b.Totals.FailedByExpiry,
 		},
 	}
 }

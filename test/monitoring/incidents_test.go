@@ -78,7 +78,8 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-payloads", parts.StartClusterOf(t, binary, 2, "--memory", "128MiB", "--scrub-rate", "1GiB"), damagePayloads,
 			[]string{"SpoolraftPayloadsRepaired", "SpoolraftPayloadsUnreadable", "SpoolraftPayloadsLost"}},
 		{"spoolraft-queues", parts.StartClusterOf(t, binary, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t)), neglectQueues,
-			[]string{"SpoolraftMessagesFailed", "SpoolraftBacklogOld", "SpoolraftSpoolNearlyFull", "SpoolraftCertificateExpires"}},
+			[]string{"SpoolraftMessagesFailed", "SpoolraftBacklogOld", "SpoolraftSpoolNearlyFull", "SpoolraftCertificateExpires",
+				"SpoolraftGroupStalled", "SpoolraftMessagesExpired"}},
 		{"spoolraft-delivery", parts.StartClusterOf(t, binary, 1), failDeliveries,
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
@@ -305,7 +306,7 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 
 // neglectQueues leaves a failed message and others that wait for two hours, in a spool that
 // can hold no more.
-func neglectQueues(t *testing.T, nodes []*parts.Node, _ server) {
+func neglectQueues(t *testing.T, nodes []*parts.Node, s server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{MaxRetries: new(0)})
 	must(t, err)
@@ -316,8 +317,19 @@ func neglectQueues(t *testing.T, nodes []*parts.Node, _ server) {
 	d, err := c.Receive(t.Context(), "orders", 0)
 	must(t, err)
 	must(t, c.Nack(t.Context(), d.Lease))
-	_, err = c.UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxMessages: new(int64(3))})
+	for queue, retention := range map[string]int{"stalled": 86_400, "expiring": 60} {
+		_, err = c.CreateQueue(t.Context(), queue, client.Settings{RetentionSeconds: &retention, LeaseTimeoutSeconds: new(0)})
+		must(t, err)
+		for range 2 {
+			_, err = c.Send(t.Context(), queue, client.Message{Group: "customer-7"})
+			must(t, err)
+		}
+		_, err = c.Receive(t.Context(), queue, 0)
+		must(t, err)
+	}
+	_, err = c.UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxMessages: new(int64(5))})
 	must(t, err)
+	s.awaitData(t, "a sample from before the expiry", `spoolraft_spool_expired_messages{job="spoolraft-queues"} == 0`)
 	nodes[0].Kill()
 	setClock(t, nodes[0], "7200000")
 	nodes[0].Start(t)

@@ -24,6 +24,7 @@ const (
 var bugs = []bug{
 	{"dead-letter-lost", auditor, "invariant 1:", "job.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, nowMs) }"},
 	{"ack-and-send-keeps-the-input", auditor, "invariant 1:", "send.go", "from.remove(c.Token.Message, x, m.nowMs)", unless},
+	{"expired-message-deleted", auditor, "invariant 1:", "retention.go", "!q.settings.DeadLetterExpired {", "BUG || OLD"},
 	{"envelope-lost-on-disk", auditor, "invariant 2:", "place.go", "d.placed.layout.split(text)", "OLD; if BUG { d.Envelope = Envelope{} }"},
 	{"leased-successor-granted", auditor, "invariant 3:", "group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"},
 	{"zero-lease-granted-twice", "TestALeaseOfZeroGrantsOncePerReceive", "received", "receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled},
@@ -37,12 +38,15 @@ var bugs = []bug{
 	{"receipt-ignores-the-operation", auditor, "invariant 8:", "receipts.go", "request := *c", "OLD; if BUG { request.Op = OpAck }"},
 	{"receipt-forgotten-early", auditor, "invariant 8:", "receipts.go", "nowMs < c.atMs+repeatWindowMs", "OLD && !(BUG && nowMs > c.atMs+60_000)"},
 	{"leased-message-dead-lettered", auditor, "invariant 9:", "deadletter.go", "first, ok := q.failures.Min()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"},
+	{"expired-message-overtakes", "TestAnExpiredMessageWaitsForItsPredecessors", "want", "deadletter.go", "x.failure() != FailedByExpiry", "BUG || OLD"},
+	{"expired-successor-never-moved", "TestExpiredMessagesAreDeadLetteredInEveryState", "received", "queue.go", "q.indexFailure(head, &successor)", unless},
 	{"successor-never-ready", auditor, "invariant 10:", "group.go", "g.indexHead(next, &successor)", unless},
 	{"dead-letters-never-proposed", auditor, "invariant 10:", "machine.go", "q.hasDeadLetters()", disabled},
 	{"blocked-messages-wake-consumers", auditor, "invariant 10:", "receive.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"},
 	{"busy-group-starves-others", likeModel, "want", "group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"},
 
 	{"dead-letters-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "ok && lease.atMs <= m.nowMs", disabled},
+	{"expiries-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "q.settings.DeadLetterExpired &&", "!BUG && OLD"},
 	{"groups-depend-on-the-sweep", likeModel, "sweeps", "receive.go", "q.groups.len() > 0", disabled},
 	{"result-depends-on-placement", likeModel, "payloads elsewhere", "payloads.go", "placed := r.placed(i, x)", "if BUG && x.bytes&enveloped != 0 { x.bytes -= enveloped }; OLD"},
 	{"restore-forgets-failed-heads", likeModel, "FailedGroups", "builder.go", "b.m.count(sp, q, q.counts())", "OLD; if BUG { q.groups.failed = 0 }"},
@@ -53,6 +57,7 @@ var bugs = []bug{
 	{"options-before-adoption", "TestDeliveryOptionsWaitForAdoption", "code", "version.go", "c.options() != 0", disabled},
 	{"trace-hides-a-version", "TestNeedsIsTheMaximum", "needs version", "version.go", "v = max(v, TraceContexts)", "OLD; if BUG { return v }"},
 
+	{"recovery-saves-only-the-head", "TestARestartOfRetentionCoversTheGroup", "received", "retention.go", "group == nil ||", "BUG || OLD"},
 	{"job-takes-a-later-change", auditor, "uncounted message", "job.go", "x.change > j.AsOf.Changes", disabled},
 	{"job-ignores-the-readers-clock", auditor, "uncounted message", "job.go", "j.State != StateDelayed ||", "BUG || OLD"},
 	{"repeated-attempt-dropped", likeModel, "Collision", "attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"},

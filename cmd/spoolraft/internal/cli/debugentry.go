@@ -102,7 +102,7 @@ var refusalKinds = map[fsm.Code]string{
 	fsm.CodeClaimInFlight: "in_flight", fsm.CodeClaimLost: "claim_lost", fsm.CodeChannelFull: "channel_full",
 	fsm.CodeSpoolExists: "spool_exists", fsm.CodeSpoolNotEmpty: "spool_not_empty", fsm.CodeSpoolLimit: "spool_limit",
 	fsm.CodeJobNotFound: "job_not_found", fsm.CodeJobExists: "job_exists", fsm.CodeJobLimit: "job_limit", fsm.CodeTargetNotFound: "queue_not_found",
-	fsm.CodeReceiveKeySpent: "receive_key_spent", fsm.CodePredecessorFailed: "predecessor_failed",
+	fsm.CodeReceiveKeySpent: "receive_key_spent", fsm.CodePredecessorFailed: "predecessor_failed", fsm.CodeNoDeadLetterQueue: "no_dead_letter_queue",
 }
 
 func describeEntry(e storage.LogEntry, payloads bool) logLine {
@@ -231,6 +231,7 @@ func settingsOf(p fsm.Patch) map[string]any {
 		{fsm.FieldRetryBackoff, "retryBackoff", map[string]uint32{"initialSeconds": p.To.RetryBackoff.InitialSeconds, "maxSeconds": p.To.RetryBackoff.MaxSeconds}},
 		{fsm.FieldDeadLetterQueue, "deadLetterQueue", p.To.DeadLetterQueue},
 		{fsm.FieldUnlimitedRetries, "unlimitedRetries", p.To.UnlimitedRetries},
+		{fsm.FieldDeadLetterExpired, "deadLetterExpired", p.To.DeadLetterExpired},
 	})
 }
 

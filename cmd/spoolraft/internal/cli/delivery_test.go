@@ -72,6 +72,8 @@ func TestBackoffAndNackDelay(t *testing.T) {
 	s.ok("nack", s.lease("q --wait 0"))
 	s.prints("queue get q", "0 visible, 0 pending, 1 delayed, 0 failed", "Last receive")
 
+	s.ok("queue create expired")
+	s.prints("queue create kept --dead-letter-queue expired --dead-letter-expired", "On expiry dead-letter")
 	if out := s.ok("queue update q --retry-backoff off --unlimited-retries=false --max-retries 1"); strings.Contains(out, "backoff") || strings.Contains(out, "unlimited") {
 		t.Errorf("the settings were not removed: %s", out)
 	}

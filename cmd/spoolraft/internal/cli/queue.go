@@ -39,7 +39,7 @@ and no deduplication, backoff, dead-letter queue or rate limit. Clusters bootstr
 the first release keep its defaults of 30s and 5 retries.`,
 		Example: `  spoolraft queue create jobs
   spoolraft queue create orders --dedup-window 1h --lease-timeout 2m --max-retries 10
-  spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead`,
+  spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead --dead-letter-expired`,
 		Args: cobra.ExactArgs(1),
 	}
 	s.add(c.Flags())
@@ -191,6 +191,9 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 	}
 	rows = optional(rows, "Retry backoff", (*backoffFlag)(&q.Settings.RetryBackoff).String())
 	rows = optional(rows, "Dead letters to", q.Settings.DeadLetterQueue)
+	if q.Settings.DeadLetterExpired {
+		rows = append(rows, []string{"On expiry", "dead-letter"})
+	}
 	return table(c.OutOrStdout(), append(rows, further...))
 }
 

@@ -12,7 +12,7 @@ import (
 
 const (
 	flagRestartRetention  = "restart-retention"
-	restartRetentionUsage = "count retention from the recovery, so that an old message does not expire soon afterward"
+	restartRetentionUsage = "count retention from the recovery, also for the later messages of the same group"
 
 	// expiresSoon is the remaining retention below which a recovery warns.
 	expiresSoon = time.Hour

@@ -20,6 +20,7 @@ type settingFlags struct {
 	backoff                  backoffFlag
 	deadLetters              string
 	noDeadLetters, unlimited bool
+	deadLetterExpired        bool
 }
 
 const (
@@ -32,6 +33,7 @@ const (
 	flagDeadLetters   = "dead-letter-queue"
 	flagNoDeadLetters = "no-dead-letter-queue"
 	flagUnlimited     = "unlimited-retries"
+	flagExpired       = "dead-letter-expired"
 )
 
 func (s *settingFlags) add(f *pflag.FlagSet) {
@@ -40,6 +42,7 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&s.unlimited, flagUnlimited, false, "ignore --max-retries; --unlimited-retries=false turns this off")
 	f.Var(&s.backoff, flagBackoff, "exponential backoff between retries as INITIAL:MAX, such as 1s:5m, or off")
 	f.StringVar(&s.deadLetters, flagDeadLetters, "", "existing queue that failed messages move to")
+	f.BoolVar(&s.deadLetterExpired, flagExpired, false, "move expired messages to the dead-letter queue instead of deleting them")
 	f.Var(&s.window, flagWindow, "how long a deduplication key is remembered (0: sends with a key are rejected)")
 	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires")
 	f.Var(&s.rate, flagRate, "maximum delivery rate: 100/s, '100/s burst 500', MICROSECONDS:BURST or off")
@@ -56,6 +59,7 @@ func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 		RecvRateLimit:       ifChanged(f, flagRate, client.RateLimit(s.rate)),
 		RetryBackoff:        ifChanged(f, flagBackoff, client.RetryBackoff(s.backoff)),
 		DeadLetterQueue:     ifChanged(f, flagDeadLetters, s.deadLetters),
+		DeadLetterExpired:   ifChanged(f, flagExpired, s.deadLetterExpired),
 	}
 	if s.noDeadLetters {
 		p.DeadLetterQueue = new("")

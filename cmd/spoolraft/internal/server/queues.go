@@ -130,6 +130,7 @@ func differences(file fsm.Patch, now fsm.Settings) (names []string) {
 		{fsm.FieldRetryBackoff, "retryBackoff", file.To.RetryBackoff == now.RetryBackoff},
 		{fsm.FieldDeadLetterQueue, "deadLetterQueue", file.To.DeadLetterQueue == now.DeadLetterQueue},
 		{fsm.FieldUnlimitedRetries, "unlimitedRetries", file.To.UnlimitedRetries == now.UnlimitedRetries},
+		{fsm.FieldDeadLetterExpired, "deadLetterExpired", file.To.DeadLetterExpired == now.DeadLetterExpired},
 	} {
 		if file.Set&s.field != 0 && !s.same {
 			names = append(names, s.name)

@@ -51,7 +51,7 @@ spoolraft._worker.SAME_STOP_WITHIN = float(sys.argv[1])
 proceed = threading.Event()
 
 def signal_twice(*_):
-    signal.raise_signal(signal.SIGTERM)
+    signal.raise_signal(signal.SIGINT)
     signal.raise_signal(signal.SIGTERM)
     proceed.set()
 

@@ -32,7 +32,7 @@ POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled o
 REPORT_AFTER = 10.0  # how long a receive is retried before the failure is logged
 CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is abandoned
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
-SAME_STOP_WITHIN = 0.5  # timeout(1) and some supervisors signal both the process and its group
+SAME_STOP_WITHIN = 0.5  # timeout(1) signals the process and its group, and systemd can add SIGHUP to SIGTERM
 ABORT_FOR = 3.0  # how long a second signal leaves for releasing messages
 MAX_HELD = 250  # failed messages that wait out their backoff without occupying a slot; each has two threads
 LONGEST_BACKOFF = 300
@@ -88,7 +88,6 @@ class Worker:
         self._stopped_at = math.inf
         self._aborted_at = math.inf
         self._signalled_at = math.inf
-        self._first_signal = 0
         self._second_signal = 0
 
     def stop(self) -> None:
@@ -139,10 +138,10 @@ class Worker:
 
     def _on_signal(self, number: int) -> None:
         now = time.monotonic()
-        if not self._first_signal:
-            self._signalled_at, self._first_signal = now, number
+        if self._signalled_at == math.inf:
+            self._signalled_at = now
             self.stop()
-        elif not self._second_signal and (number != self._first_signal or now > self._signalled_at + SAME_STOP_WITHIN):
+        elif not self._second_signal and now > self._signalled_at + SAME_STOP_WITHIN:
             self._second_signal, self._aborted_at = number, now
 
     def _begin(self, loop: asyncio.AbstractEventLoop | None) -> None:

@@ -262,6 +262,9 @@ func TestGoldenSession26(t *testing.T) { golden(t, "session26.golden", session(t
 // TestGoldenSession27 adds the options of version 27.
 func TestGoldenSession27(t *testing.T) { golden(t, "session27.golden", session(t, 27)) }
 
+// TestGoldenSession28 adds dead-lettering at expiry.
+func TestGoldenSession28(t *testing.T) { golden(t, "session28.golden", session(t, 28)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)
@@ -326,7 +329,10 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 			}
 		}
 		if rules >= 27 {
-			return withSessionOptions(c, below)
+			c = withSessionOptions(c, below)
+		}
+		if rules >= 28 && c.Patch.Set&fsm.FieldDeadLetterQueue != 0 {
+			c.Patch.Set, c.Patch.To.DeadLetterExpired = c.Patch.Set|fsm.FieldDeadLetterExpired, below(4) > 0
 		}
 		return c
 	}

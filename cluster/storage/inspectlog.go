@@ -226,7 +226,7 @@ func (r *walReader) scanOpen(path string, file types.SegmentReader, low, high ui
 // scanTail reads a segment that was not sealed, as far as a node would.
 func (r *walReader) scanTail(s types.SegmentInfo, low, high uint64, yield func(uint64, *raft.Log, error) bool) {
 	path := filepath.Join(r.dir, segment.FileName(s))
-	tail, err := segment.NewFiler(r.dir, &dryFS{VFS: fs.New()}).RecoverTail(s)
+	tail, err := segment.NewFiler(r.dir, readOnlyFS{fs.New()}).RecoverTail(s)
 	if errors.Is(err, os.ErrNotExist) { // it is made with its first entry
 		return
 	}

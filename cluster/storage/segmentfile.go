@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"io/fs"
 	"syscall"
 
@@ -70,6 +71,9 @@ func newSegmentFile(f types.WritableFile, err error) (types.WritableFile, error)
 // WriteAt implements types.WritableFile.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 	n, err := f.osFile.WriteAt(b, off)
+	if IsNoSpace(err) { // A shorter write may follow, and must not be followed by a part of this one.
+		return n, errors.Join(err, erase(f.osFile, off))
+	}
 	f.end = off + int64(n)
 	if err == nil && n < smallWriteBytes && f.end > f.zeroed {
 		f.zeroAhead()

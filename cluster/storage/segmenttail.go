@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"os"
@@ -13,145 +14,138 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// tailKeeper has the log go on in a new segment where its last one ends in more
-// than whole writes: raft-wal v0.4.1 opens such a one and cannot go on with it.
+// tailKeeper repairs the last segment where raft-wal v0.4.1 would open it but could not continue:
 //
-//   - A process that ends while a segment is filled up leaves it full and not yet
-//     listed as such. The WAL takes it for the one to write to, and refuses every
-//     write ("segment is sealed").
-//   - So it does where the power went before all of that last write was on the disk.
-//   - What is left of a write that did not end is read as entries, once the log has
-//     been written up to it.
+//   - A process that ends after filling a segment may not have listed it as full. The WAL would
+//     reject every write ("segment is sealed").
+//   - It does the same if a power loss or a full disk cut off the write that filled the segment.
+//   - The remains of any unfinished write would be read as entries once the log has reached them.
+//
+// It repairs in place, because a node must be able to start on a full disk.
 type tailKeeper struct {
 	dir   string
 	files types.VFS
 	mark  *logMark
 }
 
-// settle returns the list of segments to go on with, which has been committed.
+// settle returns the list of segments to continue with, which has been committed.
 func (t tailKeeper) settle(state types.PersistentState, commit func(types.PersistentState) error) (types.PersistentState, error) {
 	n := len(state.Segments) - 1
 	if n < 0 || !state.Segments[n].SealTime.IsZero() {
 		return state, nil
 	}
-	old := state.Segments[n]
-	tail, whole, err := t.recover(old)
+	info := state.Segments[n]
+	last, indexStart, err := t.repair(info)
 	if errors.Is(err, os.ErrNotExist) {
-		return state, nil // the WAL makes it
+		return state, nil // The WAL creates it.
 	}
 	if err != nil {
-		return state, asDamage(filepath.Join(t.dir, segment.FileName(old)), "it cannot be opened", err)
+		return state, asDamage(filepath.Join(t.dir, segment.FileName(info)), "it cannot be opened", err)
 	}
-	defer tail.Close()
-	last := max(tail.LastIndex(), old.MinIndex-1)
-	if marked, ok := t.mark.Get(); whole || ok && marked > last { // the latter is damage, to be left as it is
+	if indexStart == 0 {
 		return state, nil
 	}
-	next := state.NextSegmentID
-	state.NextSegmentID += 2
-	if err := commit(state); err != nil { // no file is newer than the list
-		return state, err
-	}
-	segments := slices.Clone(state.Segments[:n])
-	if last >= old.MinIndex {
-		full, err := t.copy(tail, old, next, last)
-		if err != nil {
-			return state, err
-		}
-		segments = append(segments, full)
-	}
-	state.Segments = append(segments, types.SegmentInfo{
-		ID: next + 1, BaseIndex: last + 1, MinIndex: last + 1, Codec: old.Codec, CreateTime: time.Now(), SizeLimit: old.SizeLimit,
+	info.MaxIndex, info.IndexStart, info.SealTime = last, indexStart, time.Now()
+	state.Segments = append(slices.Clone(state.Segments[:n]), info, types.SegmentInfo{
+		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1, Codec: info.Codec, CreateTime: time.Now(), SizeLimit: info.SizeLimit,
 	})
+	state.NextSegmentID++
 	return state, commit(state)
 }
 
-// recover opens the last segment as the WAL does, and reports whether it can go on
-// with it. Nothing is written.
-func (t tailKeeper) recover(info types.SegmentInfo) (tail types.SegmentWriter, whole bool, err error) {
-	dry := &dryFS{VFS: t.files}
-	if tail, err = segment.NewFiler(t.dir, dry).RecoverTail(info); err != nil {
-		return nil, false, err
-	}
-	if full, _, err := tail.Sealed(); full || err != nil {
-		return tail, false, err
-	}
-	if tail.LastIndex() > 0 {
-		if _, err := tail.ForceSeal(); err != nil { // tells where it would go on
-			return tail, false, err
-		}
-	}
-	whole, err = onlyZeros(io.NewSectionReader(dry.file, dry.file.end, 1<<62))
-	return tail, whole, err
-}
-
-// copy writes the entries of a segment into a new one and flushes it.
-func (t tailKeeper) copy(from types.SegmentReader, info types.SegmentInfo, id, last uint64) (types.SegmentInfo, error) {
-	info.ID, info.BaseIndex = id, info.MinIndex
-	var entries []types.LogEntry
-	for i := info.MinIndex; i <= last; i++ {
-		data, err := from.GetLog(i)
-		if err != nil {
-			return info, err
-		}
-		entries = append(entries, types.LogEntry{Index: i, Data: bytes.Clone(data.Bs)})
-		data.Close()
-	}
-	to, err := segment.NewFiler(t.dir, t.files).Create(info)
+// repair erases what follows the last whole write of a segment. It returns the last entry and, if
+// that write filled the segment, where its index begins. A segment that lacks an entry which was
+// fsynced is damaged, and stays as it is.
+func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err error) {
+	tail, err := segment.NewFiler(t.dir, readOnlyFS{t.files}).RecoverTail(info)
 	if err != nil {
-		return info, err
+		return 0, 0, err
 	}
-	defer to.Close()
-	if err := to.Append(entries); err != nil {
-		return info, err
+	last = tail.LastIndex()
+	if err := tail.Close(); err != nil {
+		return 0, 0, err
 	}
-	info.IndexStart, err = to.ForceSeal()
-	info.MaxIndex, info.SealTime = last, time.Now()
-	return info, err
+	if marked, ok := t.mark.Get(); ok && marked > max(last, info.MinIndex-1) {
+		return last, 0, nil
+	}
+	f, err := t.files.OpenWriter(t.dir, segment.FileName(info))
+	if err != nil {
+		return 0, 0, err
+	}
+	defer f.Close()
+	var end int64
+	if last > 0 {
+		if end, indexStart, err = endOfEntries(f, last-info.BaseIndex+1); err != nil {
+			return 0, 0, err
+		}
+	}
+	return last, indexStart, erase(f, end)
 }
 
-// dryFS opens files in which nothing is written.
-type dryFS struct {
-	types.VFS
-	file *dryFile // the latest
+// The layout of a segment, from raft-wal's README. A frame's header has its type in the first byte
+// and its length in the last four. Its data is padded to a multiple of the header's size.
+const (
+	segmentHeaderBytes = 32
+	frameHeaderBytes   = 8
+)
+
+// endOfEntries returns the end of the write that completed so many entries, and where the index
+// begins if that write has one.
+func endOfEntries(f io.ReaderAt, entries uint64) (end int64, indexStart uint64, err error) {
+	var header [frameHeaderBytes]byte
+	for end = segmentHeaderBytes; ; {
+		if _, err := f.ReadAt(header[:], end); err != nil {
+			return 0, 0, err
+		}
+		end += frameHeaderBytes
+		switch header[0] {
+		case segment.FrameCommit: // It has a checksum in place of a length.
+			if entries == 0 {
+				return end, indexStart, nil
+			}
+			continue
+		case segment.FrameIndex:
+			indexStart = uint64(end)
+		default:
+			entries--
+		}
+		length := int64(binary.LittleEndian.Uint32(header[4:]))
+		end += (length + frameHeaderBytes - 1) / frameHeaderBytes * frameHeaderBytes
+	}
 }
 
-type dryFile struct {
-	types.ReadableFile
-	end int64 // where the latest write would have begun
+// erase writes zeros over everything from an offset on. It leaves zeros and holes alone, so it needs
+// no space. It fsyncs each piece, so that the beginning, where reading then stops, is erased first.
+func erase(f types.WritableFile, from int64) error {
+	piece := make([]byte, len(zeros))
+	for at := from; ; at += int64(len(piece)) {
+		n, readErr := f.ReadAt(piece, at)
+		if !bytes.Equal(piece[:n], zeros[:n]) {
+			if _, err := f.WriteAt(zeros[:len(bytes.TrimRight(piece[:n], "\x00"))], at); err != nil {
+				return err
+			}
+			if err := f.Sync(); err != nil {
+				return err
+			}
+		}
+		if readErr == io.EOF {
+			return nil
+		} else if readErr != nil {
+			return readErr
+		}
+	}
 }
+
+// readOnlyFS lets the WAL's code recover a segment without the right to change it.
+type readOnlyFS struct{ types.VFS }
+
+type readOnlyFile struct{ types.ReadableFile }
 
 // OpenWriter implements types.VFS.
-func (d *dryFS) OpenWriter(dir, name string) (types.WritableFile, error) {
-	f, err := d.OpenReader(dir, name)
-	if err != nil {
-		return nil, err
-	}
-	d.file = &dryFile{ReadableFile: f}
-	return d.file, nil
+func (r readOnlyFS) OpenWriter(dir, name string) (types.WritableFile, error) {
+	f, err := r.OpenReader(dir, name)
+	return readOnlyFile{f}, err
 }
 
-// WriteAt implements types.WritableFile.
-func (f *dryFile) WriteAt(b []byte, off int64) (int, error) {
-	f.end = off
-	return len(b), nil
-}
-
-// Sync implements types.WritableFile.
-func (f *dryFile) Sync() error { return nil }
-
-func onlyZeros(r io.Reader) (bool, error) {
-	buf, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
-	for {
-		n, err := r.Read(buf)
-		if !bytes.Equal(buf[:n], zeros[:n]) {
-			return false, nil
-		}
-		if err != nil {
-			if errors.Is(err, io.EOF) {
-				err = nil
-			}
-			return true, err
-		}
-	}
-}
+func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+func (readOnlyFile) Sync() error                        { return errors.ErrUnsupported }

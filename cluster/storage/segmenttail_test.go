@@ -122,6 +122,10 @@ func TestALogIsWrittenOnAfterItsLastWriteBrokeOff(t *testing.T) {
 				c.lose(t, segment)
 			}
 			last := c.want
+			full := openWALOn(t, dir, fullFS{fs.New()})
+			if got, err := full.LastIndex(); errors.Join(err, full.Close()) != nil || got != last {
+				t.Fatalf("on a full disk, the log ends with %d, want %d; %v", got, last, err)
+			}
 			for _, writes := range []int{1, fillsSegment, 1} { // of each start
 				w := openTestWAL(t, dir)
 				if got, err := w.LastIndex(); err != nil || got != last {
@@ -147,7 +151,17 @@ func TestALogIsWrittenOnAfterItsLastWriteBrokeOff(t *testing.T) {
 	}
 }
 
+// fullFS has no space for another file.
+type fullFS struct{ types.VFS }
+
+func (fullFS) Create(string, string, uint64) (types.WritableFile, error) { return nil, diskFull }
+
 func openTestWAL(t *testing.T, dir string) LogStore {
+	t.Helper()
+	return openWALOn(t, dir, DefaultTuning().Files)
+}
+
+func openWALOn(t *testing.T, dir string, files types.VFS) LogStore {
 	t.Helper()
 	mark, err := OpenLogMark(filepath.Join(t.TempDir(), MarkFile))
 	if err != nil {
@@ -155,7 +169,7 @@ func openTestWAL(t *testing.T, dir string) LogStore {
 	}
 	t.Cleanup(func() { mark.Close() })
 	tuned := DefaultTuning()
-	tuned.Segment = 16 << 10
+	tuned.Segment, tuned.Files = 16<<10, files
 	w, err := openWAL(dir, tuned, &lateFlush{fault: newDiskFault(nil, nil)}, mark, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)

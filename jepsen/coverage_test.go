@@ -13,7 +13,7 @@ import (
 )
 
 // coverageLines is how many ways to go wrong the table has.
-const coverageLines = 62
+const coverageLines = 65
 
 // testDirs says where the packages that the table names live.
 var testDirs = map[string]string{

@@ -12,21 +12,25 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
+// queues are created in this order. Producers send to the first, and a move fills the second.
+var queues = [...]string{"sent", "moved"}
+
 const (
-	queue        = "q"
 	leaseSeconds = 5
 	retryPause   = 100 * time.Millisecond
 )
 
-// ensureQueue creates the queue. Even if that exists, it adds an entry that all nodes must apply.
-func (r *run) ensureQueue() error {
+// ensureQueues creates the queues. Even if they exist, it adds entries that all nodes must apply.
+func (r *run) ensureQueues() error {
 	c := &client{run: r}
-	out := c.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: fsm.Patch{
-		Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout | fsm.FieldUnlimitedRetries,
-		To:  fsm.Settings{DedupWindowSeconds: 1800, LeaseTimeoutSeconds: leaseSeconds, UnlimitedRetries: true},
-	}})[0]
-	if out.Err != nil || out.Result.Code != fsm.CodeOK && out.Result.Code != fsm.CodeQueueExists {
-		return fmt.Errorf("a write fails with code %d (error: %v)", out.Result.Code, out.Err)
+	for _, queue := range queues {
+		out := c.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: fsm.Patch{
+			Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout | fsm.FieldUnlimitedRetries,
+			To:  fsm.Settings{DedupWindowSeconds: 1800, LeaseTimeoutSeconds: leaseSeconds, UnlimitedRetries: true},
+		}})[0]
+		if out.Err != nil || out.Result.Code != fsm.CodeOK && out.Result.Code != fsm.CodeQueueExists {
+			return fmt.Errorf("a write fails with code %d (error: %v)", out.Result.Code, out.Err)
+		}
 	}
 	return nil
 }
@@ -126,7 +130,7 @@ func (c *client) produce() {
 func (c *client) send(messages []*message) (open []*message) {
 	commands := make([]fsm.Command, len(messages))
 	for i, m := range messages {
-		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: queue, Payload: m.payload, Keyed: m.keyed}
+		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: queues[0], Payload: m.payload, Keyed: m.keyed}
 		if m.keyed {
 			commands[i].Key = fsm.FingerprintOf(m.name)
 		}
@@ -149,12 +153,16 @@ func (c *client) read() (fsm.Stats, error) {
 	if p == nil {
 		return fsm.Stats{}, errAllDown
 	}
-	a, err := p.Read(context.Background(), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{queue}, Limit: 1})
+	a, err := p.Read(context.Background(), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Limit: len(queues)})
 	if !p.alive() {
 		return fsm.Stats{}, errCrashed
 	}
 	if err == nil {
-		c.run.ledger.read(p.machine.name, before, counts{a.Sum.Totals.Added, a.Sum.Totals.Acked})
+		var got counts
+		if i := slices.IndexFunc(a.Queues, func(q fsm.QueueStats) bool { return q.Name == queues[0] }); i >= 0 {
+			got = counts{a.Queues[i].Stats.Totals.Added, a.Queues[i].Stats.Totals.Acked}
+		}
+		c.run.ledger.read(p.machine.name, before, got)
 	}
 	return a.Sum, err
 }
@@ -162,7 +170,7 @@ func (c *client) read() (fsm.Stats, error) {
 // consume receives a few messages. It acks most, releases some, and lets some leases expire.
 func (c *client) consume() {
 	var acks, releases []*lease
-	for _, l := range c.receive(1 + c.dice.below(6)) {
+	for _, l := range c.receive(oneOf(c.dice, queues[0], queues[0], queues[0], queues[1]), 1+c.dice.below(6)) {
 		switch c.dice.below(10) {
 		case 0:
 		case 1:
@@ -175,10 +183,14 @@ func (c *client) consume() {
 		c.run.ledger.releasing(releases)
 		c.do(settlements(fsm.OpRelease, releases)...)
 	}
-	c.ack(acks)
+	for len(acks) > 0 {
+		if acks = c.ackOnce(acks); len(acks) > 0 {
+			time.Sleep(retryPause)
+		}
+	}
 }
 
-func (c *client) receive(count int) []*lease {
+func (c *client) receive(queue string, count int) []*lease {
 	begun := time.Now()
 	out := c.do(fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: queue, Count: uint32(count), MaxBytes: 1 << 20})[0]
 	if out.Err != nil || out.Result.Code != fsm.CodeOK {
@@ -187,39 +199,36 @@ func (c *client) receive(count int) []*lease {
 	return c.run.ledger.granted(out.Result, begun, time.Now())
 }
 
-// ack repeats the acks until their outcomes are known.
-func (c *client) ack(leases []*lease) {
-	for len(leases) > 0 {
-		var open []*lease
-		for i, out := range c.do(settlements(fsm.OpAck, leases)...) {
-			if out.Err != nil {
-				open = append(open, leases[i])
-			} else if code := out.Result.Code; code == fsm.CodeOK || code == fsm.CodeDuplicate {
-				c.run.ledger.acked(leases[i])
-			}
-		}
-		if leases = open; len(open) > 0 {
-			time.Sleep(retryPause)
+// ackOnce returns the leases whose acks must be repeated.
+func (c *client) ackOnce(leases []*lease) (open []*lease) {
+	for i, out := range c.do(settlements(fsm.OpAck, leases)...) {
+		if out.Err != nil {
+			open = append(open, leases[i])
+		} else if code := out.Result.Code; code == fsm.CodeOK || code == fsm.CodeDuplicate {
+			c.run.ledger.acked(leases[i])
 		}
 	}
+	return open
 }
 
 func settlements(op fsm.Op, leases []*lease) (commands []fsm.Command) {
 	for _, l := range leases {
-		token := fsm.Token{Sort: fsm.Lease, Queue: l.message.id.Queue, Message: l.message.id.Message, Moves: l.moves}
+		token := fsm.Token{Sort: fsm.Lease, Queue: l.id.Queue, Message: l.id.Message, Moves: l.moves}
 		commands = append(commands, fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: token, Repeatable: true})
 	}
 	return commands
 }
 
-// drain acks all visible messages, and returns an error unless the queue is empty afterwards.
+// drain acks all visible messages, and returns an error unless the queues are empty afterwards.
 func (c *client) drain() error {
-	for leases := c.receive(fsm.MaxReceiveCount); len(leases) > 0; leases = c.receive(fsm.MaxReceiveCount) {
-		c.do(settlements(fsm.OpAck, leases)...)
+	for _, queue := range queues {
+		for leases := c.receive(queue, fsm.MaxReceiveCount); len(leases) > 0; leases = c.receive(queue, fsm.MaxReceiveCount) {
+			c.ackOnce(leases)
+		}
 	}
 	stats, err := c.read()
 	if err == nil && stats.Total > 0 {
-		return fmt.Errorf("%d messages cannot be received: %+v", stats.Total, stats)
+		return fmt.Errorf("%d messages cannot be received, of which %d have failed", stats.Total, stats.Failed)
 	}
 	return err
 }

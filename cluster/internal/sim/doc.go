@@ -6,8 +6,10 @@
 //	schedule.go, generate.go  what happens in a run
 //	steps.go, events.go       the meaning of each step, and the moments that a step can wait for
 //	network.go, disk.go       what the nodes use instead of sockets and fsync
+//	damage.go, smalldisk.go   damaged payload files, and a disk that really fills up
 //	machine.go                starting, stopping and crashing a node
 //	clients.go, ledger.go     the workload, and the safety rules that its results must obey
+//	copies.go                 which machines have a good copy of each message
 //	recovery.go               the liveness rules
 //	run.go, execute.go        one run, and the process that contains it
 //
@@ -17,6 +19,6 @@
 //   - No goroutine sleeps while another waits for a mutex that it holds, because time stands still
 //     while any goroutine waits for a mutex.
 //   - A crashed process cannot reach the network, the disk of its successor or a client.
-//   - The schedule breaks no assumption of the product: a quorum keeps its data, and at most one
-//     clock is wrong. A step that would break one does nothing.
+//   - The schedule breaks no assumption of the product: a quorum keeps its data, each payload
+//     keeps a good copy, and at most one clock is wrong. A step that would break one does nothing.
 package sim

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -23,6 +24,9 @@ import (
 // dirVariable tells a process to simulate the schedule on its standard input, in that directory.
 const dirVariable = "SPOOLRAFT_SIMULATE_IN"
 
+// mountVariable tells it that it has a mount namespace of its own.
+const mountVariable = "SPOOLRAFT_SIMULATE_MOUNTS"
+
 // hangTime is how long one simulated second may take in real time.
 const hangTime = time.Minute
 
@@ -41,10 +45,23 @@ func Execute(ctx context.Context, s Schedule) (r Report, err error) {
 	}
 	defer os.RemoveAll(dir)
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program)
-	cmd.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", "GORACE=halt_on_error=1 atexit_sleep_ms=0")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
-	if err := cmd.Run(); ctx.Err() != nil {
+	start := func(mounts bool) (*exec.Cmd, error) {
+		cmd := exec.CommandContext(ctx, program)
+		cmd.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", "GORACE=halt_on_error=1 atexit_sleep_ms=0")
+		if mounts && ownMounts(cmd) {
+			cmd.Env = append(cmd.Env, mountVariable+"=1")
+		}
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
+		return cmd, cmd.Start()
+	}
+	cmd, err := start(s.NeedsMounts())
+	if errors.Is(err, os.ErrPermission) {
+		cmd, err = start(false)
+	}
+	if err != nil {
+		return r, err
+	}
+	if err := cmd.Wait(); ctx.Err() != nil {
 		return r, ctx.Err()
 	} else if cmd.ProcessState == nil {
 		return r, err
@@ -78,7 +95,9 @@ func Serve() {
 	go exitIfHung(&seconds)
 	// Virtual time is only available to tests, so the run poses as one.
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "simulation", F: func(t *testing.T) {
-		synctest.Test(t, func(*testing.T) { exit(simulate(s, dir, log, func() { seconds.Add(1) })) })
+		synctest.Test(t, func(*testing.T) {
+			exit(simulate(s, dir, os.Getenv(mountVariable) != "", log, func() { seconds.Add(1) }))
+		})
 	}}}, nil, nil)
 }
 

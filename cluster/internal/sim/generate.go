@@ -23,7 +23,11 @@ func Generate(seed uint64) Schedule {
 		Link:      oneOf(d, 50*time.Microsecond, time.Millisecond, 5*time.Millisecond, 15*time.Millisecond),
 		Fsync:     oneOf(d, 200*time.Microsecond, 2*time.Millisecond, 20*time.Millisecond),
 		Producers: 1 + d.below(3), Consumers: d.below(3), Think: oneOf(d, 150*time.Millisecond, 400*time.Millisecond),
-		Payload: oneOf(d, 50, 500, 3000), Spill: oneOf[int64](d, 0, 0, 16<<10),
+		Payload: oneOf(d, 50, 500, 3000), FreeMiB: oneOf[uint64](d, 1500, 1<<20),
+	}
+	if d.oneIn(3) { // A backlog builds up in payload files.
+		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
+		g.moments, g.faults = append(g.moments[:1], someOf(d, storageMoments)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
 	for g.planned < plannedTime {
 		g.round()
@@ -85,9 +89,14 @@ func (g *generator) round() {
 	if g.oneIn(10) {
 		g.write("wait %v", stuckTime+g.span(8*time.Second))
 	}
+	if g.oneIn(4) {
+		g.write("check-without %s", g.pick("it", "any"))
+	}
 	g.write("heal; wait %v; check", g.span(50*time.Millisecond, 2*time.Second))
 	if g.planned += 2 * time.Second; g.oneIn(2) {
 		g.write("transfer follower")
+	} else if g.oneIn(3) {
+		g.write("backup any")
 	}
 }
 
@@ -152,4 +161,25 @@ var faults = []func(*generator){
 	func(g *generator) {
 		g.write("%s", g.pick("add", "remove it", "remove any", "replace it", "replace any"))
 	},
+}
+
+// storageMoments leave one node with copies that the others may then lose.
+var storageMoments = []func(*generator){
+	func(g *generator) { // A follower returns for a snapshot, with entries in its log that it never applied.
+		g.write("kill follower; wait %v; %s others", g.span(2*time.Second), g.pick("flip", "flip", "delete-file"))
+		g.write("%s; flood; %s", g.pick("move", "wait 1ms"), g.pick("start it; await snapshot it 4s", "wait 1ms"))
+		g.planned += 10 * time.Second
+	},
+	func(g *generator) { // The cluster needs a follower that needs a snapshot.
+		g.write("kill follower; flood; %s leader; check-without follower", g.pick("flip", "delete-file"))
+		g.planned += 10 * time.Second
+	},
+	func(g *generator) { g.write("small-disk follower; flood; flood; flood"); g.planned += 20 * time.Second },
+}
+
+var storageFaults = []func(*generator){
+	func(g *generator) { g.write("flip %s", g.pick("all", "others", "leader")) },
+	func(g *generator) { g.write("delete-file %s", g.pick("all", "others", "leader")) },
+	func(g *generator) { g.write("move") },
+	func(g *generator) { g.write("backup %s", g.victim()) },
 }

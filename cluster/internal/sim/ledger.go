@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,7 +17,7 @@ import (
 const maxTimeError = 10 * time.Second
 
 // ledger records what the clients have seen, and holds each result against all earlier ones. Of
-// the nodes it knows only which have fsynced a message.
+// the nodes it knows only which have a copy of a message (copies.go).
 type ledger struct {
 	violate func(broken rule, format string, args ...any)
 
@@ -30,7 +30,7 @@ type ledger struct {
 	acks     uint64 // that clients know to have succeeded
 }
 
-// counts are the totals of the queue. Messages are numbered from 1, so an id proves a total too.
+// counts are the totals of the first queue. Messages are numbered from 1, so an id proves a total too.
 type counts struct{ added, acked uint64 }
 
 // message is sent by one client, which makes one attempt at a time.
@@ -38,18 +38,23 @@ type message struct {
 	name, payload string
 	keyed         bool
 
-	id           fsm.MessageID // zero until a response or a delivery reveals it
+	ids          [len(queues)]fsm.MessageID // in each queue; zero until a response or a delivery reveals it
 	acknowledged bool
-	uncertain    bool     // An attempt had an unknown outcome.
-	refused      bool     // Its only attempt was refused.
-	fsyncedOn    []string // machines
+	uncertain    bool // An attempt had an unknown outcome.
+	refused      bool // Its only attempt was refused.
 	leases       []*lease
+	copies
+}
+
+func (m *message) acked() bool {
+	return slices.ContainsFunc(m.leases, func(l *lease) bool { return l.acked })
 }
 
 // lease is one delivery of a message.
 type lease struct {
 	message         *message
-	moves           uint32 // orders the leases of a message
+	id              fsm.MessageID
+	moves           uint32 // orders the leases within a queue
 	fromMs, untilMs int64  // in log time
 	released        bool   // The client may have ended it early.
 	acked           bool
@@ -69,26 +74,6 @@ func (l *ledger) newMessage(size int, keyed bool) *message {
 	return m
 }
 
-// messagesIn returns the names of the messages whose payloads begin in b.
-func messagesIn(b []byte) (names []string) {
-	for _, part := range bytes.Split(b, []byte("<m"))[1:] {
-		if number, _, ok := bytes.Cut(part[:min(len(part), 10)], []byte(">")); ok {
-			names = append(names, "m"+string(number))
-		}
-	}
-	return names
-}
-
-func (l *ledger) fsynced(machine string, names []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, name := range names {
-		if m := l.byName[name]; m != nil && !slices.Contains(m.fsyncedOn, machine) {
-			m.fsyncedOn = append(m.fsyncedOn, machine)
-		}
-	}
-}
-
 func (l *ledger) expectVoters(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,8 +82,8 @@ func (l *ledger) expectVoters(n int) {
 
 // acknowledge records that a client was told that a message is stored.
 func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
-	if !m.acknowledged && len(m.fsyncedOn) <= l.voters/2 {
-		l.violate(ruleFsync, "%s was acknowledged when %v of at least %d voters had fsynced it", m.name, m.fsyncedOn, l.voters)
+	if !m.acknowledged && len(m.fsynced) <= l.voters/2 {
+		l.violate(ruleFsync, "%s was acknowledged when %v of at least %d voters had fsynced it", m.name, m.fsynced, l.voters)
 	}
 	l.identify(m, id)
 	m.acknowledged = true
@@ -118,11 +103,13 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	defer l.mu.Unlock()
 	first := !m.acknowledged && !m.uncertain
 	switch code := out.Result.Code; {
-	case errors.Is(out.Err, fsm.ErrUnknown):
+	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
+	case errors.Is(out.Err, fsm.ErrUnknown):
+		m.uncertain, m.good = true, nil // The logs may have an attempt that does not count.
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
-			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.id, out.Result.ID)
+			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)
 		} else if out.Result.ID.Message <= before.added {
 			l.violate(ruleMessages, "%s got the id %v, although %d messages had been stored before it was sent", m.name, out.Result.ID, before.added)
 		}
@@ -147,22 +134,27 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	return m.keyed && !m.refused
 }
 
-// identify requires messages and ids to correspond one to one.
+// identify requires messages and ids to correspond one to one, within each queue.
 func (l *ledger) identify(m *message, id fsm.MessageID) {
 	if other := l.byID[id]; other != nil && other != m {
 		l.violate(ruleMessages, "%s and %s both have the id %v", other.name, m.name, id)
 	}
-	if m.id == (fsm.MessageID{}) {
-		m.id = id
-	} else if m.id != id {
-		l.violate(ruleKeys, "%s has the ids %v and %v", m.name, m.id, id)
+	if id.Queue < 1 || id.Queue > uint64(len(queues)) {
+		l.violate(ruleMessages, "%s has the id %v, which is of no queue", m.name, id)
+		return
 	}
-	l.byID[id], l.seen.added = m, max(l.seen.added, id.Message)
+	known := &m.ids[id.Queue-1]
+	if *known != (fsm.MessageID{}) && *known != id {
+		l.violate(ruleKeys, "%s has the ids %v and %v", m.name, *known, id)
+	}
+	if *known, l.byID[id] = id, m; id.Queue == 1 {
+		l.seen.added = max(l.seen.added, id.Message)
+	}
 }
 
 func (l *ledger) checkAbsent(m *message) {
 	if m.refused && len(m.leases) > 0 {
-		l.violate(ruleMessages, "%s was refused, but it was delivered as %v", m.name, m.id)
+		l.violate(ruleMessages, "%s was refused, but it was delivered as %v", m.name, m.leases[0].id)
 	}
 }
 
@@ -191,7 +183,7 @@ func (l *ledger) granted(r fsm.Result, begun, ended time.Time) (leases []*lease)
 			continue
 		}
 		l.identify(m, d.ID)
-		granted := &lease{message: m, moves: d.Moves, fromMs: r.AtMs, untilMs: d.LeaseExpiresAtMs}
+		granted := &lease{message: m, id: d.ID, moves: d.Moves, fromMs: r.AtMs, untilMs: d.LeaseExpiresAtMs}
 		m.leases, leases = append(m.leases, granted), append(leases, granted)
 		l.checkAbsent(m)
 		l.checkLeases(m)
@@ -200,12 +192,14 @@ func (l *ledger) granted(r fsm.Result, begun, ended time.Time) (leases []*lease)
 }
 
 func (l *ledger) checkLeases(m *message) {
-	slices.SortFunc(m.leases, func(a, b *lease) int { return int(a.moves) - int(b.moves) })
+	slices.SortFunc(m.leases, func(a, b *lease) int {
+		return cmp.Or(cmp.Compare(a.id.Queue, b.id.Queue), cmp.Compare(a.moves, b.moves))
+	})
 	for i := 1; i < len(m.leases); i++ {
 		switch a, b := m.leases[i-1], m.leases[i]; {
 		case a.acked:
 			l.violate(ruleLeases, "%s was delivered again after its ack", m.name)
-		case a.moves == b.moves || !a.released && b.fromMs < a.untilMs:
+		case a.id == b.id && a.moves == b.moves || !a.released && b.fromMs < a.untilMs:
 			l.violate(ruleLeases, "%s was leased until %d ms, and again from %d ms", m.name, a.untilMs, b.fromMs)
 		}
 	}
@@ -223,8 +217,9 @@ func (l *ledger) releasing(leases []*lease) {
 func (l *ledger) acked(acked *lease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	acked.acked = true
-	l.acks++
+	if acked.acked = true; acked.id.Queue == 1 {
+		l.acks++
+	}
 	l.seen.acked = max(l.seen.acked, l.acks)
 	l.checkLeases(acked.message)
 }
@@ -233,13 +228,16 @@ func (l *ledger) acked(acked *lease) {
 func (l *ledger) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var delivered uint64
 	for _, m := range l.messages {
-		if m.acknowledged && len(m.leases) == 0 {
-			l.violate(ruleMessages, "%s was acknowledged as %v, but never delivered", m.name, m.id)
+		if len(m.leases) > 0 {
+			delivered++
+		} else if m.acknowledged {
+			l.violate(ruleMessages, "%s was acknowledged as %v, but never delivered", m.name, m.ids[0])
 		}
 	}
-	if uint64(len(l.byID)) != l.seen.added {
-		l.violate(ruleMessages, "the queue has stored %d messages, but %d were delivered", l.seen.added, len(l.byID))
+	if delivered != l.seen.added {
+		l.violate(ruleMessages, "the queue has stored %d messages, but %d were delivered", l.seen.added, delivered)
 	}
 }
 

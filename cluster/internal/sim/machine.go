@@ -57,6 +57,7 @@ type machine struct {
 	name string
 	role role
 
+	heldDown bool // It does not start.
 	dir      string
 	unsynced []*write // what the last process left in the page cache
 	last     *process // It may have ended.
@@ -87,6 +88,8 @@ type process struct {
 	machine *machine
 	host    *host
 	disk    *disk
+
+	onSmallDisk bool
 
 	ended   chan struct{}
 	endOnce sync.Once
@@ -134,14 +137,14 @@ func (p *process) Write(line []byte) (int, error) {
 
 // start starts a process, unless one is running.
 func (m *machine) start() {
-	if m.role == spare || m.running() != nil {
+	if m.role == spare || m.heldDown || m.running() != nil {
 		return
 	}
 	m.crash(false) // The last process may have exited by itself.
 	if m.last != nil {
 		m.last.host.reboot()
 	}
-	p := &process{machine: m, host: &host{net: m.run.net, name: m.name}, ended: make(chan struct{})}
+	p := &process{machine: m, host: &host{net: m.run.net, name: m.name}, onSmallDisk: m.run.small == m, ended: make(chan struct{})}
 	p.disk = &disk{process: p, syncing: newGate(), unsynced: m.unsynced}
 	var err error
 	p.Node, err = cluster.Start(seam.With(context.Background(), p.hooks()), p.config())
@@ -200,13 +203,8 @@ func (p *process) hooks() *seam.Hooks {
 			t.WrapVotes = func(s raft.StableStore) raft.StableStore { return observedVotes{s, p} }
 			t.ProbeDisk = func(*os.File) error { p.awaitDisk(); return nil }
 		},
-		DiskSpace: func(string) (free, size uint64, err error) {
-			if p.machine.conditions().looksFull {
-				return 0, 1 << 41, nil
-			}
-			return 1 << 40, 1 << 41, nil
-		},
-		WrapFSM: func(f raft.ConfigurationStore) raft.ConfigurationStore { return &observedFSM{f, p, 0} },
+		DiskSpace: p.diskSpace,
+		WrapFSM:   func(f raft.ConfigurationStore) raft.ConfigurationStore { return &observedFSM{f, p, 0} },
 	}
 }
 
@@ -233,8 +231,8 @@ func (m *machine) crash(powerLoss bool) {
 	if p := m.current.Load(); p != nil {
 		synctest.Wait()
 		old := m.dir
-		m.dir, m.unsynced = m.run.newDir(m.name), p.disk.pageCache()
-		m.run.must(copyDir(m.dir, old))
+		m.unsynced = p.disk.pageCache()
+		m.moveDir()
 		m.current.Store(nil)
 		p.end(powerLoss)
 		go func() {
@@ -255,6 +253,7 @@ func (m *machine) wipe(r role) {
 	m.crash(false)
 	m.dir, m.unsynced = m.run.newDir(m.name), nil
 	m.become(r)
+	m.run.ledger.wiped(m.name)
 }
 
 func (m *machine) become(r role) {

@@ -30,13 +30,33 @@ func (r *run) settle() bool {
 	r.heal()
 	ok := r.pauseClients() &&
 		r.eventually(r.finishRemovals) &&
-		r.eventually(r.ensureQueue) &&
+		r.eventually(r.ensureQueues) &&
+		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
 		r.eventually(r.converged)
+	r.enlargeDisk()
+	var names []string
 	for _, m := range r.where(func(*machine) bool { return true }) {
 		m.become(voter)
+		names = append(names, m.name)
 	}
+	r.ledger.caughtUp(names)
 	r.checks++
 	return ok
+}
+
+// checkWithout heals all faults but keeps one machine down. If the others are a quorum, they must
+// accept writes.
+func checkWithout(m *machine, _ Step) {
+	r := m.run
+	others := r.where(func(other *machine) bool { return other != m && other.role == voter && other != r.small })
+	if len(others) <= r.count(voter, joining, replacing, leaving)/2 {
+		return
+	}
+	m.crash(false)
+	m.heldDown = true
+	r.heal()
+	r.eventually(r.ensureQueues)
+	m.heldDown = false
 }
 
 // finish ends a run. Every message must be delivered, and every key must have kept its id.
@@ -44,7 +64,7 @@ func (r *run) finish() {
 	if r.failure.Load() != nil || !r.settle() {
 		return
 	}
-	auditor := &client{run: r, dice: newDice(r.Seed, 3)}
+	auditor := &client{run: r}
 	if r.eventually(auditor.drain) && r.eventually(auditor.repeatAllKeys) && r.eventually(r.converged) {
 		r.ledger.close()
 	}

@@ -21,6 +21,7 @@ const (
 	ruleKeys     rule = "keys"     // A key is stored once, and keeps its id.
 	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and none follows its ack.
 	ruleReads    rule = "reads"    // Reads and sends are linearizable.
+	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
 	ruleTime     rule = "time"     // Log time stays near the true time.
 	ruleStates   rule = "states"   // Nodes have the same state at the same index.
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
@@ -39,7 +40,7 @@ type Report struct {
 
 	Simulated    time.Duration
 	Acknowledged int            // messages
-	Events       map[string]int // how often the schedule waited for each event, and it happened
+	Events       map[string]int // how often each awaited event happened, and each kind of damage was done
 
 	CPU time.Duration `json:"-"`
 	Log string        `json:"-"` // of the schedule and all nodes, if a rule was broken
@@ -48,13 +49,14 @@ type Report struct {
 // run is the world of one schedule.
 type run struct {
 	Setup
-	dir     string
-	logFile io.Writer
-	log     *slog.Logger
-	dice    *dice
-	net     *network
-	hub     *discovery.Hub
-	ledger  *ledger
+	dir      string
+	mayMount bool
+	logFile  io.Writer
+	log      *slog.Logger
+	dice     *dice
+	net      *network
+	hub      *discovery.Hub
+	ledger   *ledger
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -66,6 +68,7 @@ type run struct {
 	// Only the goroutine that follows the schedule uses these.
 	clients *clients
 	it      *machine // the subject of the latest step
+	small   *machine // has a small disk
 	calm    bool     // There has been no fault since the last check.
 	checks  int
 	dirs    int
@@ -79,9 +82,9 @@ type violation struct {
 
 // simulate follows a schedule. It must run in a synctest bubble. It leaves the nodes running, so
 // the process has to end afterwards. It calls tick once per simulated second.
-func simulate(s Schedule, dir string, logFile io.Writer, tick func()) Report {
+func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick func()) Report {
 	r := &run{
-		Setup: s.Setup, dir: dir, logFile: logFile, log: slog.New(slog.NewTextHandler(logFile, nil)).With("node", "SCHEDULE"),
+		Setup: s.Setup, dir: dir, mayMount: mayMount, logFile: logFile, log: slog.New(slog.NewTextHandler(logFile, nil)).With("node", "SCHEDULE"),
 		dice: newDice(s.Seed, 1), net: newNetwork(newDice(s.Seed, 2), s.Link), hub: discovery.NewHub(),
 		failed: make(chan struct{}), report: Report{Events: map[string]int{}},
 	}

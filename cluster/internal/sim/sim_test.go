@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 func TestMain(m *testing.M) {
@@ -58,7 +60,11 @@ func TestSchedules(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustPass(t, mustParse(t, string(text)))
+			s := mustParse(t, string(text))
+			if s.NeedsMounts() {
+				testtool.Need(t, testtool.Mount)
+			}
+			mustPass(t, s)
 		})
 	}
 }

@@ -20,6 +20,10 @@ var verbs = map[string]verb{
 	"heal":  {"", func(r *run, _ Step) { r.heal() }},
 	"check": {"", func(r *run, _ Step) { r.check() }},
 
+	"check-without": {"NODES", fault(checkWithout)},
+	"backup":        {"NODES", each(backUp)},
+	"move":          {"", (*run).move},
+
 	"start": {"NODES", each(func(m *machine, _ Step) { m.start() })},
 	"stop":  {"NODES", fault(func(m *machine, _ Step) { m.stop() })},
 	"kill":  {"NODES", fault(func(m *machine, _ Step) { m.crash(false) })},
@@ -35,6 +39,10 @@ var verbs = map[string]verb{
 	"fill-disk":  {"NODES", condition(func(c *conditions, _ Step) { c.noSpace, c.looksFull = true, true })},
 	"fill-quota": {"NODES", condition(func(c *conditions, _ Step) { c.noSpace = true })},
 	"clock":      {"NODES DURATION", fault(skewClock)},
+
+	"small-disk":  {"NODES", fault(shrinkDisk)},
+	"flip":        {"NODES", (*run).flip},
+	"delete-file": {"NODES", (*run).deleteFile},
 
 	"transfer": {"NODES", each(func(m *machine, _ Step) { m.run.transfer(m) })},
 	"add":      {"", (*run).add},
@@ -185,10 +193,19 @@ func (r *run) add(Step) {
 	}
 }
 
+// mayLoseAll reports whether the cluster can do without a voter's data directory.
+func (r *run) mayLoseAll(m *machine) bool {
+	if r.small != nil {
+		return false
+	}
+	endangered := r.ledger.endangered()
+	return len(endangered) == 0 || r.mayLose(m, endangered)
+}
+
 // remove asks a node to remove a voter. The next check repeats that until it has happened.
 func remove(m *machine, _ Step) {
 	r := m.run
-	if left := r.count(voter) - 1; m.role != voter || left <= r.count(replacing) || left < 2 && r.hasWrongClock() {
+	if left := r.count(voter) - 1; m.role != voter || left <= r.count(replacing) || left < 2 && r.hasWrongClock() || !r.mayLoseAll(m) {
 		return
 	}
 	m.become(leaving)
@@ -200,7 +217,7 @@ func remove(m *machine, _ Step) {
 
 // replace restarts a voter on an empty directory, if a quorum keeps its data.
 func replace(m *machine, _ Step) {
-	if m.role == voter && m.run.count(voter)-1 > m.run.count(replacing)+1 {
+	if m.role == voter && m.run.count(voter)-1 > m.run.count(replacing)+1 && m.run.mayLoseAll(m) {
 		m.wipe(replacing)
 		m.start()
 	}

@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+// This file damages payload files, and checks what must survive that. No step damages the last good
+// copy of a message, so the rules stay as they are: every message is delivered.
+
+// payloadFiles returns the contents of a machine's payload files, by path.
+func (m *machine) payloadFiles() map[string][]byte {
+	paths, _ := filepath.Glob(filepath.Join(m.dir, storage.BacklogDir, "*")) // The pattern is valid.
+	files := map[string][]byte{}
+	for _, path := range paths {
+		if data, err := os.ReadFile(path); err == nil { // The node may have removed it.
+			files[path] = data
+		}
+	}
+	return files
+}
+
+// damage picks a message that is in the payload files of some of the machines, and harms each file
+// that has it. harm is told where the payload begins.
+func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
+	r.calm = false
+	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
+	for _, m := range machines {
+		files[m] = m.payloadFiles()
+		for _, data := range files[m] {
+			names = append(names, messagesIn(data)...)
+		}
+	}
+	if names = r.ledger.unacked(names); len(names) == 0 {
+		return
+	}
+	name := oneOf(r.dice, names...)
+	for _, m := range machines {
+		for path, data := range files[m] {
+			if at := bytes.Index(data, []byte("<"+name+">")); at >= 0 {
+				if err := harm(m, path, data, at); !errors.Is(err, fs.ErrNotExist) {
+					r.must(err)
+				}
+			}
+		}
+	}
+}
+
+func (r *run) flip(s Step) {
+	r.damage(s, func(m *machine, path string, data []byte, at int) error {
+		if !r.mayLose(m, messagesIn(data[at:])[:1]) {
+			return nil
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		_, err = f.WriteAt([]byte{data[at] ^ 1<<r.dice.below(8)}, int64(at))
+		return errors.Join(err, f.Close())
+	})
+}
+
+func (r *run) deleteFile(s Step) {
+	r.damage(s, func(m *machine, path string, data []byte, _ int) error {
+		if !r.mayLose(m, messagesIn(data)) {
+			return nil
+		}
+		return os.Remove(path)
+	})
+}
+
+// mayLose reports whether other voters have good copies of the messages. If so, the machine's
+// copies no longer count.
+func (r *run) mayLose(m *machine, names []string) bool {
+	var others []string
+	for _, other := range r.where(func(other *machine) bool { return other != m && other.role == voter }) {
+		others = append(others, other.name)
+	}
+	if !r.ledger.giveUp(m.name, names, others) {
+		return false
+	}
+	r.report.Events["damage"]++
+	r.log.Info(fmt.Sprintf("%s loses its copies of %.200s", m.name, fmt.Sprint(names)))
+	return true
+}
+
+// move opens a job that moves the visible messages to another queue, where they get new ids.
+func (r *run) move(Step) {
+	c := &client{run: r}
+	r.operators.Go(func() {
+		out := c.do(fsm.Command{
+			Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: queues[0], Name: fmt.Sprint("job", r.dice.below(1e9)),
+			JobOrder: &fsm.JobOrder{Action: fsm.ActionMove, State: fsm.StateVisible, To: queues[1]},
+		})[0]
+		r.log.Info("move", "code", out.Result.Code, "error", out.Err)
+	})
+}
+
+// backUp reads a backup of the machine. It must have every message that was acknowledged before and
+// never delivered. It may be refused, but it may break off or leave payloads out only during faults.
+func backUp(m *machine, _ Step) {
+	r, p := m.run, m.running()
+	if p == nil {
+		return
+	}
+	strict, before := r.calm, r.ledger.undelivered(r.ledger.all())
+	take := func() {
+		found, leftOut, err := readBackup(p)
+		if errors.Is(err, fsm.ErrNotApplied) || !strict && (err != nil || leftOut > 0) || !p.alive() {
+			return
+		}
+		for _, message := range r.ledger.undelivered(before) {
+			if !found[message.payload] {
+				r.violate(ruleBackup, "a backup of %s lacks %s (%d payloads left out, error: %v)", m.name, message.name, leftOut, err)
+			}
+		}
+	}
+	if strict {
+		take()
+	} else {
+		r.operators.Go(take)
+	}
+}
+
+func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
+	backup, err := p.Backup(context.Background())
+	if err != nil {
+		return nil, 0, err
+	}
+	var b bytes.Buffer
+	if _, err := backup.WriteTo(&b); err != nil {
+		return nil, 0, err
+	}
+	state, err := snapshot.Read(&b)
+	if err != nil {
+		p.machine.run.violate(ruleBackup, "a backup of %s cannot be read: %v", p.machine.name, err)
+		return nil, 0, err
+	}
+	payloads = map[string]bool{}
+	for q := range state.Image().Queues() {
+		for message := range q.Messages() {
+			payloads[message.Payload] = true
+		}
+	}
+	return payloads, len(snapshot.LeftOut(state)), nil
+}

@@ -1,0 +1,69 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// A small disk is a real file system that fills up, so every kind of write can fail. The node's
+// limits are meant for real disks, so it is told that the disk is diskScale times as large.
+const (
+	smallDiskBytes = 2 << 20
+	largeDiskBytes = 1 << 30
+	diskScale      = 256
+)
+
+// NeedsMounts reports whether the schedule has steps that do nothing unless the simulator can mount
+// file systems, which takes root on Linux.
+func (s Schedule) NeedsMounts() bool {
+	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Verb == "small-disk" })
+}
+
+// shrinkDisk restarts one voter of three or more on a small disk, if its data fits. The disk stays
+// small until the end of the next check.
+func shrinkDisk(m *machine, _ Step) {
+	r := m.run
+	if !r.mayMount || r.small != nil || m.role != voter || r.count(voter) < 3 || r.count(joining, replacing, leaving) > 0 {
+		return
+	}
+	if m.start(); m.running() != nil && storage.DiskTaken(m.dir) < smallDiskBytes/2 {
+		r.small = m
+		m.crash(false)
+		m.start()
+		r.report.Events["small-disk"]++
+	}
+}
+
+// moveDir gives the machine a copy of its data directory.
+func (m *machine) moveDir() {
+	r, from := m.run, m.dir
+	m.dir = r.newDir(m.name)
+	if r.small == m {
+		r.must(mountDisk(m.dir, largeDiskBytes))
+	}
+	r.must(copyDir(m.dir, from))
+	if r.small == m {
+		_ = resizeDisk(m.dir, smallDiskBytes) // If the copy is larger than the original was, the disk stays large.
+	}
+}
+
+// diskSpace is what a node is told about its disk.
+func (p *process) diskSpace(dir string) (free, size uint64, err error) {
+	free, size = p.machine.run.FreeMiB<<20, 1<<41
+	if p.onSmallDisk {
+		free, size, err = storage.DiskSpace(dir)
+		free, size = free*diskScale, size*diskScale
+	}
+	if p.machine.conditions().looksFull {
+		free = 0
+	}
+	return free, size, err
+}
+
+func (r *run) enlargeDisk() {
+	if r.small != nil {
+		r.must(resizeDisk(r.small.dir, largeDiskBytes))
+		r.small = nil
+	}
+}

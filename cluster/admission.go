@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -107,8 +106,6 @@ func refuseFor(full *fsm.FullNode, i *item) {
 		i.settle(full.Refusal(), nil)
 	}
 }
-
-var errCritical = fmt.Errorf("%w: a node has almost no memory left", fsm.ErrNotApplied)
 
 // ration limits a command to what it may handle while memory is critical. It reports false if
 // that is nothing.

@@ -39,10 +39,10 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 		return nil, fmt.Errorf("%w: %w", fsm.ErrNotApplied, err)
 	}
 	if image.Header().Index < a.AppliedIndex {
-		return nil, fmt.Errorf("%w: the node is installing a snapshot", fsm.ErrNotApplied)
+		return nil, fsm.NotAppliedError("this node is installing a snapshot")
 	}
 	if n.replica.backlog.Health().MissingBytes > 0 {
-		return nil, fmt.Errorf("%w: the node is still fetching payloads from the others", fsm.ErrNotApplied)
+		return nil, fsm.NotAppliedError("this node is still fetching payloads from the others")
 	}
 	return backup{image, (&salvager{n: n, image: image}).salvage}, nil
 }

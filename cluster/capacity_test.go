@@ -215,3 +215,29 @@ func TestWhoCallsTellsItsRoom(t *testing.T) {
 		t.Errorf("after its call a member is seen as %+v", v)
 	}
 }
+
+// TestAFollowerLearnsWhyTheLeaderRefused, unless its release would not understand the cause.
+func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
+	t.Parallel()
+	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
+	c := newCluster(t, 3, func(name string, cfg *Config) {
+		if cfg.Memory = u.memory[name]; name == "c" {
+			cfg.tuning.version = explainedRefusals - 1
+		}
+	})
+	leader := c.leader()
+	makeQueue(t, leader, "q")
+	leader.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}}, fsm.MaxReceiveCount+1))
+	receive := fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: "q", Count: fsm.MaxReceiveCount, ReceiveKey: fsm.Fingerprint{1}}
+	mustDo(t, leader, receive)
+	u.set(name(leader), 900)
+	receive.ReceiveKey[0]++
+	await.Until(t, "the leader's memory is critical", leader.capacity.critical.Load)
+	for _, n := range c.followers() {
+		want := map[bool]error{false: errCritical, true: errUnexplained}[name(n) == "c"]
+		await.Until(t, name(n)+" reports: "+want.Error(), func() bool {
+			_, err := n.Do(within(t), &receive)
+			return err == want
+		})
+	}
+}

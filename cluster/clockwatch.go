@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // clockMonitor compares the voters' clocks, and decides whether log time can be trusted.
@@ -65,7 +64,7 @@ func (c *clockMonitor) check() error {
 	}
 	_, err := c.compare()
 	if dispute, ok := errors.AsType[*clockDispute](err); ok && dispute.blocking {
-		return fmt.Errorf("%w: %w", fsm.ErrNotApplied, dispute)
+		return fmt.Errorf("%w: %w", errClocks, dispute)
 	}
 	if !c.steady.trusted() {
 		return errNotLeader

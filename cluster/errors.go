@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -14,10 +15,13 @@ import (
 // the first are final; with errNotLeader it may be offered to another node, and so
 // with a [versionUndecided].
 var (
-	errNotLeader = fmt.Errorf("%w: no leader is known to this node", fsm.ErrNotApplied)
-	errBusy      = fmt.Errorf("%w: too many commands are waiting", fsm.ErrNotApplied)
-	errDiskFull  = fmt.Errorf("%w: the leader's disk is nearly full", fsm.ErrNotApplied)
-	errGone      = fmt.Errorf("%w: the caller gave up", fsm.ErrNotApplied)
+	errNotLeader   error = fsm.ErrNoLeader
+	errBusy        error = fsm.NotAppliedError("too many commands are waiting")
+	errDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")
+	errGone        error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
+	errClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")
+	errCritical    error = fsm.NotAppliedError("a node has almost no memory left. Plain receives and settlements still work, and free memory")
+	errUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
 )
 
 // versionUndecided is an [fsm.BehindError] for which no member is known to run an older version.
@@ -68,7 +72,15 @@ const (
 	outcomeNotLeader outcomeCode = 1 // in no log; may be offered elsewhere
 	outcomeRefused   outcomeCode = 2 // in no log
 	outcomeUnknown   outcomeCode = 3
+	// outcomeFirstCause and the codes after it are outcomeRefused with one of refusalCauses.
+	outcomeFirstCause outcomeCode = 4
 )
+
+// refusalCauses are those that a leader reports to followers that know [explainedRefusals]. Their
+// order is part of the peer protocol.
+var refusalCauses = [...]error{errBusy, errDiskFull, errClocks, errCritical}
+
+const explainedRefusals fsm.Version = 28
 
 func codeOf(err error) outcomeCode {
 	switch {
@@ -77,6 +89,9 @@ func codeOf(err error) outcomeCode {
 	case err == errNotLeader, errors.Is(err, fsm.ErrClosed), isBehind(err):
 		return outcomeNotLeader
 	case errors.Is(err, fsm.ErrNotApplied):
+		if i := slices.IndexFunc(refusalCauses[:], func(cause error) bool { return errors.Is(err, cause) }); i >= 0 {
+			return outcomeFirstCause + outcomeCode(i)
+		}
 		return outcomeRefused
 	default:
 		return outcomeUnknown
@@ -90,10 +105,12 @@ func (c outcomeCode) err() error {
 	case outcomeNotLeader:
 		return errNotLeader
 	case outcomeRefused:
-		return fmt.Errorf("%w: the leader rejected the command", fsm.ErrNotApplied)
-	default:
-		return unknown("the leader does not know the outcome")
+		return errUnexplained
 	}
+	if i := int(c) - int(outcomeFirstCause); i >= 0 && i < len(refusalCauses) {
+		return refusalCauses[i]
+	}
+	return unknown("the leader does not know the outcome")
 }
 
 // cancelled is a context's end as an outcome of something that changed nothing.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -81,7 +80,7 @@ func (h *historian) query(ctx context.Context, q history.Query) (history.Answer,
 // local returns this node's own history.
 func (h *historian) local(ctx context.Context, q history.Query) (history.Answer, error) {
 	if _, ok := h.replica.sealer(); !ok {
-		return history.Answer{}, fmt.Errorf("%w: %w", fsm.ErrNotApplied, errNoSecret)
+		return history.Answer{}, fsm.ErrNoState
 	}
 	now, err := h.read(ctx, fsm.Query{Kind: fsm.QueryStats, Spool: q.Spool, Names: q.Queues, Limit: max(1, len(q.Queues))})
 	if err != nil || now.Code != fsm.CodeOK {

@@ -114,7 +114,7 @@ func (m *membership) gone(id member.ID, current *leadership) bool {
 	return id != m.raft.self && min(m.mesh.silence(id), time.Since(current.since)) > m.tuning.goneAfter
 }
 
-var errNoConfiguration = fmt.Errorf("%w: the configuration is not known yet", fsm.ErrNotApplied)
+var errNoConfiguration error = fsm.NotAppliedError("the leader does not know its members yet")
 
 // apply has Raft make a change, provided that the configuration still has the given index.
 // If ctx ends first, the change may still be made.

@@ -69,6 +69,7 @@ func (s *server) ping(f peer.Frame) error {
 	if err := json.Unmarshal(f.Payload, &v); err != nil {
 		return err
 	}
+	s.knows.Store(uint32(v.Knows))
 	pong := func(verdict stalecopy.Verdict, removed bool) {
 		mine := s.n.peerStatus()
 		mine.Removed = removed

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
@@ -57,7 +56,7 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	}
 	defer n.life.requests.exit()
 	if _, ok := n.Sealer(); !ok {
-		return fsm.Answer{}, fmt.Errorf("%w: %w", fsm.ErrNotApplied, errNoSecret)
+		return fsm.Answer{}, fsm.ErrNoState
 	}
 	return n.readHere(ctx, q)
 }

@@ -158,8 +158,6 @@ func (r *repairer) mayOutline(to member.ID) bool {
 	return l != nil && l.Process().LogVersion >= fsm.PayloadIdentity || !slices.Contains(r.raft.peerVoters(), to)
 }
 
-var errNoCopy = errors.New("no reachable node has a good copy of its payload")
-
 // read fetches a payload that this node cannot read.
 func (r *repairer) read(ctx context.Context, s fsm.Stored) (string, backlog.Outcome) {
 	copies, outcomes := r.fetchNow(ctx, []fsm.Stored{s})

@@ -232,7 +232,7 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 				t.Fatalf("the failed messages are %+v, %v", failed.Messages, err)
 			}
 			inspect.Token.Moves = failed.Messages[0].Moves
-			if _, err := n.Read(within(t), inspect); !errors.Is(err, errNoCopy) {
+			if _, err := n.Read(within(t), inspect); !errors.Is(err, errUnreadAnswer) {
 				t.Errorf("inspecting it at %s returns %v", name(n), err)
 			}
 			saveAndCut(t, n)

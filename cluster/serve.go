@@ -24,6 +24,7 @@ type server struct {
 
 	waits map[uint64]*waits.Waiter // by request id; only the reader uses it
 	open  atomic.Int64             // requests that have no response yet
+	knows atomic.Uint32            // the last log version of the peer's process, from its pings on this link
 }
 
 // serveLink handles a peer's requests in the background until its link ends.
@@ -161,6 +162,13 @@ func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
 
 func (fw *forwarded) answer() {
 	peer.Recycle(fw.frame)
+	if fsm.Version(fw.s.knows.Load()) < explainedRefusals {
+		for i := range fw.outs {
+			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
+				o.Err = errUnexplained // The peer would take another code for an unknown outcome.
+			}
+		}
+	}
 	splitResults(fw.outs, func(first int, part []fsm.Outcome) {
 		fw.s.Respond(fw.id, peer.FrameResults, appendResults(nil, first, part))
 	})

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
@@ -68,7 +67,7 @@ func (r *repairer) completeReceive(result *fsm.Result) {
 // Repeating it at once finds the messages behind them.
 func skipped(r *fsm.Result) bool { return r.Code == fsm.CodeEmpty && r.RetryAfterMs > 0 }
 
-var errUnreadAnswer = fmt.Errorf("%w: the message cannot be shown: %w", fsm.ErrNotApplied, errNoCopy)
+var errUnreadAnswer error = fsm.NotAppliedError("no reachable node has a good copy of the message's payload")
 
 // completeAnswer is completeReceive for a query. Without a copy it returns an error.
 func (r *repairer) completeAnswer(a *fsm.Answer) error {

@@ -16,6 +16,10 @@ type receipts struct {
 	claims  claims
 	sent    *btree.BTreeG[sentReceipt] // the messages that ack-and-sends appended
 	content uint64                     // sum of the digests of sent
+
+	// unpaid counts the receipts for which no ack, discard or expiry has freed memory yet. Only
+	// [Machine.Ration] reads it. It is not replicated, and begins at 0 after a restore.
+	unpaid int
 }
 
 type sentReceipt struct {
@@ -32,7 +36,12 @@ func newReceipts() receipts {
 }
 
 // image returns a copy to be saved, which stays as it is while r changes.
-func (r *receipts) image() receipts { return receipts{r.claims.fork(true), r.sent.Copy(), r.content} }
+func (r *receipts) image() receipts {
+	return receipts{r.claims.fork(true), r.sent.Copy(), r.content, r.unpaid}
+}
+
+// repay records that the memory for one receipt was freed.
+func (r *receipts) repay() { r.unpaid = max(r.unpaid-1, 0) }
 
 func (r *receipts) add(key Fingerprint, sent MessageID, atMs int64) {
 	r.claims.add(claim{key: key, atMs: atMs})
@@ -65,6 +74,7 @@ func (r *receipts) nextDueMs() int64 {
 // sweep forgets at most limit expired receipts.
 func (r *receipts) sweep(nowMs int64, limit int) {
 	for ; limit > 0 && r.nextDueMs() <= nowMs; limit-- {
+		r.repay()
 		if s, ok := r.sent.Delete(sentReceipt{key: r.claims.pop().key}); ok {
 			r.content -= s.digest()
 		}
@@ -80,6 +90,9 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 	r := m.settle(sp, c)
 	if r.Code == CodeOK {
 		m.receipts.add(key, r.ID, m.nowMs)
+		if !c.removes() {
+			m.receipts.unpaid++
+		}
 	}
 	return r
 }

@@ -90,6 +90,7 @@ func (m *Machine) knowsReceiveKey(q *queue, key Fingerprint, nowMs int64) bool {
 // recordGrant remembers the leases of a receive under its key.
 func (m *Machine) recordGrant(q *queue, key Fingerprint, granted []Delivery) {
 	m.receipts.add(q.receiptKey(key), MessageID{}, m.nowMs)
+	m.receipts.unpaid++
 	for i := range granted {
 		q.keyed.add(keyedLease{key, uint32(i), granted[i].ID.Message})
 	}

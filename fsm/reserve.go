@@ -41,9 +41,8 @@ const (
 // Plain receives and settlements are never limited. [Machine.Grows] decides about sends.
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	nowMs = max(nowMs, m.nowMs)
-	receiptFits := m.receipts.claims.len() < spareReceipts
-	// An ack or discard frees more than its receipt takes.
-	if c.options()&optRepeatable != 0 && c.Op != OpAck && c.Op != OpDiscard && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
+	receiptFits := m.receipts.unpaid < spareReceipts
+	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
 	q, ok := m.peek(c.Spool, c.Queue, nowMs)
@@ -74,6 +73,10 @@ func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	}
 	return MaxReceiveCount
 }
+
+// removes reports whether a settlement frees a message. That is about the memory of two receipts:
+// its own, and that of the receive before it.
+func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
 // spare returns what is left of a queue's share of spareMessages.
 func (m *Machine) spare(used int) uint32 {

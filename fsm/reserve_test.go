@@ -153,10 +153,18 @@ func TestRationKeepsConsumersWorking(t *testing.T) {
 		got := l.apply(fsm.Command{Op: fsm.OpReceiveMany, Queue: "busy", Count: all})[0].Deliveries
 		l.each(all, func(i int) fsm.Command { return fsm.Command{Op: fsm.OpAck, Token: leaseOf(got[i]), Repeatable: true} })
 	}
-	want("a keyed receive among many receipts", 0, keyedRecv("q", "new"))
+	want("a keyed receive among the receipts of acks", all-1, keyedRecv("q", "new"))
+	l.apply(send("busy", ""))
+	for i := range 25_000 {
+		got := l.apply(keyedRecv("busy", strconv.Itoa(i)))[0]
+		l.apply(fsm.Command{Op: fsm.OpRelease, Token: fsm.Token{Sort: fsm.Lease, Queue: got.ID.Queue, Message: got.ID.Message, Moves: got.Moves}, Repeatable: true})
+	}
+	want("a keyed receive among receipts that freed nothing", 0, keyedRecv("q", "new"))
 	want("a repeatable nack", 0, lease(fsm.OpNack, n))
 	want("a repeated fail", all, lease(fsm.OpFail, 1))
 	want("a repeatable ack", all, lease(fsm.OpAck, n))
+	l.apply(fsm.Command{Op: fsm.OpAck, Token: lease(fsm.OpAck, n).Token})
+	want("a keyed receive after an ack", all, keyedRecv("q", "new"))
 }
 
 // TestAckAndSendLeavesLittleBehind: a full cluster accepts an ack-and-send of the same size, so a

@@ -17,6 +17,38 @@ var (
 	ErrClosed = errors.New("closed")
 )
 
+// NotAppliedError is an [ErrNotApplied] with a cause that may be shown to clients. The cause is a
+// clause that can follow "because".
+type NotAppliedError string
+
+func (e NotAppliedError) Error() string { return ErrNotApplied.Error() + ": " + string(e) }
+
+// Unwrap returns [ErrNotApplied].
+func (e NotAppliedError) Unwrap() error { return ErrNotApplied }
+
+// Causes that both the cluster and the APIs report.
+const (
+	ErrNoLeader     NotAppliedError = "no leader is known to this node"
+	ErrNoState      NotAppliedError = "this node has not received the cluster's state yet"
+	ErrShuttingDown NotAppliedError = "this node is shutting down"
+)
+
+// CauseOf returns what a client may be told about a request that was not applied.
+func CauseOf(err error) string {
+	if cause, ok := errors.AsType[NotAppliedError](err); ok {
+		return string(cause)
+	}
+	if behind, ok := errors.AsType[*BehindError](err); ok && len(behind.Nodes) > 0 {
+		return "an earlier version runs on " + strings.Join(behind.Nodes, ", ")
+	} else if ok {
+		return "it has not finished an upgrade that this request needs"
+	}
+	if errors.Is(err, ErrClosed) {
+		return string(ErrShuttingDown)
+	}
+	return "this node cannot process the request right now"
+}
+
 // BehindError is an [ErrNotApplied] of a command, or of a query, that some nodes do not
 // know: they run an earlier version. Without any, the cluster is about to adopt the
 // version that it needs.

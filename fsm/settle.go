@@ -17,6 +17,7 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpAck:
 		q.remove(number, x, m.nowMs)
 		q.totals.Acked++
+		m.receipts.repay()
 	case OpNack:
 		q.nack(number, x, c, m.nowMs)
 	case OpRelease:
@@ -29,6 +30,7 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpDiscard:
 		q.remove(number, x, m.nowMs)
 		q.totals.Discarded++
+		m.receipts.repay()
 	case OpRenew:
 		after := x
 		after.dueMs = q.leaseEndMs(c, m.nowMs)
@@ -53,6 +55,7 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 	case c.Op == OpDiscard:
 		q.remove(number, x, m.nowMs)
 		q.totals.Discarded++
+		m.receipts.repay()
 	case x.state != StateFailed:
 		return Result{Code: CodeNotFailed}
 	default:

@@ -11,7 +11,7 @@ import (
 
 func sendBatch(c *call) *problem {
 	if c.query.handle && !c.needSealer() {
-		return problemUnavailable
+		return problemNoState
 	}
 	encoding := c.requestEncoding()
 	items, p := encoding.decodeSends(c.payload, c.s.maxPayloadBytes)
@@ -92,7 +92,7 @@ func groupItems(items []sendItem) (groups map[string][]int) {
 
 func settleBatch(c *call) *problem {
 	if !c.needSealer() {
-		return problemUnavailable
+		return problemNoState
 	}
 	encoding := c.requestEncoding()
 	items, p := encoding.decodeSettles(c.payload)

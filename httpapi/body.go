@@ -64,7 +64,7 @@ func (c *call) readBody() *problem {
 		expected = most
 	}
 	if expected > plain.MaxBytes && !c.bodyHeld.take(expected) { // else the connection has room for it
-		return problemUnavailable
+		return problemNoBodyMemory
 	}
 	// The deadline holds for the body only: net/http takes it away at its end,
 	// where it begins to watch the connection.

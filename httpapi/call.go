@@ -133,7 +133,7 @@ func (c *call) refuseSpare() *problem {
 		c.set(echo.HeaderConnection, "close")
 		if !c.op.public {
 			c.s.clients.CountRefused()
-			return problemUnavailable
+			return problemNoConnection
 		}
 	}
 	return nil
@@ -307,7 +307,7 @@ func (c *call) read(q fsm.Query) (fsm.Answer, *problem) {
 		return answer, p
 	}
 	if err != nil {
-		return answer, problemUnreadable
+		return answer, unreadable(err)
 	}
 	if p := problemOfDocument(answer.Code, c.op.about, 0); p != nil {
 		return answer, p

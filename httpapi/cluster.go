@@ -153,7 +153,7 @@ func backup(c *call) *problem {
 	defer cancel()
 	state, err := c.s.cluster.Backup(ctx)
 	if err != nil {
-		return problemUnreadable
+		return unreadable(err)
 	}
 	c.set(echo.HeaderContentType, typePayload)
 	c.answer(http.StatusOK)

@@ -22,6 +22,7 @@ type problem struct {
 	retryAfterSeconds int64  // 0: no Retry-After
 	retryAfterMs      int64  // the same time exactly, 0: no Retry-After-Ms
 	outcome           string // for metrics, if it is not the kind
+	cause             error  // of a 503, for the SQS API
 
 	sqs *wire.Error // if set, the response of the SQS API, which needs only kind and outcome besides
 }
@@ -88,10 +89,12 @@ var (
 	problemStaleToken = &problem{status: 410, kind: "stale_token",
 		message: "The lease or handle is no longer valid, because the message was settled, its lease expired or its state changed. Nothing was changed. Do not retry with this token."}
 
-	problemUnavailable = &problem{status: 503, outcome: "unavailable", retryAfterSeconds: 1,
-		message: "The cluster is unavailable because it has no leader, is out of disk space or is overloaded. The request was not applied and never will be. Retry after the time in Retry-After."}
-	problemUnreadable = &problem{status: 503, outcome: "unavailable", retryAfterSeconds: 1,
-		message: "The cluster cannot serve this read right now. Nothing was changed. Retry after the time in Retry-After."}
+	problemNoState      = unavailable(fsm.ErrNoState)
+	problemShuttingDown = unavailable(fsm.ErrShuttingDown)
+	problemNoBodyMemory = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for request bodies"))
+	problemNoConnection = unavailable(fsm.NotAppliedError("this node has reached its limit of connections"))
+	problemKeyLookups   = unavailable(fsm.NotAppliedError("this node is checking too many unknown API keys"))
+
 	problemUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
 		message: "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}
 )
@@ -279,12 +282,28 @@ func problemOfBehind(err error) *problem {
 		return nil
 	}
 	if len(behind.Nodes) == 0 {
-		return problemUnavailable
+		return unavailable(err)
 	}
 	// Released versions count this response as unavailable, and alerts may rely on that.
-	return &problem{status: 503, kind: "upgrade_pending", outcome: problemUnavailable.outcome, retryAfterSeconds: upgradeSeconds,
+	return &problem{status: 503, kind: "upgrade_pending", outcome: outcomeUnavailable, retryAfterSeconds: upgradeSeconds,
 		message: "This request uses a feature that not all nodes support yet. It was not applied and never will be. Upgrade " +
 			strings.Join(behind.Nodes, ", ") + ", or restart them if they are down, and then retry."}
+}
+
+const outcomeUnavailable = "unavailable"
+
+// unavailable is the response to a request that was not applied. It names the error's cause.
+func unavailable(err error) *problem {
+	cause := fsm.CauseOf(err)
+	return &problem{status: 503, outcome: outcomeUnavailable, retryAfterSeconds: 1, cause: fsm.NotAppliedError(cause),
+		message: "The cluster is unavailable because " + cause + ". The request was not applied and never will be. Retry after the time in Retry-After."}
+}
+
+// unreadable is [unavailable] for a read.
+func unreadable(err error) *problem {
+	p := unavailable(err)
+	p.message = "The cluster cannot serve this read because " + fsm.CauseOf(err) + ". Nothing was changed. Retry after the time in Retry-After."
+	return p
 }
 
 // problemOfError is the answer to a failure of agreement about a change. Only
@@ -294,7 +313,7 @@ func problemOfError(err error) *problem {
 		return p
 	}
 	if errors.Is(err, fsm.ErrNotApplied) || errors.Is(err, fsm.ErrClosed) {
-		return problemUnavailable
+		return unavailable(err)
 	}
 	return problemUnconfirmed
 }
@@ -369,7 +388,7 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 	case fsm.CodeInvalidCommand:
 		return badRequest("A value in the request is out of range")
 	case fsm.CodeNotInitialised:
-		return problemUnavailable
+		return problemNoState
 	default:
 		// A code of a later version: whether it changed something is not known here.
 		return problemUnconfirmed

@@ -147,3 +147,17 @@ func TestPanicIsUnconfirmed(t *testing.T) {
 	b.onDo = nil
 	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), http.StatusCreated)
 }
+
+func TestA503NamesItsCause(t *testing.T) {
+	for cause, err := range map[string]error{
+		"the disk is on fire":        fmt.Errorf("wrapped: %w", fsm.NotAppliedError("the disk is on fire")),
+		"this node is shutting down": fsm.ErrClosed,
+	} {
+		s := newTestServer(t, &fakeBroker{err: err})
+		for method, target := range map[string]string{"POST": testQueue + "/send", "GET": testQueue} {
+			if p := wantProblem(t, do(s, method, target, ""), 503, ""); !strings.Contains(p.Message, "because "+cause+".") {
+				t.Errorf("%s %s: %s", method, target, p.Message)
+			}
+		}
+	}
+}

@@ -25,7 +25,7 @@ func findMessages(c *call) *problem {
 		return badRequest("The request must have exactly one of the query parameter id, the header %s and the header %s", headerDedupString, headerDedupHash)
 	}
 	if c.query.handle && !c.needSealer() {
-		return problemUnreadable
+		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
 	if c.keyed {

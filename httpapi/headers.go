@@ -155,7 +155,7 @@ func (c *call) readTokens(takes headerSet) *problem {
 		return problemInvalidToken
 	}
 	if !c.needSealer() {
-		return problemUnavailable
+		return problemNoState
 	}
 	var err error
 	if c.token, err = c.sealer.Open(sort, stripped(values[0])); err != nil {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/spoolraft/spoolraft/budget"
@@ -41,7 +40,7 @@ func (h *held) set(bytes int64) {
 	h.bytes = bytes
 }
 
-var errNoMemory = fmt.Errorf("%w: other requests are using all the memory reserved for responses", fsm.ErrNotApplied)
+var errNoMemory error = fsm.NotAppliedError("other requests are using all the memory that this node reserves for responses")
 
 // askWithin asks for messages once there is room for as many bytes as may come.
 func (c *call) askWithin(most int64, ask func() (fsm.Result, error)) (fsm.Result, error) {

@@ -41,7 +41,7 @@ func readHistory(c *call) *problem {
 	defer cancel()
 	a, err := c.s.broker.History(ctx, history.Query{Period: c.query.period, Spool: c.spool, Queues: c.query.queues})
 	if err != nil {
-		return problemUnreadable
+		return unreadable(err)
 	}
 	out := historyJSON{IntervalSeconds: int(c.query.period.Step().Seconds()), SampledAt: make([]string, len(a.TimesMs)), Stats: pastStatsOf(a.TimesMs, a.Spool)}
 	for i, ms := range a.TimesMs {

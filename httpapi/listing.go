@@ -149,7 +149,7 @@ func readStats(c *call) *problem {
 func listMessages(c *call) *problem {
 	after := c.query.afterID
 	if c.query.handle && !c.needSealer() {
-		return problemUnreadable
+		return unreadable(fsm.ErrNoState)
 	}
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryMessages, Queue: c.queue, State: c.query.state, Limit: c.query.limit, AfterMessage: after.Message})
 	if p != nil {

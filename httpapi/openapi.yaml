@@ -3223,7 +3223,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"message": "The cluster is unavailable because it has no leader, is out of disk space or is overloaded. The request was not applied and never will be. Retry after the time in Retry-After."}
+          example: {"message": "The cluster is unavailable because no leader is known to this node. The request was not applied and never will be. Retry after the time in Retry-After."}
     NodeFull:
       description: A node is out of memory or disk space, so the cluster cannot store more (`node_full`).
       headers:

@@ -43,8 +43,11 @@ func (c *call) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
 // receiveWith asks the Broker for messages, of so many bytes at most, waiting for one if
 // need be.
 func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
-	if !c.needSealer() || c.s.draining.Err() != nil {
-		return problemUnavailable
+	if !c.needSealer() {
+		return problemNoState
+	}
+	if c.s.draining.Err() != nil {
+		return problemShuttingDown
 	}
 	if c.query.receiveKey != "" {
 		c.receiveKey = c.scopedReceiveKey()

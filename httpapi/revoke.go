@@ -25,7 +25,7 @@ func (s *Server) forgetRevoked() (room bool, p *problem) {
 	defer cancel()
 	a, err := s.broker.Read(ctx, everyKey)
 	if err != nil {
-		return false, problemUnavailable
+		return false, unavailable(err)
 	}
 	var oldest fsm.DocumentInfo
 	for _, d := range a.Documents {

@@ -22,7 +22,7 @@ func (c *call) append(command *fsm.Command) *problem {
 	}
 	c.noteIgnoredKey()
 	if c.query.handle && !c.needSealer() {
-		return problemUnavailable
+		return problemNoState
 	}
 	command.Spool, command.Queue = c.spool, c.queue
 	command.DelaySeconds = c.delaySeconds

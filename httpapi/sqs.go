@@ -229,7 +229,7 @@ func sqsErrorOf(p *problem) *wire.Error {
 	case http.StatusInternalServerError:
 		return wire.ErrUnconfirmed
 	case http.StatusServiceUnavailable:
-		return wire.ErrUnavailable
+		return wire.Unavailable(fsm.CauseOf(p.cause))
 	case http.StatusUnauthorized:
 		return errUnknownCredentials
 	case http.StatusForbidden:

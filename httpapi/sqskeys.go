@@ -101,7 +101,7 @@ func (s *sqsCredentials) find(id string) (sqsCredential, *problem) {
 	case s.managed.asking <- struct{}{}:
 		defer func() { <-s.managed.asking }()
 	default:
-		return sqsCredential{}, problemUnavailable
+		return sqsCredential{}, problemKeyLookups
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -109,7 +109,7 @@ func (s *sqsCredentials) find(id string) (sqsCredential, *problem) {
 	defer s.readAll.Unlock()
 	answer, err := s.managed.broker.Read(ctx, everyKey)
 	if err != nil {
-		return sqsCredential{}, problemUnavailable
+		return sqsCredential{}, unavailable(err)
 	}
 	recent := make(map[string]sqsCredential)
 	for _, d := range answer.Documents {

@@ -84,7 +84,7 @@ func (w *waiter) run(sleep func() error) *problem {
 			return nil
 		case errDraining:
 			w.leave()
-			return problemUnavailable
+			return problemShuttingDown
 		default:
 			w.leave()
 			w.c.outcome = outcomeClientGone

@@ -16,8 +16,9 @@ const headerRequestID = "X-Request-Id"
 // The API's own answers, as its cluster's failures make it give them. A test
 // holds them against it.
 const (
-	bodyUnavailable = `{"message":"The cluster is unavailable because it has no leader, is out of disk space or is overloaded. The request was not applied and never will be. Retry after the time in Retry-After."}` + "\n"
-	bodyUnreadable  = `{"message":"The cluster cannot serve this read right now. Nothing was changed. Retry after the time in Retry-After."}` + "\n"
+	noLeader        = "no leader is known to this node"
+	bodyUnavailable = `{"message":"The cluster is unavailable because ` + noLeader + `. The request was not applied and never will be. Retry after the time in Retry-After."}` + "\n"
+	bodyUnreadable  = `{"message":"The cluster cannot serve this read because ` + noLeader + `. Nothing was changed. Retry after the time in Retry-After."}` + "\n"
 	bodyInFlight    = `{"kind":"dedup_in_flight","message":"Another send with the same deduplication key is still in progress, so this request stored nothing. Retry shortly to learn the outcome."}` + "\n"
 	bodyUnconfirmed = `{"kind":"operation_unconfirmed","message":"The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}` + "\n"
 )
@@ -38,7 +39,7 @@ func (i *Injector) inject(w http.ResponseWriter, fault string, t target, request
 		answerLikeAPI(w, http.StatusInternalServerError, bodyUnconfirmed, requestID)
 	case fault503:
 		if t.sqs {
-			answerLikeSQS(w, t.protocol, wire.ErrUnavailable, requestID)
+			answerLikeSQS(w, t.protocol, wire.Unavailable(noLeader), requestID)
 			return
 		}
 		body := bodyUnavailable

@@ -95,8 +95,8 @@ func TestAnswersAreTheAPIs(t *testing.T) {
 		err          error
 		method, path string
 	}{
-		{`{"fault":"503"}`, fsm.ErrNotApplied, "POST", sendPath},
-		{`{"fault":"503"}`, fsm.ErrNotApplied, "GET", "/v1/spools/default/stats"},
+		{`{"fault":"503"}`, fsm.ErrNoLeader, "POST", sendPath},
+		{`{"fault":"503"}`, fsm.ErrNoLeader, "GET", "/v1/spools/default/stats"},
 		{`{"fault":"500"}`, fsm.ErrUnknown, "POST", sendPath},
 		{`{"fault":"500","when":"before"}`, fsm.ErrUnknown, "POST", sendPath},
 	}

@@ -76,7 +76,7 @@ func batchError(items []item, repeatable bool) *wire.Error {
 			worst, untouched = it.err, false
 		case it.err == nil, it.err.Kind == wire.InvalidParameterValue, it.err.Kind == wire.ReceiptHandleIsInvalid:
 			untouched = false
-		case it.err == wire.ErrUnavailable && worst == nil:
+		case it.err.Kind == wire.ServiceUnavailable && worst == nil:
 			worst, shared = it.err, it.err
 		case shared == nil:
 			shared = it.err

@@ -97,7 +97,7 @@ func (c *Call) read(q fsm.Query) (fsm.Answer, *wire.Error) {
 	q.Spool = c.Spool
 	answer, err := c.adapter.Broker.Read(c.ctx, q)
 	if err != nil {
-		return answer, wire.ErrUnavailable
+		return answer, wire.Unavailable(fsm.CauseOf(err))
 	}
 	return answer, ErrorOf(&fsm.Result{Code: answer.Code}, nil)
 }

@@ -36,7 +36,7 @@ func checkRange(parameter string, n wire.Optional[int], least, most int) *wire.E
 func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	switch {
 	case errors.Is(err, fsm.ErrNotApplied), errors.Is(err, fsm.ErrClosed):
-		return wire.ErrUnavailable
+		return wire.Unavailable(fsm.CauseOf(err))
 	case err != nil:
 		return wire.ErrUnconfirmed
 	}
@@ -67,8 +67,10 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 		return errBadHandle
 	case fsm.CodeInvalidCommand:
 		return invalid("A value in the request is out of range")
-	case fsm.CodeNotInitialised, fsm.CodeDedupInFlight:
-		return wire.ErrUnavailable
+	case fsm.CodeNotInitialised:
+		return wire.Unavailable(string(fsm.ErrNoState))
+	case fsm.CodeDedupInFlight:
+		return wire.Unavailable("another send with the same deduplication id is still in progress")
 	default:
 		return wire.ErrUnconfirmed // a code of a later version
 	}

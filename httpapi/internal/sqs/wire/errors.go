@@ -65,13 +65,14 @@ type Error struct {
 	Message string
 }
 
-// Errors of the cluster, which fault injection also produces.
-var (
-	ErrUnavailable = &Error{ServiceUnavailable,
-		"The cluster is unavailable because it has no leader, is out of disk space or is overloaded. The request was not applied and never will be. Retry it."}
-	ErrUnconfirmed = &Error{InternalFailure,
-		"The outcome of this request is unknown: it may have been applied, or may still be. Retry it."}
-)
+// ErrUnconfirmed says that the cluster does not know the outcome of a request.
+var ErrUnconfirmed = &Error{InternalFailure,
+	"The outcome of this request is unknown: it may have been applied, or may still be. Retry it."}
+
+// Unavailable says that the cluster did not apply a request, and why.
+func Unavailable(cause string) *Error {
+	return ServiceUnavailable.Errorf("The cluster is unavailable because %s. The request was not applied and never will be. Retry it.", cause)
+}
 
 // Errorf returns an error of this kind.
 func (k *Kind) Errorf(format string, args ...any) *Error {

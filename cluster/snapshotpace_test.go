@@ -85,17 +85,25 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 func TestEarlySnapshotAtRest(t *testing.T) {
 	const minBytes = 64 << 20
 	for _, c := range []struct {
-		name                 string
-		before, bytes, limit int64
-		want                 bool
+		name                   string
+		bytes, perCheck, limit int64
+		want                   bool
 	}{
-		{"idle after a burst", 200 << 20, 200 << 20, 800 << 20, true},
-		{"a trickle after a burst", 200 << 20, 200<<20 + 4096, 800 << 20, true},
-		{"still busy", 190 << 20, 200 << 20, 800 << 20, false},
-		{"little log beside a large snapshot", 80 << 20, 80 << 20, 800 << 20, false},
-		{"less log than is ever worth a snapshot", 30 << 20, 30 << 20, minBytes, false},
+		{"idle after a burst", 200 << 20, 0, 800 << 20, true},
+		{"a trickle after a burst", 200 << 20, 100, 800 << 20, true},
+		{"400 small sends a second", 200 << 20, 400 * 50, 800 << 20, false},
+		{"little log beside a large snapshot", 80 << 20, 0, 800 << 20, false},
+		{"less log than is ever worth a snapshot", 30 << 20, 0, minBytes, false},
 	} {
-		if got := (growth{bytes: c.bytes, limit: c.limit}).dueAtRest(c.before, minBytes); got != c.want {
+		var idle rest
+		got := false
+		for i := range int64(restChecks + 1) {
+			if got {
+				t.Errorf("%s: due after only %d checks", c.name, i)
+			}
+			got = idle.due(growth{bytes: c.bytes + i*c.perCheck, limit: c.limit}, minBytes)
+		}
+		if got != c.want {
 			t.Errorf("%s: due: %t", c.name, got)
 		}
 	}

@@ -73,10 +73,26 @@ type growth struct {
 	any   bool  // a snapshot would free something, however little
 }
 
-// dueAtRest reports whether the log has all but stopped growing since the previous check, and is
-// long enough for an early snapshot. An idle node can afford one, and its next start replays less.
-func (g growth) dueAtRest(before, minBytes int64) bool {
-	return g.bytes-before < g.limit/1000 && g.bytes >= max(minBytes, g.limit/8)
+// rest notices that the log has stopped growing. The limits are absolute: a node with any steady
+// load would otherwise take early snapshots, and write more for each send the fewer there are.
+type rest struct {
+	bytes  int64 // the growth at the previous check
+	checks int   // consecutive ones at which it had hardly changed
+}
+
+const (
+	restBytes  = 512 // between two checks
+	restChecks = 30
+)
+
+// due reports whether the node is at rest, and its log is long enough for an early snapshot. An
+// idle node can afford one, and its next start replays less. Call it once for each check.
+func (r *rest) due(g growth, minBytes int64) bool {
+	if r.checks++; g.bytes-r.bytes >= restBytes {
+		r.checks = 0
+	}
+	r.bytes = g.bytes
+	return r.checks >= restChecks && g.bytes >= max(minBytes, g.limit/8)
 }
 
 // run takes a snapshot whenever one is due. On a low disk, one is due as soon as it frees anything.
@@ -84,7 +100,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.replica.payloadMark())
 	again := time.Now() // when a snapshot may next be taken although it frees little
 	free := 0           // consecutive checks at which one was due and no other node was writing its own
-	before := int64(0)  // the growth at the previous check
+	var idle rest
 	for wait := snapshotCheckInterval; ; {
 		needed := false
 		select {
@@ -105,10 +121,9 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
-		if time.Now().After(again) && g.dueAtRest(before, s.minBytes) {
+		if idle.due(g, s.minBytes) && time.Now().After(again) {
 			g.limit = min(g.limit, g.bytes)
 		}
-		before = g.bytes
 		if (g.bytes < g.limit || s.replaying()) && !needed {
 			free = 0
 			continue

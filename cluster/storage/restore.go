@@ -42,6 +42,9 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 			return "", "", err
 		}
 		defer lock.Close()
+		if err := checkMovable(filepath.Clean(r.DataDir)); err != nil {
+			return "", "", err
+		}
 		to, err = siteBeside(filepath.Clean(r.DataDir))
 		if err != nil {
 			return "", "", err
@@ -74,6 +77,22 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 		return "", "", err
 	}
 	return clusterID, aside, nil
+}
+
+// checkMovable refuses a mount point before anything is built beside it. A link from a directory
+// to its parent then fails as a rename would. Any other failure is left to the restore.
+func checkMovable(dir string) error {
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+		return err
+	}
+	probe := dir + ".probe.tmp"
+	switch err := os.Link(filepath.Join(dir, lockFile), probe); {
+	case err == nil:
+		return os.Remove(probe)
+	case errors.Is(err, syscall.EXDEV):
+		return mounted(err, dir)
+	}
+	return nil
 }
 
 // mounted explains why a directory cannot be replaced.

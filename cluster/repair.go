@@ -12,6 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -29,9 +30,10 @@ type payloadStatus struct {
 }
 
 // repairer keeps this node's payload files complete: it scrubs them, fetches what is missing or
-// damaged, and reports what cannot be had.
+// damaged, and reports what cannot be had. It also scrubs the snapshot and the log.
 type repairer struct {
 	replica   *replica
+	store     *storage.Directory
 	fetcher   *fetcher
 	raft      *raftView
 	mesh      *mesh
@@ -64,6 +66,7 @@ func (r *repairer) run(stop <-chan struct{}) {
 				Image: image, Next: r.replica.nextStored, Rate: r.scrubRate, Interval: scrubIntervals * r.interval, Counters: &r.counters,
 			}).Run(ctx)
 		})
+		loops.Go(func() { r.scrubRaftFiles(stop) })
 	})
 	var told backlog.Health
 	every(r.interval, stop, func() {
@@ -84,13 +87,30 @@ func (r *repairer) run(stop <-chan struct{}) {
 	loops.Wait()
 }
 
+// scrubRaftFiles checks the snapshot and the log again and again, at the rate of the scrubber.
+func (r *repairer) scrubRaftFiles(stop <-chan struct{}) {
+	pause := func(d time.Duration) bool {
+		select {
+		case <-time.After(d):
+			return true
+		case <-stop:
+			return false
+		}
+	}
+	for pause(scrubIntervals * r.interval) {
+		r.store.Scrub(r.replica.index.Load(), func(bytes int64) bool {
+			return pause(time.Duration(bytes) * time.Second / time.Duration(r.scrubRate))
+		})
+	}
+}
+
 // hasRoom leaves half of the disk's reserve to the log, snapshots and compaction. A backlog that
 // other members hold on equal disks never needs any of it.
 func (r *repairer) hasRoom() bool {
 	free, _, err := r.disk.space(r.disk.dir)
 	if needed := r.disk.keptBytes.Load() / 2; err == nil && free < needed {
 		if r.replica.backlog.Health().MissingBytes > 0 && r.noRoom.allow() {
-			r.log.Warn("the disk is too full to fetch the missing payloads; waiting for space. If this lasts, give the node a larger disk", "freeBytes", free, "neededBytes", needed)
+			r.log.Warn("the disk is too full to fetch the missing payloads; waiting for space. If this lasts, free space on the disk or enlarge it", "freeBytes", free, "neededBytes", needed)
 		}
 		return false
 	}

@@ -101,7 +101,7 @@ func (n *Node) wireBackground() {
 		raft: n.raft, mesh: n.mesh, propose: n.Do, failures: n.metrics.snapshotFailures, log: n.log,
 	}
 	n.repair = &repairer{
-		replica: n.replica, raft: n.raft, mesh: n.mesh, disk: n.capacity.disk, tasks: tasks, handOver: n.leader.handOver, propose: n.DoAll, ready: n.Ready,
+		replica: n.replica, store: n.store, raft: n.raft, mesh: n.mesh, disk: n.capacity.disk, tasks: tasks, handOver: n.leader.handOver, propose: n.DoAll, ready: n.Ready,
 		fetcher:   &fetcher{raft: n.raft, mesh: n.mesh, dial: n.dialForPayloads, applied: n.replica.index.Load, links: make(map[member.ID]*peer.Link)},
 		scrubRate: n.cfg.ScrubRate, interval: t.pingInterval, log: n.log, urgent: make(chan struct{}, maxUrgentFetches),
 	}

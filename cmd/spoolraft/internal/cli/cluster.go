@@ -106,7 +106,11 @@ func stateOf(n client.Node) string {
 	case n.Outdated:
 		return "of a version that can't read the log"
 	case n.MissingPayloadBytes > 0:
-		return fmt.Sprintf("catching up (%d MiB of payloads to go)", (n.MissingPayloadBytes+1<<20-1)>>20)
+		state := fmt.Sprintf("catching up (%d MiB of payloads to go)", (n.MissingPayloadBytes+1<<20-1)>>20)
+		if n.Full == "disk" {
+			state += ", short of disk space"
+		}
+		return state
 	case n.Role == client.RoleNonVoter || n.LagEntries > lagTold:
 		return strings.TrimSuffix(fmt.Sprintf("catching up (%d entries to go): %s", n.LagEntries, n.BehindDetail), ": ")
 	case n.Behind != "":

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -130,5 +131,12 @@ func TestClusterExitCodes(t *testing.T) {
 				t.Errorf("%d requests, want %d", len(requests), tt.requests)
 			}
 		})
+	}
+}
+
+func TestTheStateNamesALackOfSpace(t *testing.T) {
+	n := client.Node{Reachable: true, MissingPayloadBytes: 1 << 20, Full: "disk"}
+	if got, want := stateOf(n), "catching up (1 MiB of payloads to go), short of disk space"; got != want {
+		t.Errorf("the state is %q, want %q", got, want)
 	}
 }

@@ -59,7 +59,7 @@ type Message struct {
 	Handle bool          // ask for a handle
 
 	// Attributes are up to 32 strings that are delivered with the payload and count toward
-	// its size limit. [Client.AckAndSend] accepts at most 2 KiB of them, encoded as JSON.
+	// its size limit. [Client.AckAndSend] accepts at most 32 KiB of them, encoded as JSON.
 	Attributes map[string]string
 	// Group makes the message part of an ordered group, whose messages are delivered one
 	// at a time in the order they were stored: 1 to 128 printable ASCII characters without spaces.

@@ -37,12 +37,8 @@ func (c *call) permit(k *key, need Scope) *problem {
 	if k.blocked {
 		return problemBlocked
 	}
-	have := k.scopes
-	if c.op.spools && have&ScopeAdmin != 0 {
-		have |= ScopeRead // who may set a spool's caps may look at it
-	}
-	if need&^have != 0 {
-		return problemScope(need &^ have)
+	if missing := need &^ k.scopes; missing != 0 && k.scopes&c.op.orScope == 0 {
+		return problemScope(missing)
 	}
 	return nil
 }

@@ -17,6 +17,9 @@ import (
 const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
+	// maxPassedAttributes is the limit of that header in an ack-and-send, which has no batch form
+	// that could carry more.
+	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the values of all metadata headers together. The rest of a
 	// response's head then still fits into 4 KiB, which is all that nginx buffers by default.
 	maxMetadataHeaders = 4<<10 - 768
@@ -33,11 +36,15 @@ func (c *call) readEnvelope() *problem {
 	}
 	const what = "header " + headerAttributes
 	text, given, p := c.header(headerAttributes)
+	limit, advice := maxAttributesHeader, "use send-batch for larger attributes"
+	if c.op.headers&takesLease != 0 {
+		limit, advice = maxPassedAttributes, "the message was not acked, so move the large values into the payload"
+	}
 	var attributes map[string]string
 	switch {
 	case p != nil, !given:
-	case len(text) > maxAttributesHeader:
-		p = badRequest("The %s is longer than %d bytes; use send-batch for larger attributes", what, maxAttributesHeader)
+	case len(text) > limit:
+		p = badRequest("The %s is longer than %d bytes; %s", what, limit, advice)
 	case strings.ContainsFunc(text, func(r rune) bool { return r > '~' }):
 		p = badRequest(`The %s must be ASCII; write other characters as JSON escapes, such as \u00e9`, what)
 	case !json.Valid([]byte(text)):

@@ -223,3 +223,19 @@ func TestOlderBinaryClients(t *testing.T) {
 		}
 	}
 }
+
+func TestAckAndSendAcceptsLargeAttributes(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	lease := leaseOne(t, s)
+	pass := func(size int) *httptest.ResponseRecorder {
+		attributes := `{"a":"` + strings.Repeat("x", size-8) + `"}`
+		return do(s, "POST", spoolURL+"/ack-and-send", "next", headerLease, lease, headerQueue, "orders", headerAttributes, attributes)
+	}
+	if p := wantProblem(t, pass(maxPassedAttributes+1), 400, ""); strings.Contains(p.Message, "send-batch") || !strings.Contains(p.Message, "not acked") {
+		t.Errorf("the advice gives up atomicity: %s", p.Message)
+	}
+	wantStatus(t, pass(maxPassedAttributes), 201)
+	if w := do(s, "POST", batchReceiveURL+"?max=1", ""); !strings.Contains(w.Body.String(), strings.Repeat("x", maxPassedAttributes-8)) {
+		t.Error("the attributes were not stored")
+	}
+}

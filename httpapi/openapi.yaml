@@ -612,7 +612,7 @@ paths:
       operationId: getJob
       tags: [queues]
       summary: Get a job's progress.
-      description: Requires the scope `read`.
+      description: Requires the scope `read` or `receive`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1974,8 +1974,8 @@ components:
     attributes:
       name: Spooler-Attributes
       in: header
-      description: A JSON object of up to 32 strings, with non-ASCII characters escaped. Use a batch for larger attributes.
-      schema: { type: string, minLength: 2, maxLength: 2048 }
+      description: A JSON object of up to 32 strings, with non-ASCII characters escaped. A send accepts 2,048 bytes, and a batch more. An ack-and-send accepts 32,768 bytes.
+      schema: { type: string, minLength: 2, maxLength: 32768 }
       example: '{"tenant":"acme"}'
     group:
       name: Spooler-Group

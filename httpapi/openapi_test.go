@@ -219,7 +219,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		return
 	}
 	for _, n := range scopeNames {
-		if named := strings.Contains(described.Description, "`"+n.name+"`"); named != (op.scope&n.scope != 0) {
+		if named := strings.Contains(described.Description, "`"+n.name+"`"); named != (op.scope&n.scope != 0) && op.orScope != n.scope {
 			t.Errorf("%s: scope %s is named: %v", op.name, n.name, named)
 		}
 	}

@@ -32,6 +32,7 @@ type operation struct {
 	guarded bool             // run makes the checks of a call under /v1
 	about   fsm.DocumentKind // a channel, a connector or a key, not a spool
 	scope   Scope
+	orScope Scope // another scope that is enough by itself
 	headers headerSet
 	query   paramSet
 	body    bodyRule
@@ -56,7 +57,7 @@ const (
 var operations = []operation{
 	{name: "spools_list", method: http.MethodGet, path: spoolsPath, spools: true, scope: ScopeAdmin, query: listParams | paramConsistency.bit(), run: listSpools},
 	{name: "spool_create", method: http.MethodPut, path: spoolPath, spools: true, scope: ScopeAdmin, body: bodyJSON, run: createSpool},
-	{name: "spool_get", method: http.MethodGet, path: spoolPath, spools: true, scope: ScopeRead, query: paramConsistency.bit(), run: getSpool},
+	{name: "spool_get", method: http.MethodGet, path: spoolPath, spools: true, scope: ScopeRead, orScope: ScopeAdmin, query: paramConsistency.bit(), run: getSpool},
 	{name: "spool_update", method: http.MethodPatch, path: spoolPath, spools: true, scope: ScopeAdmin, body: bodyJSON, run: updateSpool},
 	{name: "spool_delete", method: http.MethodDelete, path: spoolPath, spools: true, scope: ScopeAdmin, run: deleteSpool},
 
@@ -73,7 +74,7 @@ var operations = []operation{
 	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findMessages},
 
 	{name: "job_put", method: http.MethodPut, path: jobPath, scope: ScopeReceive, body: bodyJSON, run: putJob},
-	{name: "job_get", method: http.MethodGet, path: jobPath, scope: ScopeRead, run: getJob},
+	{name: "job_get", method: http.MethodGet, path: jobPath, scope: ScopeRead, orScope: ScopeReceive, run: getJob},
 	{name: "job_stop", method: http.MethodDelete, path: jobPath, scope: ScopeReceive, run: stopJob},
 	{name: "jobs_list", method: http.MethodGet, path: queuePath + "/jobs", scope: ScopeRead, run: listJobs},
 

@@ -126,7 +126,7 @@ var sized = map[string]func(n int) request{
 	"Attribute name": func(n int) request {
 		return post(sendPath, "x", "Spooler-Attributes", `{"`+strings.Repeat("a", n)+`":""}`)
 	},
-	"`Spooler-Attributes` header": func(n int) request { return post(sendPath, "x", "Spooler-Attributes", fmt.Sprintf("{%*s", n-1, "}")) },
+	"`Spooler-Attributes` header of a send": func(n int) request { return post(sendPath, "x", "Spooler-Attributes", fmt.Sprintf("{%*s", n-1, "}")) },
 	"Attributes per message": func(n int) request {
 		fields := make([]string, n)
 		for i := range fields {

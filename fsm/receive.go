@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"time"
 )
 
@@ -209,6 +210,16 @@ func (q *queue) allowance(nowMs int64) (nextMicros, waitMicros int64) {
 	return nextMicros, max(0, nextMicros-nowMicros-int64(limit.IntervalMicros*limit.Burst))
 }
 
+// tokens returns how many deliveries the rate limit allows at nowMs.
+func (q *queue) tokens(nowMs int64) int {
+	limit := q.settings.RecvRateLimit
+	if limit.Burst == 0 {
+		return math.MaxInt
+	}
+	spentMicros := uint64(max(0, q.rateMicros-nowMs*1000))
+	return int(limit.Burst) - int((spentMicros+limit.IntervalMicros-1)/limit.IntervalMicros)
+}
+
 func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
 
 // Prospect is what a receive would find.
@@ -242,7 +253,7 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 		visible++ // one receive finds out which groups the expiries have unblocked
 	}
 	if visible > 0 {
-		return Prospect{Code: CodeOK, Visible: visible, Queue: q.number}
+		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}
 	}
 	wakeAtMs := min(q.drainsAtMs(), q.counted.expiresMs)
 	for _, next := range [...]func() (timed, bool){q.firstReady, q.leases.Min} {

@@ -48,6 +48,10 @@ const (
 	// ExpiryOptions adds [Settings.DeadLetterExpired], and makes a recovery restart the retention
 	// of the later messages of its group too.
 	ExpiryOptions Version = 28
+
+	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. An
+	// earlier leader wakes them all at once.
+	RateLimitedWaits Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].

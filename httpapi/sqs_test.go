@@ -301,6 +301,7 @@ func TestSQSLongPolls(t *testing.T) {
 func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, asked, allowedAt := newSQSRig(t), 0, time.Now().Add(3*time.Second)
+		r.broker.rules = fsm.RateLimitedWaits - 1 // the waiter keeps the time itself
 		r.ok("SendMessage", oneMessage)
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome {
 			if asked++; time.Now().Before(allowedAt) {

@@ -18,7 +18,10 @@ type sqsBroker struct {
 	currentBroker
 	intercept func(*fsm.Command) *fsm.Outcome // nil, or a nil outcome: the command is applied
 	lagging   *fsm.Image                      // if set, this node's own state
+	rules     fsm.Version                     // if set, the version that the cluster has adopted
 }
+
+func (b *sqsBroker) Rules() fsm.Version { return cmp.Or(b.rules, b.currentBroker.Rules()) }
 
 func (b *sqsBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 	if b.intercept != nil {

@@ -116,10 +116,11 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await joins those who wait at the Broker, unless a rate limit says when to ask again.
+// await joins those who wait at the Broker. If the leader may not wait for rate limits, the
+// waiter sleeps until the next token instead.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
-	if c := w.c; retryAfterMs > 0 {
+	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
 		w.nextAt, w.leave = time.Now().Add(min(time.Duration(retryAfterMs)*time.Millisecond, time.Until(w.until))), func() {}
 	} else if c.hasReceiveKey() {
 		w.leave = c.s.delivery.AwaitKey(c.spool, c.queue, c.receiveKey, w.ring)

@@ -1,6 +1,6 @@
 // Package waits is who waits for a message, on the leader. Waiting changes nothing and
 // promises nothing: who is woken asks for a message like anybody else, but only
-// as many are woken as there are messages. A woken one has its turn until it has
+// as many are woken as there are messages within the rate limit. A woken one has its turn until it has
 // asked, or is gone, or the turn has lasted too long.
 package waits
 
@@ -166,6 +166,8 @@ func (w *List) look(q *waitQueue) (woken []*Waiter) {
 			if p.WakeAtMs > 0 {
 				q.wakeAt = now.Add(time.Duration(p.WakeAtMs-nowMs) * time.Millisecond)
 			}
+		case fsm.CodeRateLimited:
+			q.wakeAt = now.Add(time.Duration(p.RetryAfterMs) * time.Millisecond)
 		default:
 			visible = math.MaxInt // everybody hears of the refusal
 		}

@@ -150,7 +150,7 @@ func (r *waitsRig) sleeper() string {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
 	for k, q := range r.w.queues {
-		if p, _ := r.receivable(k.spool, k.queue); q.fifo.Len() > 0 && q.turns.Len() == 0 && p.Code != fsm.CodeEmpty {
+		if p, _ := r.receivable(k.spool, k.queue); q.fifo.Len() > 0 && q.turns.Len() == 0 && p.Code != fsm.CodeEmpty && p.Code != fsm.CodeRateLimited {
 			return fmt.Sprintf("%d wait for %s, where a receive would find %+v", q.fifo.Len(), k.queue, p)
 		}
 	}

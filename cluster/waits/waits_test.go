@@ -173,3 +173,39 @@ func TestWakeByClockAndByTurn(t *testing.T) {
 		<-done
 	})
 }
+
+func TestWakesOneWaiterForEachToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := fsm.New()
+		apply := func(c fsm.Command) fsm.Code {
+			c.Spool, c.Queue = fsm.DefaultSpool, "q"
+			return m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: time.Now().UnixMilli(), Commands: []fsm.Command{c}})[0].Code
+		}
+		apply(fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
+		apply(fsm.Command{Op: fsm.OpCreateQueue, Patch: fsm.Patch{
+			Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 100_000, Burst: 3}},
+		}})
+		for range 50 {
+			apply(fsm.Command{Op: fsm.OpSend})
+		}
+		w := New(func(spool, queue string) (fsm.Prospect, int64) {
+			nowMs := time.Now().UnixMilli()
+			return m.Receivable(spool, queue, nowMs), nowMs
+		}, time.Minute)
+		w.Serve(true)
+		go w.Run(t.Context().Done())
+		var waiters []*Waiter
+		woken := make(chan int, 20)
+		for i := range cap(woken) {
+			waiters = append(waiters, w.Add(fsm.DefaultSpool, "q", func(bool) { woken <- i }))
+		}
+		for want := range waiters {
+			got := <-woken
+			synctest.Wait()
+			if code := apply(fsm.Command{Op: fsm.OpReceive}); got != want || code != fsm.CodeOK {
+				t.Fatalf("waiter %d was woken at turn %d, and its receive got code %d", got, want, code)
+			}
+			w.End(waiters[got])
+		}
+	})
+}

@@ -51,8 +51,6 @@ func (b *brokenLog) GetLog(index uint64, l *raft.Log) error {
 	return b.LogStore.GetLog(index, l)
 }
 
-func (b *brokenLog) IsMonotonic() bool { return true }
-
 // TestVotesCannotBeWritten ends a node with one line when its disk takes no
 // votes, where raft would panic. The others go on.
 func TestVotesCannotBeWritten(t *testing.T) {

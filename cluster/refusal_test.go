@@ -32,8 +32,6 @@ func (r *refusingLog) StoreLogs(logs []*raft.Log) error {
 	return r.LogStore.StoreLogs(logs)
 }
 
-func (r *refusingLog) IsMonotonic() bool { return true }
-
 // TestReplicationGoesOnAfterARefusal has a follower answer failure to appends, as
 // one without room does, again and again: the others go on meanwhile, and so does
 // replication to it afterwards, under the same leader.

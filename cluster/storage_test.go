@@ -194,6 +194,26 @@ func TestDamageBehindTheSnapshot(t *testing.T) {
 	}
 }
 
+// TestBoltKeepsNothingBeforeAGap: those entries may never have been committed.
+func TestBoltKeepsNothingBeforeAGap(t *testing.T) {
+	t.Parallel()
+	cfg := alone(t.TempDir(), storage.Bolt)
+	s := openTestStorage(t, cfg)
+	sink, err := s.Snapshots.Create(1, 22, 1, raft.Configuration{}, 1, new(raft.InmemTransport))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.Log.StoreLogs(someEntries(1, 5)), s.Log.StoreLogs(someEntries(21, 25)), sink.Close()); err != nil {
+		t.Fatal(err)
+	}
+	s.end()
+	s = openTestStorage(t, cfg)
+	defer s.end()
+	if first, err := s.Log.FirstIndex(); first != 21 || s.Held != 25 || err != nil || !s.Cache.IsMonotonic() {
+		t.Errorf("the log has entries %d to %d (%v), and Raft empties it at a snapshot: %v", first, s.Held, err, s.Cache.IsMonotonic())
+	}
+}
+
 // testStorage is a data directory that is open without a node.
 type testStorage struct {
 	*storage.Directory
@@ -295,8 +315,6 @@ func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
 	h.gate <- <-h.gate
 	return h.LogStore.StoreLogs(logs)
 }
-
-func (h *hangingLog) IsMonotonic() bool { return true }
 
 // TestHangingDisk hangs the leader's disk: the others elect somebody, and the
 // node that hangs gives itself up, or goes on when the disk answers again.

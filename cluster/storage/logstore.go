@@ -51,11 +51,10 @@ type checkedLog struct {
 	sizes   logSizes
 }
 
-// IsMonotonic implements raft.MonotonicLogStore.
-func (s *checkedLog) IsMonotonic() bool {
-	m, ok := s.LogStore.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
-}
+// IsMonotonic implements raft.MonotonicLogStore, so that Raft empties the log when it installs a
+// snapshot. Bolt could hold a gap, but the entries before it may never have been committed, and as
+// the leader this node would send them to followers as committed ones.
+func (s *checkedLog) IsMonotonic() bool { return true }
 
 // StoreLog implements raft.LogStore.
 func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
@@ -318,6 +317,20 @@ func logSum(l *raft.Log) uint32 {
 	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, l.Data)
 }
 
+// dropBeforeGap removes the entries that earlier releases kept in Bolt when they installed a
+// snapshot; see [checkedLog.IsMonotonic]. It returns the new first index.
+func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
+	if s.putsOff { // The WAL cannot have a gap.
+		return first, nil
+	}
+	for i := covered; i > first; i-- {
+		if errors.Is(s.readEntry(i, new(raft.Log)), raft.ErrLogNotFound) {
+			return i + 1, s.DeleteRange(first, i)
+		}
+	}
+	return first, nil
+}
+
 // verify reads the log from the newest snapshot on, and holds it against that and the mark.
 // What is before is for followers that lack it, and can be long: it is checked when one does.
 func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
@@ -339,11 +352,14 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	if last > 0 && first > newest.Index+1 {
 		return DamagedError{s.Path, fmt.Sprintf("it begins with entry %d, but the newest snapshot ends with %d", first, newest.Index), nil}
 	}
-	if s.contradicts(newest) || s.IsMonotonic() && last > 0 && last < newest.Index {
+	if s.contradicts(newest) || last > 0 && last < newest.Index {
 		return s.DeleteRange(first, last) // the process ended before raft did it
 	}
 	if last > 0 && last <= newest.Index && errors.As(s.Read(last, new(raft.Log)), new(DamagedError)) {
 		return s.DeleteRange(first, last) // Raft starts only if it can read the last entry.
+	}
+	if first, err = s.dropBeforeGap(first, min(last, newest.Index)); err != nil {
+		return err
 	}
 	s.countUnread(first, min(last, newest.Index))
 	for i := newest.Index + 1; i <= last; i++ {

@@ -126,6 +126,28 @@ func TestReclaimKeepsWhatIsNeeded(t *testing.T) {
 	}
 }
 
+func TestTheFilesOfASnapshotKeepWhatALaterStateNeeds(t *testing.T) {
+	const consumed = 100
+	f, kept := newFollower(t), new(Files)
+	f.wantComplete()
+	saved := f.m.Image()
+	for s := range saved.Stored() {
+		kept.Name(s.In)
+	}
+	for range consumed {
+		r := apply(t, f.m, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
+		apply(t, f.m, fsm.Command{Op: fsm.OpAck, Token: fsm.Token{Sort: fsm.Lease, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}})
+	}
+	kept.Reclaim(f.m.Image())
+	var from fsm.PlaceReader
+	for s := range saved.Stored() {
+		_, err := from.Check(&s.Placed)
+		if needed := s.ID.Message > consumed; needed && err != nil || !needed && err == nil && punches(t) {
+			t.Fatalf("reading message %s returns %v", s.ID, err)
+		}
+	}
+}
+
 // punches reports whether the file system of the tests can free a part of a file.
 func punches(t *testing.T) bool {
 	f := &file{path: t.TempDir() + "/file"}

@@ -39,13 +39,29 @@ func (in *Intake) Reclaim(index uint64) {
 	files := liveBytes(in.have)
 	in.kept.each(func(f *file) { files[f] = 0 })
 	for f := range files {
-		switch needed := in.needed[f]; {
-		case f.compacted.Load(): // Until the next snapshot, a restart reads the payloads that were copied from it.
-		case needed == nil:
-			in.store.remove(f.path)
-		default:
-			f.punchExcept(needed)
-		}
+		in.needed.freeRest(f)
+	}
+}
+
+// Reclaim frees the space of the payloads that these files have and a later state does not need. It
+// is for a node whose disk is too full for the snapshot that would release the files. The state must
+// not be older than the snapshot that refers to them.
+func (f *Files) Reclaim(later *fsm.Image) {
+	needed := make(neededBlocks)
+	for s := range later.Stored() {
+		needed.add(&s.Placed)
+	}
+	f.each(needed.freeRest)
+}
+
+// freeRest frees the blocks of a file that are not needed.
+func (n neededBlocks) freeRest(f *file) {
+	switch needed := n[f]; {
+	case f.compacted.Load(): // Until the next snapshot, a restart reads the payloads that were copied from it.
+	case needed == nil:
+		f.store.remove(f.path)
+	default:
+		f.punchExcept(needed)
 	}
 }
 

@@ -193,6 +193,9 @@ func (s *snapshotter) compact() error {
 	keepBytes, keepEntries := s.keep()
 	s.mu.Unlock()
 	if err := s.take(keepBytes, keepEntries); err != nil {
+		if s.disk.low.Load() {
+			s.reclaim()
+		}
 		return err
 	}
 	if waste != (backlog.Waste{}) || s.disk.low.Load() {
@@ -200,6 +203,16 @@ func (s *snapshotter) compact() error {
 	}
 	s.noteSnapshot(logBytes, payloads)
 	return nil
+}
+
+// reclaim frees the payloads that only the last snapshot still needs, so that the next one can fit.
+// It takes the files first, because a newer snapshot from the leader may be arriving.
+func (s *snapshotter) reclaim() {
+	kept := s.replica.backlog.Kept()
+	newest, err := s.store.Snapshots.List()
+	if now := s.replica.shared().Image(); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
+		kept.Reclaim(now)
+	}
 }
 
 func (s *snapshotter) copySparse(step backlog.Step) {

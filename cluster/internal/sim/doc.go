@@ -15,7 +15,7 @@
 //
 // These invariants keep virtual time moving and the verdicts sound:
 //
-//   - Only the goroutine that follows the schedule changes machines or calls synctest.Wait.
+//   - Only the current step of the schedule changes machines or calls synctest.Wait.
 //   - No goroutine sleeps while another waits for a mutex that it holds, because time stands still
 //     while any goroutine waits for a mutex.
 //   - A crashed process cannot reach the network, the disk of its successor or a client.

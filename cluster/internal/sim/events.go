@@ -4,6 +4,7 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -67,11 +68,13 @@ type observedLog struct {
 	writing gate
 }
 
-func (l *observedLog) IsMonotonic() bool { return true }
-
 func (l *observedLog) StoreLogs(entries []*raft.Log) error {
+	store := l.LogStore.StoreLogs
+	if l.process.machine.run.Bolt {
+		store = l.storeInBolt
+	}
 	l.writing.enter()
-	err := l.LogStore.StoreLogs(entries)
+	err := store(entries)
 	l.writing.leave()
 	if err != nil {
 		return err
@@ -84,6 +87,24 @@ func (l *observedLog) StoreLogs(entries []*raft.Log) error {
 			l.process.emit(eventTerm)
 		}
 	}
+	return nil
+}
+
+// storeInBolt takes the place of [disk], whose files Bolt does not use. Its writes are atomic.
+func (l *observedLog) storeInBolt(entries []*raft.Log) error {
+	p := l.process
+	if p.machine.conditions().noSpace {
+		return syscall.ENOSPC
+	}
+	p.emit(eventWrite)
+	p.awaitDisk()
+	if err := l.LogStore.StoreLogs(entries); err != nil || !p.alive() {
+		return err
+	}
+	for _, e := range entries {
+		p.machine.run.ledger.fsynced(p.machine.name, messagesIn(e.Data))
+	}
+	p.emit(eventFsync)
 	return nil
 }
 

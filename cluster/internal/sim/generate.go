@@ -25,7 +25,7 @@ func Generate(seed uint64) Schedule {
 		Producers: 1 + d.below(3), Consumers: d.below(3), Think: oneOf(d, 150*time.Millisecond, 400*time.Millisecond),
 		Payload: oneOf(d, 50, 500, 3000), FreeMiB: oneOf[uint64](d, 1500, 1<<20),
 	}
-	if d.oneIn(3) { // A backlog builds up in payload files.
+	if g.Bolt = d.oneIn(6); !g.Bolt && d.oneIn(3) { // A backlog builds up in payload files.
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
 		g.moments, g.faults = append(g.moments[:1], someOf(d, storageMoments)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}

@@ -62,8 +62,9 @@ type machine struct {
 	unsynced []*write // what the last process left in the page cache
 	last     *process // It may have ended.
 
-	current atomic.Pointer[process] // the one that clients can reach
-	faults  atomic.Pointer[conditions]
+	current    atomic.Pointer[process] // the one that clients can reach
+	faults     atomic.Pointer[conditions]
+	diskFailed atomic.Bool // since the last check
 }
 
 func (m *machine) conditions() conditions { return *m.faults.Load() }
@@ -72,6 +73,9 @@ func (m *machine) afflict(change func(*conditions)) {
 	c := m.conditions()
 	change(&c)
 	m.faults.Store(&c)
+	if c.noSpace || c.fsync > 0 {
+		m.diskFailed.Store(true)
+	}
 }
 
 // running returns the machine's process, or nil.
@@ -167,13 +171,14 @@ func (m *machine) start() {
 	}()
 }
 
-// judgeExit accepts only the errors after which the manual says to start the node again, and
-// that of a node that was removed on request.
+// judgeExit accepts three reasons: a requested removal, a snapshot that Raft can load only at
+// startup, and a faulty disk, if the error says to start the node again.
 func (m *machine) judgeExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
 	removed := errors.Is(err, cluster.ErrRemoved) && !retired && m.run.removalAsked(m)
-	if !removed && !strings.Contains(err.Error(), "start the node again") {
+	disk := m.diskFailed.Load() && strings.Contains(err.Error(), "start the node again")
+	if !removed && !disk && !errors.Is(err, storage.ErrStaleLog) {
 		m.run.violate(ruleRestart, "%s %s: %v", m.name, what, err)
 	}
 }
@@ -188,6 +193,9 @@ func (p *process) config() cluster.Config {
 	}
 	if r.checks > 0 {
 		c.Expect = maxMachines // A new node must not bootstrap a cluster of its own.
+	}
+	if r.Bolt {
+		c.LogStore = storage.Bolt
 	}
 	if r.Spill > 0 {
 		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // Payloads get an eighth.

@@ -37,6 +37,7 @@ func (r *run) settle() bool {
 	var names []string
 	for _, m := range r.where(func(*machine) bool { return true }) {
 		m.become(voter)
+		m.diskFailed.Store(false)
 		names = append(names, m.name)
 	}
 	r.ledger.caughtUp(names)
@@ -61,7 +62,7 @@ func checkWithout(m *machine, _ Step) {
 
 // finish ends a run. Every message must be delivered, and every key must have kept its id.
 func (r *run) finish() {
-	if r.failure.Load() != nil || !r.settle() {
+	if !r.settle() {
 		return
 	}
 	auditor := &client{run: r}
@@ -192,11 +193,14 @@ func (r *run) watchHealth(tick func()) {
 }
 
 func (r *run) checkHealth(leader *process, stuck []cluster.Status) {
-	o := leader.Overview(context.Background())
-	stuck = slices.DeleteFunc(stuck, func(s cluster.Status) bool {
-		return !slices.ContainsFunc(o.Members, func(m cluster.Member) bool { return m.Instance == s.InstanceID && m.Role == cluster.RoleVoter })
-	})
-	if o.SeenBy == leader.machine.name && o.Well > o.Voters-len(stuck) {
+	o, mayBeHealthy := leader.Overview(context.Background()), 0
+	for _, m := range o.Members {
+		isStuck := slices.ContainsFunc(stuck, func(s cluster.Status) bool { return s.InstanceID == m.Instance })
+		if m.Role == cluster.RoleLeader || m.Role == cluster.RoleVoter && m.Reachable && !isStuck {
+			mayBeHealthy++
+		}
+	}
+	if o.SeenBy == leader.machine.name && o.Leader == o.SeenBy && o.Well > mayBeHealthy {
 		r.violate(ruleHealth, "%s has been stuck for %v, but the leader counts %d of %d voters as healthy", stuck[0].NodeID, stuckTime, o.Well, o.Voters)
 	}
 }

@@ -29,7 +29,7 @@ const (
 	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
 	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and does not give up for good.
 	ruleCrash    rule = "crash"    // No node panics.
-	ruleHang     rule = "hang"     // Virtual time passes.
+	ruleHang     rule = "hang"     // Virtual time passes, and every step ends.
 	ruleSchedule rule = "schedule" // The run can do what its schedule says.
 )
 
@@ -65,7 +65,7 @@ type run struct {
 	failure   atomic.Pointer[violation]
 	failed    chan struct{}
 
-	// Only the goroutine that follows the schedule uses these.
+	// Only the current step uses these.
 	clients *clients
 	it      *machine // the subject of the latest step
 	small   *machine // has a small disk
@@ -99,19 +99,37 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 	}
 	begun := time.Now()
 	go r.watchHealth(tick)
-	r.check()
+	r.take(Step{Verb: "check"}, r.check)
 	for _, step := range s.Steps {
-		if r.failure.Load() == nil {
-			r.log.Info(step.String())
-			verbs[step.Verb].take(r, step)
-		}
+		r.take(step, func() { verbs[step.Verb].take(r, step) })
 	}
-	r.finish()
+	r.take(Step{Verb: "the final check"}, r.finish)
 	if v := r.failure.Load(); v != nil {
 		r.report.Rule, r.report.Violation = string(v.rule), v.text
 	}
 	r.report.Simulated, r.report.Acknowledged = time.Since(begun), r.ledger.acknowledgedCount()
 	return r.report
+}
+
+// maxStepTime is how much longer than its duration a step may take.
+const maxStepTime = 10 * time.Minute
+
+// take takes a step, unless a rule is broken already. It does not wait forever for a node.
+func (r *run) take(step Step, do func()) {
+	if r.failure.Load() != nil {
+		return
+	}
+	r.log.Info(step.String())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		do()
+	}()
+	select {
+	case <-done:
+	case <-time.After(maxStepTime + max(step.Duration, 0)):
+		r.violate(ruleHang, "%q has not ended after %v", step, maxStepTime)
+	}
 }
 
 // violate records the first broken rule, which ends the run.

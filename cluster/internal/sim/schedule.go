@@ -37,6 +37,7 @@ type Setup struct {
 	Think     time.Duration // the longest pause between two requests of a client
 	Payload   int           // the largest size, in bytes
 	Spill     int64         // how many bytes of payloads a node keeps in memory; 0 means all
+	Bolt      bool          // The log is in Bolt instead of the WAL.
 	FreeMiB   uint64        // on each disk. Below 2,048, a leader keeps no extra log for a node that is away.
 }
 
@@ -54,6 +55,7 @@ func (s *Setup) flags() *flag.FlagSet {
 	f.IntVar(&s.Payload, "payload", 200, "")
 	f.Int64Var(&s.Spill, "spill", 0, "")
 	f.Uint64Var(&s.FreeMiB, "free-mib", 1<<20, "")
+	f.BoolVar(&s.Bolt, "bolt", false, "")
 	return f
 }
 
@@ -80,8 +82,8 @@ func (s Step) String() string {
 // String returns the text that [Parse] reads.
 func (s Schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -think %v -payload %d -spill %d -free-mib %d\n",
-		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Think, s.Payload, s.Spill, s.FreeMiB)
+	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -think %v -payload %d -spill %d -free-mib %d -bolt=%v\n",
+		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Think, s.Payload, s.Spill, s.FreeMiB, s.Bolt)
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)
 	}

@@ -29,6 +29,7 @@ func shrinkDisk(m *machine, _ Step) {
 	}
 	if m.start(); m.running() != nil && storage.DiskTaken(m.dir) < smallDiskBytes/2 {
 		r.small = m
+		m.diskFailed.Store(true)
 		m.crash(false)
 		m.start()
 		r.report.Events["small-disk"]++

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // Overview is a cluster as one of its nodes sees it.
@@ -82,9 +83,46 @@ func (n *Node) Overview(ctx context.Context) Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	if a := n.askLeaderOnce(ctx, adminRequest{Op: adminOverview}); a.Overview != nil {
+		n.addProgress(ctx, a.Overview)
 		return *a.Overview
 	}
 	return n.ownView()
+}
+
+// addProgress completes the overview of a leader whose release cannot tell that a member is stuck.
+// That matters most during the upgrade, when the operator is about to stop the next node.
+func (n *Node) addProgress(ctx context.Context, o *Overview) {
+	if l := n.mesh.leaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
+		return
+	}
+	n.mesh.refreshLagging(ctx)
+	for i := range o.Members {
+		m := &o.Members[i]
+		seen := n.member(member.IDOf(m.Name, m.Instance))
+		m.Behind, m.BehindDetail = seen.Behind, seen.BehindDetail
+	}
+	o.countVoters(o.Healthy)
+}
+
+// reportsProgress is the log version of the first release whose overview has [Member.Behind].
+const reportsProgress fsm.Version = 28
+
+// countVoters derives the cluster's health from its members, and from whether a leader serves.
+func (o *Overview) countVoters(led bool) {
+	o.Voters, o.Well, o.MayFail = 0, 0, 0
+	for _, m := range o.Members {
+		if m.Role != RoleVoter && m.Role != RoleLeader {
+			continue
+		}
+		o.Voters++
+		if m.Reachable && m.LagEntries <= maxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
+			o.Well++
+		}
+	}
+	quorum := o.Voters/2 + 1
+	if o.Healthy = led && o.Well >= quorum; o.Healthy {
+		o.MayFail = o.Well - quorum
+	}
 }
 
 // ownView is the cluster as this node sees it.
@@ -102,12 +140,6 @@ func (n *Node) ownView() Overview {
 		default:
 			m.Role = RoleVoter
 		}
-		if s.Suffrage == raft.Voter {
-			o.Voters++
-			if m.Reachable && m.LagEntries <= maxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
-				o.Well++
-			}
-		}
 		o.Members = append(o.Members, m)
 	}
 	o.Members = append(o.Members, n.joiners(o.Members)...)
@@ -115,11 +147,7 @@ func (n *Node) ownView() Overview {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Instance, b.Instance))
 	})
 	o.Warnings = n.warnings()
-	quorum := o.Voters/2 + 1
-	led := n.raft.serving() || n.mesh.leaderLink() != nil
-	if o.Healthy = led && o.Voters > 0 && o.Well >= quorum; o.Healthy {
-		o.MayFail = o.Well - quorum
-	}
+	o.countVoters(n.raft.serving() || n.mesh.leaderLink() != nil)
 	return o
 }
 
@@ -161,7 +189,7 @@ func (n *Node) member(id member.ID) Member {
 	v, known := n.mesh.view(id)
 	if id == n.self {
 		v, known, m.LastContactMs = peerView{peerStatus: n.peerStatus()}, true, 0
-		v.behind = judgeProgress(&v.peerStatus, n.progress.due(time.Now()))
+		v.behind = judgeProgress(&v.peerStatus, n.dueIndex(time.Now()))
 	} else if last := n.mesh.contact(id).heard; !last.IsZero() {
 		m.LastContactMs = time.Since(last).Milliseconds()
 	}

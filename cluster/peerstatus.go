@@ -127,7 +127,7 @@ type peerView struct {
 func (n *Node) onPeerStatus(id member.ID, v peerView) {
 	n.versions.follow(&v.peerStatus)
 	v.differs = n.compareHashes(id, v.Hashes)
-	v.behind = judgeProgress(&v.peerStatus, n.progress.due(v.at))
+	v.behind = judgeProgress(&v.peerStatus, n.dueIndex(v.at))
 	n.mesh.setView(id, v)
 	n.capacity.update()
 	n.checker.checkLeader(id, &v.peerStatus)

@@ -1,9 +1,11 @@
 package cluster
 
 import (
-	"fmt"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -30,7 +32,7 @@ func (p *progress) record(now time.Time, applied uint64) {
 	p.samples = append(slices.Delete(p.samples, 0, max(p.overdue(now)-1, 0)), progressSample{now, applied})
 }
 
-// due returns the index that a healthy member has applied by now.
+// due returns the newest sample that is older than maxDelay, or 0.
 func (p *progress) due(now time.Time) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,6 +48,12 @@ func (p *progress) overdue(now time.Time) (n int) {
 		n++
 	}
 	return n
+}
+
+// dueIndex returns the index that a healthy member has applied by now. A node that has just started
+// has no old samples, but knows that the entries which it started with are not new.
+func (n *Node) dueIndex(now time.Time) uint64 {
+	return max(n.progress.due(now), min(n.store.LastIndexAtOpen(), n.replica.index.Load()))
 }
 
 // trackProgress samples the leader's applied index, or this node's if that is higher.
@@ -81,13 +89,22 @@ func (n *Node) ownObstacle() obstacle {
 	case n.leader.diskStalled.Load():
 		return obstacle{reasonDiskStalled, "its disk does not respond"}
 	case snapshot.Err != nil:
-		return obstacle{reasonSnapshotFailed, fmt.Sprintf("it cannot install the leader's snapshot: %v", snapshot.Err)}
+		return obstacle{reasonSnapshotFailed, "it cannot install the leader's snapshot: " + briefly(snapshot.Err)}
 	case snapshot.Installing:
 		return obstacle{reasonInstalling, "it is installing the leader's snapshot"}
 	case write != nil:
-		return obstacle{reasonLogWriteFailed, fmt.Sprintf("it cannot write to its log: %v", write)}
+		return obstacle{reasonLogWriteFailed, "it cannot write to its log: " + briefly(write)}
 	}
 	return obstacle{}
+}
+
+// briefly returns one line, and no file name if the cause is a system error. The log has the rest.
+func briefly(err error) string {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno.Error()
+	}
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
 }
 
 // judgeProgress returns why a member has not applied the entry that is due. A stalled disk counts
@@ -101,7 +118,7 @@ func judgeProgress(v *peerStatus, due uint64) obstacle {
 	case v.Commit >= due:
 		return obstacle{reasonApplying, "it is still applying entries that it has stored"}
 	}
-	return obstacle{reasonNotReceived, fmt.Sprintf("it lacks entries that were committed more than %v ago", maxDelay)}
+	return obstacle{reasonNotReceived, "it has not received entries that are committed"}
 }
 
 // lags reports whether a member is too far behind to count as healthy, in entries or in time.

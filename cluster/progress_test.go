@@ -1,8 +1,12 @@
 package cluster
 
 import (
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 func TestAnEntryIsDueFiveSecondsAfterTheLeaderAppliedIt(t *testing.T) {
@@ -39,4 +43,48 @@ func TestAMemberThatIsBehindHasAReason(t *testing.T) {
 			t.Errorf("%s: got %+v, want %q", name, got, c.want)
 		}
 	}
+}
+
+// TestAStuckFollowerIsKnownAtOnce covers two observers without samples of their own: a leader that
+// has just started, and one of an earlier release.
+func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
+	t.Parallel()
+	log := new(refusingLog)
+	c := newCluster(t, 3, func(name string, cfg *Config) {
+		if cfg.tuning.version = reportsProgress - 1; name == "c" {
+			cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
+				log.LogStore = s
+				return log
+			}
+		}
+	})
+	lead(t, c, "a")
+	c.settled()
+	log.full.Store(true)
+	makeQueue(t, c.nodes["a"], "q")
+	c.stop("a")
+	c.stop("b")
+	c.start("a")
+	c.start("b")
+	leader := c.leader("c")
+	follower := c.others("c", name(leader))[0]
+	await.Until(t, "both have applied the log and heard from c", func() bool {
+		_, leaderKnows := leader.mesh.view(c.nodes["c"].self)
+		_, followerKnows := follower.mesh.view(c.nodes["c"].self)
+		return leaderKnows && followerKnows && follower.Ready() == nil
+	})
+	for _, n := range []*Node{leader, follower} {
+		if due, applied := n.dueIndex(time.Time{}), c.nodes["c"].replica.index.Load(); due <= applied {
+			t.Errorf("without samples, entry %d is due at %s, which c has applied", due, name(n))
+		}
+	}
+	await.Until(t, "the follower completes an old leader's overview", func() bool {
+		o := leader.ownView()
+		for i := range o.Members {
+			o.Members[i].Behind, o.Members[i].BehindDetail = "", ""
+		}
+		o.countVoters(true)
+		follower.addProgress(t.Context(), &o)
+		return o.Well == 2 && o.MayFail == 0 && o.Members[2].BehindDetail == "it cannot write to its log: "+syscall.ENOSPC.Error()
+	})
 }

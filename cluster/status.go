@@ -100,16 +100,16 @@ func (n *Node) Ready() error {
 		return errNotReached
 	}
 	v, ok := n.mesh.view(leader)
-	switch applied := n.replica.index.Load(); {
-	case !ok:
+	if !ok {
 		return errNotReached
-	case applied >= v.Applied:
-		n.caughtUp.Store(true)
-	case !n.caughtUp.Load() || v.Applied-applied > maxLag:
-		return errBehind
 	}
-	own := peerStatus{Applied: n.replica.index.Load(), Commit: n.raft.commitIndex(), Obstacle: n.ownObstacle()}
-	if o := judgeProgress(&own, n.progress.due(time.Now())); o.Reason != "" {
+	own, due := peerStatus{Applied: n.replica.index.Load(), Commit: n.raft.commitIndex(), Obstacle: n.ownObstacle()}, n.dueIndex(time.Now())
+	if own.Applied >= v.Applied {
+		n.caughtUp.Store(true)
+	} else if !n.caughtUp.Load() || v.Applied-own.Applied > maxLag {
+		due = v.Applied
+	}
+	if o := judgeProgress(&own, due); o.Reason != "" {
 		return fmt.Errorf("%w: %s", errBehind, o.Detail)
 	}
 	if missing := n.replica.backlog.Health().MissingBytes; missing > 0 {

@@ -22,7 +22,7 @@ groups:
 
       - alert: SpoolraftNodeBehind
         # The reason may change while the node is stuck, so only the summary has it.
-        expr: max by (job, member) (spoolraft_member_behind and on (job, instance) spoolraft_raft_is_leader == 1)
+        expr: max by (job, member) (spoolraft_member_behind)
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -59,11 +59,8 @@ tests:
   - name: a follower stays behind while its reason changes
     interval: 1m
     input_series:
-      - {series: 'spoolraft_raft_is_leader{job="spoolraft", instance="a"}', values: 1x5}
-      - {series: 'spoolraft_raft_is_leader{job="spoolraft", instance="b"}', values: 0x5}
       - {series: 'spoolraft_member_behind{job="spoolraft", instance="a", member="c", reason="installing_snapshot"}', values: 1 1 stale}
       - {series: 'spoolraft_member_behind{job="spoolraft", instance="a", member="c", reason="snapshot_failed"}', values: _ _ 1 1 stale}
-      - {series: 'spoolraft_member_behind{job="spoolraft", instance="b", member="b", reason="applying"}', values: 1x5}
     alert_rule_test:
       - {eval_time: 1m, alertname: SpoolraftNodeBehind}
       - eval_time: 3m

@@ -9,7 +9,7 @@ from conftest import Spool, until
 from spoolraft import Message
 
 FORKING = """
-import multiprocessing, os, signal, sys, time
+import asyncio, multiprocessing, os, signal, sys, time
 import spoolraft
 
 fork = multiprocessing.get_context("fork")
@@ -31,14 +31,20 @@ def handler(delivery):
         sys.exit()
     os.waitpid(pid, 0)
 
-spoolraft.Worker(spoolraft.Client(), "q", handler).run()
+worker = spoolraft.Worker(spoolraft.Client(), "q", handler)
+if sys.argv[1] == "worker":
+    worker.run()
+else:
+    signal.signal(signal.SIGTERM, lambda *_: worker.stop())  # as a web server has its own
+    asyncio.run(worker.run_async())
 """
 
 
-def test_a_handler_can_use_multiprocessing(spool: Spool) -> None:
+@pytest.mark.parametrize("signals_go_to", ["worker", "host"])
+def test_a_handler_can_use_multiprocessing(spool: Spool, signals_go_to: str) -> None:
     spool.client.update_queue("q", maxRetries=0)
     spool.client.send_batch("q", [Message("order")] * 3)
-    with spool.program(FORKING):
+    with spool.program(FORKING, signals_go_to):
         until(lambda: spool.stats()["ackedTotal"] + spool.stats()["failed"] == 3)
     assert spool.messages() == []
 

@@ -9,6 +9,9 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+_STOP_SIGNALS = [signal.Signals[name] for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
+
+_workers: set[object] = set()  # that are running, in any thread
 _replaced: dict[int, Any] = {}  # the previous handlers of the signals that a worker now handles
 _forking = threading.local()
 
@@ -34,9 +37,19 @@ def handling_stop_signals(on_signal: Callable[[int], None]) -> Iterator[None]:
         _replaced.clear()
 
 
+@contextlib.contextmanager
+def resetting_in_children(worker: object) -> Iterator[None]:
+    """Keeps the handlers of a host, such as uvicorn, from the children that are forked while a worker runs."""
+    _workers.add(worker)
+    try:
+        yield
+    finally:
+        _workers.discard(worker)
+
+
 def _before_fork() -> None:
     """Blocks the signals, because a child would lose one that arrives before it has the default handlers."""
-    numbers = set(_replaced)
+    _forking.numbers = numbers = set(_STOP_SIGNALS if _workers or _replaced else ())
     _forking.blocked = numbers - signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 
 
@@ -45,12 +58,13 @@ def _unblock() -> None:
 
 
 def _in_child() -> None:
-    """Restores the defaults. With the worker's handler, a child would ignore multiprocessing's `terminate`."""
-    for number, previous in _replaced.items():
-        if number == signal.SIGINT:  # a shell has its background jobs ignore this signal
-            signal.signal(number, previous if previous == signal.SIG_IGN else signal.default_int_handler)
+    """Restores the defaults. With its parent's handler, a child would ignore multiprocessing's `terminate`."""
+    for number in _forking.numbers:
+        if number != signal.SIGTERM and _replaced.get(number, signal.getsignal(number)) == signal.SIG_IGN:
+            signal.signal(number, signal.SIG_IGN)  # as nohup or a shell's background job asks
         else:
-            signal.signal(number, signal.SIG_DFL)
+            signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
+    _workers.clear()
     _replaced.clear()
     _unblock()
 

@@ -25,7 +25,7 @@ from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds, whole_seconds
 from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS, Call, Runner
-from ._signals import handling_stop_signals
+from ._signals import handling_stop_signals, resetting_in_children
 from ._transport import TICK, History, Pace, sleep_until
 
 POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message
@@ -149,7 +149,7 @@ class Worker:
             raise RuntimeError("the worker is already running; raise its concurrency or create another")
         for _ in range(self._concurrency):
             self._idle.put(Runner(loop))
-        self._start("receive", self._receive)
+        self._start("receive", resetting_in_children(self)(self._receive))
 
     def _start(self, name: str, target: Callable[[], None]) -> None:
         """Starts a thread that `run` waits for."""

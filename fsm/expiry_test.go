@@ -102,14 +102,15 @@ func TestDeadLetterExpiredNeedsItsQueueAndVersion(t *testing.T) {
 
 func TestARestartOfRetentionCoversTheGroup(t *testing.T) {
 	byJob := job("j", fsm.ActionRecover, fsm.StateFailed, "")
+	byJob.RestartRetention = true
 	for version, want := range map[fsm.Version]string{fsm.DeliveryOptions: "a1", fsm.ExpiryOptions: "a1 a2 a3"} {
-		for _, c := range []fsm.Command{byJob, {Op: fsm.OpRecover}} {
+		for _, c := range []fsm.Command{byJob, {Op: fsm.OpRecover, RestartRetention: true}, {Op: fsm.OpRecover, DelaySeconds: 10}} {
 			r := newDeliveryRig(t, func(s *fsm.Settings) { s.RetentionSeconds = 60 })
 			r.ok(fsm.AdoptRules(version, false))
 			r.sendGrouped("a1 a2 b1 a3")
 			r.ok(withLease(fsm.OpFail, r.ok(recv("q"))))
 			r.pass(55)
-			c.Token, c.RestartRetention = handleOf(r.first("q")), true
+			c.Token = handleOf(r.first("q"))
 			r.ok(c)
 			r.lead()
 			r.pass(59)

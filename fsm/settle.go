@@ -59,9 +59,9 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 	case x.state != StateFailed:
 		return Result{Code: CodeNotFailed}
 	default:
-		visibleAtMs := m.nowMs + int64(c.DelaySeconds)*1000
-		q.recover(number, x, visibleAtMs, c.DelaySeconds > 0 || c.RestartRetention)
-		if c.RestartRetention {
+		visibleAtMs, restart := m.nowMs+int64(c.DelaySeconds)*1000, c.DelaySeconds > 0 || c.RestartRetention
+		q.recover(number, x, visibleAtMs, restart)
+		if restart {
 			q.restartSuccessors(x.group, number, visibleAtMs, m.nowMs, nil)
 		}
 	}

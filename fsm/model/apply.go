@@ -470,7 +470,7 @@ func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartReten
 	if restartRetention {
 		msg.keptFromMs = msg.visibleAtMs
 	}
-	if !restartRetention || m.rules < 28 {
+	if !restartRetention && delaySeconds == 0 || m.rules < 28 {
 		return
 	}
 	for _, later := range q.successors(msg) {

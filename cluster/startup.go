@@ -32,7 +32,7 @@ func (n *Node) open() error {
 	}
 	n.transport = peer.NewTransport(peer.TransportConfig{
 		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftLogger(n.log).Named("transport"), Stop: n.life.tasks.stop,
-		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, Snapshot: n.appliedSnapshot, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
+		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
 	})

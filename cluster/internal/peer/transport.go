@@ -35,6 +35,8 @@ type TransportConfig struct {
 	Snapshot func() (index, term uint64)
 	// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state.
 	AcceptsSnapshot func() bool
+	// NeedsSnapshot reports whether a member that rejects entries should get the snapshot instead.
+	NeedsSnapshot func(member.ID) bool
 	// MayOutline reports whether a member may be sent a snapshot without its payloads.
 	MayOutline func(member.ID) bool
 	// AwaitFsync returns once the whole local log is fsynced.
@@ -93,7 +95,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 		n := fitting(rest)
 		part.Entries, rest = rest[:n], rest[n:]
 		*resp = raft.AppendEntriesResponse{}
-		if err := t.appendPart(id, to, part, resp); err != nil || !resp.Success || len(rest) == 0 {
+		err := t.appendPart(id, to, part, resp)
+		if err == nil && !resp.Success && t.config.NeedsSnapshot(member.ID(id)) {
+			resp.LastLog = 0 // Raft goes back to entry 1, finds that it is gone, and sends its snapshot.
+		}
+		if err != nil || !resp.Success || len(rest) == 0 {
 			return err
 		}
 		last := part.Entries[n-1]

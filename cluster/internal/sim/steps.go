@@ -223,8 +223,8 @@ func replace(m *machine, _ Step) {
 	}
 }
 
-// maxTransferTime is less than the shortest election timeout.
-const maxTransferTime = 700 * time.Millisecond
+// maxTransferTime is less than the shortest election timeout, apart from the network's delays.
+func (r *run) maxTransferTime() time.Duration { return 700*time.Millisecond + 20*r.Link }
 
 // transfer moves leadership to a machine. In a calm cluster that must succeed in one election.
 func (r *run) transfer(to *machine) {
@@ -237,7 +237,7 @@ func (r *run) transfer(to *machine) {
 			r.log.Info("transfer to "+to.name, "error", err)
 		})
 	default:
-		if _, err := p.Transfer(context.Background(), to.name); err != nil || time.Since(begun) > maxTransferTime {
+		if _, err := p.Transfer(context.Background(), to.name); err != nil || time.Since(begun) > r.maxTransferTime() {
 			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
 		}
 		r.calm = false // The other nodes need a moment to learn of it.

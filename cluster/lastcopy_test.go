@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -134,6 +133,7 @@ func TestABackupFindsAPayloadThatHasMoved(t *testing.T) {
 	}
 	flipPayload(t, n, 0)
 	moveAll(t, c.leader(), "q", "parked")
+	c.settled()
 	var data bytes.Buffer
 	if _, err := backup.WriteTo(&data); err != nil {
 		t.Fatal(err)
@@ -174,9 +174,7 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	}
 	c.stopAll()
 	full = c.start(name(full))
-	dir := filepath.Join(full.cfg.DataDir, storage.BacklogDir)
-	offer := func(index uint64, data []byte) (freed int64) {
-		before := storage.DiskTaken(dir)
+	offer := func(index uint64, data []byte) (freed int) {
 		sink, err := receivingStore{fullSnapshotStore{}, full.replica, full.store.Log}.Create(1, index, 1, raft.Configuration{}, 1, full.transport)
 		if err != nil {
 			t.Fatal(err)
@@ -187,16 +185,16 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 		if sink.Close() == nil {
 			t.Fatal("a full disk stored the snapshot")
 		}
-		return before - storage.DiskTaken(dir)
+		return unreadable(full)
 	}
 	if freed := offer(image.Header().Index, whole.Bytes()[:whole.Len()/2]); freed > 0 {
-		t.Errorf("half a snapshot freed %d bytes", freed)
+		t.Errorf("half a snapshot freed %d payloads", freed)
 	}
 	if freed := offer(1, whole.Bytes()); freed > 0 {
-		t.Errorf("a snapshot that is older than the state freed %d bytes", freed)
+		t.Errorf("a snapshot that is older than the state freed %d payloads", freed)
 	}
-	if freed := offer(image.Header().Index, whole.Bytes()); freed < int64(300*len(payloadOf(0))) {
-		t.Errorf("500 messages are gone, and %d bytes were freed", freed)
+	if freed := offer(image.Header().Index, whole.Bytes()); freed < 300 {
+		t.Errorf("500 messages are gone, and %d payloads were freed", freed)
 	}
 	var from fsm.PlaceReader
 	for s := range full.replica.shared().Image().Stored() {

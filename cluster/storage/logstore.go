@@ -260,8 +260,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	toEnd := maxIndex >= last
 	base := s.base.Load()
-	if toEnd && minIndex <= first && s.goesOn(base) {
-		return nil // raft would remove what was promised to a leader
+	// The WAL can still read removed entries of its last segment, so first must be checked too.
+	if toEnd && minIndex <= first && first <= base.Index && s.goesOn(base) {
+		return nil // Raft would remove entries that this node has acknowledged.
 	}
 	if toEnd {
 		if minIndex > first && s.applied != nil && minIndex <= s.applied() {

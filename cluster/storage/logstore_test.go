@@ -96,3 +96,23 @@ func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
 		t.Errorf("Raft gets %v, and adopts the configuration", err)
 	}
 }
+
+// TestAConflictRemovesALogThatBeginsAfterTheSnapshot: a nearly full disk keeps so little of the log.
+func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
+	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
+	dir, err := Open(&cfg, Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return false }}, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	if err := dir.Log.StoreLogs(walEntries(1, 5)); err != nil {
+		t.Fatal(err)
+	}
+	dir.Log.Replaced(&raft.SnapshotMeta{Index: 4, Term: 1})
+	if err := errors.Join(dir.Log.DeleteRange(1, 4), dir.Log.DeleteRange(5, 5)); err != nil {
+		t.Fatal(err)
+	}
+	if last, err := dir.Log.LastIndex(); last != 0 || err != nil {
+		t.Errorf("the log still ends with entry %d: %v", last, err)
+	}
+}

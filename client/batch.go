@@ -39,9 +39,6 @@ func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message
 				return nil, invalid(fmt.Errorf("the deduplication hash of message %d is not 32 hex digits", i+1))
 			}
 		}
-		if err := checkTraceparent(messages[i].Traceparent); err != nil {
-			return nil, invalid(fmt.Errorf("message %d: %w", i+1, err))
-		}
 		if messages[i].Handle {
 			q.Set("handle", "true")
 		}

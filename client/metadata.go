@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -45,21 +44,6 @@ func checkAttributes(attributes map[string]string) error {
 		if !utf8.ValidString(name) || !utf8.ValidString(value) {
 			return fmt.Errorf("the attribute %q is not valid UTF-8", name)
 		}
-	}
-	return nil
-}
-
-// traceparentPattern matches the trace ID and the span ID of version 00, or of a later version.
-var traceparentPattern = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-.*)?$`)
-
-// checkTraceparent rejects a trace context that the server would silently drop.
-func checkTraceparent(text string) error {
-	if text == "" {
-		return nil
-	}
-	parts := traceparentPattern.FindStringSubmatch(text)
-	if parts == nil || text[:2] == "ff" || text[:2] == "00" && parts[3] != "" || strings.Trim(parts[1], "0") == "" || strings.Trim(parts[2], "0") == "" {
-		return fmt.Errorf("the traceparent %q is not a W3C trace context", text)
 	}
 	return nil
 }

@@ -85,8 +85,6 @@ func TestUnusableOptionsAreRejected(t *testing.T) {
 		"blank group":         second(s.Send(ctx, "q", client.Message{Group: " "})),
 		"key and hash":        second(s.Send(ctx, "q", client.Message{Key: "k", KeyHash: "00112233445566778899aabbccddeeff"})),
 		"attribute in batch":  second(s.SendBatch(ctx, "q", []client.Message{{Attributes: map[string]string{"a": "\xff"}}})),
-		"trace":               second(s.Send(ctx, "q", client.Message{Traceparent: "00-abc"})),
-		"trace in batch":      second(s.SendBatch(ctx, "q", []client.Message{{Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-0000000000000000-01"}})),
 		"rate of a purge":     second(s.OpenJob(ctx, "q", client.Job{ID: "j", Action: client.DiscardAll, PerSecond: 1})),
 		"target of a purge":   second(s.OpenJob(ctx, "q", client.Job{ID: "j", Action: client.DiscardAll, To: "q"})),
 		"key without a spool": second(s.PutKey(ctx, client.Key{ID: client.KeyID(client.NewKey()), Name: "none", Scopes: []string{"read"}, Spools: []string{}})),

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -51,8 +50,8 @@ type Message struct {
 
 	// Traceparent is the context of the sender's trace as the W3C's header has it, which
 	// propagators of OpenTelemetry write. Receivers get it with the message. "": that which the
-	// Transport sets, if it is instrumented. A malformed one is an error, so pass a caller's header
-	// through a propagator first. Nodes of the first release refuse one in a batch.
+	// Transport sets, if it is instrumented. The server ignores a malformed one, as the W3C
+	// standard requires. Nodes of the first release refuse one in a batch.
 	Traceparent string
 
 	Delay  time.Duration // it stays invisible for so long; up to whole seconds
@@ -144,7 +143,7 @@ func (m *Message) call(path string) call {
 }
 
 func (c *Client) post(ctx context.Context, k call, m Message) (Sent, error) {
-	if err := cmp.Or(checkAttributes(m.Attributes), checkTraceparent(m.Traceparent)); err != nil {
+	if err := checkAttributes(m.Attributes); err != nil {
 		return Sent{}, invalid(err)
 	}
 	a, err := c.do(ctx, k)

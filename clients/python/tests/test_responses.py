@@ -97,11 +97,10 @@ def test_a_rejected_feature_is_used_again_once_it_is_listed(
         {"attributes": {"count": 1}},
         {"delay": -1},
         {"delay": float("nan")},
-        {"traceparent": "request-7"},
     ],
 )
 def test_an_invalid_message_is_rejected(fields: dict[str, Any]) -> None:
-    with pytest.raises((TypeError, ValueError), match=r"payload|dedup_key|group|attribute|delay|traceparent"):
+    with pytest.raises((TypeError, ValueError), match=r"payload|dedup_key|group|attribute|delay"):
         Message(**{"payload": "a", **fields})
 
 

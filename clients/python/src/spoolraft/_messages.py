@@ -19,7 +19,6 @@ Json = dict[str, Any]
 MAX_REASON_BYTES = 256
 MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
 NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
-TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?")
 
 
 @dataclass(frozen=True)
@@ -42,10 +41,8 @@ class Message:
                 raise TypeError(f"{name} must be a str, not {type(value).__name__}")
             if value is not None and (not value.strip() or NOT_IN_KEYS.search(value)):
                 raise ValueError(f"{name} must be text without control characters and not empty, but is {value!r}")
-        if self.group and not self.group.isascii():
-            raise ValueError(f"group must be ASCII, but is {self.group!r}")
-        if self.traceparent and not TRACEPARENT.fullmatch(self.traceparent.strip(" ")):
-            raise ValueError(f"traceparent must be a W3C trace context, but is {self.traceparent!r}")
+            if value is not None and name != "dedup_key" and not value.isascii():
+                raise ValueError(f"{name} must be ASCII, but is {value!r}")
         for name, value in (self.attributes or {}).items():
             if not isinstance(name, str) or not isinstance(value, str):
                 raise TypeError(f"the attribute {name!r} must have a str as its name and as its value")

@@ -36,7 +36,7 @@ var bugs = []bug{
 	{"spent-key-granted-again", auditor, "invariant 7:", "receivekey.go", "m.receipts.has(q.receiptKey(key), nowMs)", disabled},
 	{"replay-of-an-ended-lease", auditor, "invariant 7:", "receivekey.go", "x.leaseOver(nowMs)", disabled},
 	{"receipt-ignores-the-operation", auditor, "invariant 8:", "receipts.go", "request := *c", "OLD; if BUG { request.Op = OpAck }"},
-	{"receipt-forgotten-early", auditor, "invariant 8:", "receipts.go", "nowMs < c.atMs+repeatWindowMs", "OLD && !(BUG && nowMs > c.atMs+60_000)"},
+	{"receipt-forgotten-early", auditor, "invariant 8:", "receipts.go", "m.receipts.has(key, m.nowMs) {\n\t\treturn Result{Code: CodeDuplicate, ID", "!(BUG && !m.receipts.has(key, m.nowMs+60_000)) && OLD"},
 	{"leased-message-dead-lettered", auditor, "invariant 9:", "deadletter.go", "first, ok := q.failures.Min()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"},
 	{"expired-message-overtakes", "TestAnExpiredMessageWaitsForItsPredecessors", "want", "deadletter.go", "x.failure() != FailedByExpiry", "BUG || OLD"},
 	{"expired-successor-never-moved", "TestExpiredMessagesAreDeadLetteredInEveryState", "received", "queue.go", "q.indexFailure(head, &successor)", unless},
@@ -52,8 +52,8 @@ var bugs = []bug{
 	{"restore-forgets-failed-heads", likeModel, "FailedGroups", "builder.go", "b.m.count(sp, q, q.counts())", "OLD; if BUG { q.groups.failed = 0 }"},
 	{"snapshot-without-receive-keys", likeModel, "hash", "image.go", "r.ReceiveKey, r.Position = lease.key, lease.position", unless},
 
-	{"changes-counted-before-adoption", released, "what a release wrote", "queue.go", "q.rules >= DeliveryOptions {\n\t\tq.changes++", "BUG || OLD"},
-	{"new-result-before-adoption", released, "what a release wrote", "settle.go", "m.rules >= DeliveryOptions {", "BUG || OLD"},
+	{"changes-counted-before-adoption", released, "is released and must not change", "queue.go", "q.rules >= DeliveryOptions {\n\t\tq.changes++", "BUG || OLD"},
+	{"new-result-before-adoption", released, "is released and must not change", "settle.go", "m.rules >= DeliveryOptions {", "BUG || OLD"},
 	{"options-before-adoption", "TestDeliveryOptionsWaitForAdoption", "code", "version.go", "c.options() != 0", disabled},
 	{"trace-hides-a-version", "TestNeedsIsTheMaximum", "needs version", "version.go", "v = max(v, TraceContexts)", "OLD; if BUG { return v }"},
 

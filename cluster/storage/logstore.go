@@ -277,6 +277,11 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	err = s.LogStore.DeleteRange(minIndex, maxIndex)
 	s.deletionsEnded.Add(1)
 	done()
+	if err != nil && toEnd {
+		// After a failed attempt, the WAL takes its last segment for sealed although the index is
+		// missing. A second attempt would list it that way, and make its entries unreadable.
+		s.fault.hold(DiskError{s.Path, true, err})
+	}
 	if err != nil {
 		return s.failed(err)
 	}

@@ -37,7 +37,7 @@ type Intake struct {
 	err           error    // the first failed write, after which nothing is written
 }
 
-// NewIntake returns an intake for a node whose state is have.
+// NewIntake returns an intake for a node whose state is have, which comes from [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
 	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks)}
 }

@@ -148,6 +148,37 @@ func TestTheFilesOfASnapshotKeepWhatALaterStateNeeds(t *testing.T) {
 	}
 }
 
+// interruptedMachine calls a function before each move.
+type interruptedMachine struct {
+	*fsm.Machine
+	beforeMove func()
+}
+
+func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
+	m.beforeMove()
+	m.Machine.Move(run, to, at)
+}
+
+// TestNoImageSeesHalfOfAFile: reclaiming by such an image would free the other half.
+func TestNoImageSeesHalfOfAFile(t *testing.T) {
+	s, moves := open(t), 0
+	m := interruptedMachine{leaderMachine(t), func() {
+		if moves++; s.moving.TryLock() {
+			t.Error("an image can be taken between two moves")
+			s.moving.Unlock()
+		}
+	}}
+	to := s.newPile(m)
+	for run := range s.Image(m).Oldest() {
+		if err := to.add(run); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := to.finish(); err != nil || moves < 2 {
+		t.Fatalf("%d moves: %v", moves, err)
+	}
+}
+
 // punches reports whether the file system of the tests can free a part of a file.
 func punches(t *testing.T) bool {
 	f := &file{path: t.TempDir() + "/file"}

@@ -90,9 +90,11 @@ func (p *pile) finish() error {
 	}
 	p.store.written.Add(p.bytes)
 	f := p.store.file(path, p.bytes)
+	p.store.moving.Lock()
 	for _, x := range p.runs {
 		p.m.Move(x.run, f, x.at)
 	}
+	p.store.moving.Unlock()
 	p.to, p.bytes, p.runs = nil, 0, nil
 	return nil
 }

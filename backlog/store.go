@@ -22,6 +22,7 @@ type Store struct {
 	most uint64
 
 	mu     sync.Mutex // held by who writes
+	moving sync.Mutex // held while a machine is told of a new file's payloads
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
 
@@ -60,6 +61,14 @@ func (s *Store) Close() {
 
 // Written is how many bytes of payloads this process has moved into files.
 func (s *Store) Written() int64 { return s.written.Load() }
+
+// Image returns an image of the machine that knows of all payloads in each file that it refers to.
+// Only such an image can tell which parts of a file are free.
+func (s *Store) Image(m Machine) *fsm.Image {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	return m.Image()
+}
 
 // Kept are the files that the newest snapshot refers to.
 func (s *Store) Kept() *Files { return s.kept.Load() }

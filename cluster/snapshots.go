@@ -210,7 +210,7 @@ func (s *snapshotter) compact() error {
 func (s *snapshotter) reclaim() {
 	kept := s.replica.backlog.Kept()
 	newest, err := s.store.Snapshots.List()
-	if now := s.replica.shared().Image(); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
+	if now := s.replica.backlog.Image(s.replica.shared()); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
 		kept.Reclaim(now)
 	}
 }

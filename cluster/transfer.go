@@ -101,7 +101,7 @@ func (s *receivingSink) ID() string {
 
 func (s *receivingSink) Write(b []byte) (int, error) {
 	if s.intake == nil {
-		have := s.store.replica.shared().Image()
+		have := s.store.replica.backlog.Image(s.store.replica.shared())
 		r, w := io.Pipe()
 		s.intake, s.pipe, s.done = s.store.replica.backlog.NewIntake(have), w, make(chan error, 1)
 		go func() {

@@ -44,7 +44,7 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	}
 	defer i.endTurn()
 	probe, ok := i.ask(raft.RPC{Command: i.withoutCovered(&raft.AppendEntriesRequest{
-		RPCHeader: s.RPCHeader, Term: s.Term, Leader: s.Leader,
+		RPCHeader: s.RPCHeader, Term: s.Term,
 		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
 	})})
 	if !ok {

@@ -176,7 +176,7 @@ func (m *machine) start() {
 func (m *machine) judgeExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
-	removed := errors.Is(err, cluster.ErrRemoved) && !retired && m.run.removalAsked(m)
+	removed := errors.Is(err, storage.ErrRemoved) && !retired && m.run.removalAsked(m)
 	disk := m.diskFailed.Load() && strings.Contains(err.Error(), "start the node again")
 	if !removed && !disk && !errors.Is(err, storage.ErrStaleLog) {
 		m.run.violate(ruleRestart, "%s %s: %v", m.name, what, err)

@@ -77,7 +77,7 @@ func commandDescendants(t *testing.T, s shellSite) {
 // commandStartsDaemon: a daemon, such as a shared SSH connection, outlives a command that succeeds.
 func commandStartsDaemon(t *testing.T, s shellSite) {
 	s.send("order")
-	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `setsid sh -c 'until [ -e go ]; do sleep 0.2; done; echo done now' 2> /dev/null &`)
+	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `setsid sh -c 'until [ -e go ] || [ ! -e "$PWD" ]; do sleep 0.2; done; echo done now' 2> /dev/null &`)
 	s.awaitIdle()
 	s.touch("go")
 	s.awaitLines("done ", 1)

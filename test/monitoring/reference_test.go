@@ -51,14 +51,17 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 }
 
 // TestMetricsReference compares the names, types and labels in the reference with those of a
-// node that uses every feature.
+// node that uses every feature, and of one whose peer is stuck.
 func TestMetricsReference(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
 	}
 	t.Parallel()
 	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t))
-	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})
+	testtool.Need(t, testtool.Mount)
+	stalled := parts.StartCluster(t, 3)
+	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": append(parts.URLs(nodes), stalled[0].URL)})
+	stallFollower(t, stalled, prometheus)
 	c := clientOf(t, nodes...)
 	_, err := c.UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxQueues: new(int64(100))})
 	must(t, err)

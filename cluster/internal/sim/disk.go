@@ -70,10 +70,13 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	if _, err := f.ReadAt(w.old, offset); err != nil && err != io.EOF {
 		return 0, err
 	}
-	f.disk.mu.Lock()
-	f.disk.unsynced = append(f.disk.unsynced, w)
-	f.disk.mu.Unlock()
-	return f.WritableFile.WriteAt(b, offset)
+	n, err := f.WritableFile.WriteAt(b, offset)
+	if err == nil { // Otherwise the node has erased what it wrote.
+		f.disk.mu.Lock()
+		f.disk.unsynced = append(f.disk.unsynced, w)
+		f.disk.mu.Unlock()
+	}
+	return n, err
 }
 
 func (f *file) Sync() error {

@@ -152,7 +152,8 @@ type observedFSM struct {
 const maxRestores = 200
 
 func (f *observedFSM) Apply(entry *raft.Log) any {
-	f.process.sleep(f.process.machine.conditions().apply)
+	c := f.process.machine.conditions()
+	f.process.sleep(c.apply, c.healed)
 	return f.ConfigurationStore.Apply(entry)
 }
 

@@ -49,6 +49,8 @@ type conditions struct {
 	clock        time.Duration // how far the wall clock is ahead
 	noSpace      bool          // Writes to the log fail.
 	looksFull    bool          // The file system reports no free space.
+
+	healed chan struct{} // closed when they end, which also ends the delays in progress
 }
 
 // machine has a data directory, on which one process after another runs a node.
@@ -68,6 +70,12 @@ type machine struct {
 }
 
 func (m *machine) conditions() conditions { return *m.faults.Load() }
+
+func (m *machine) heal() {
+	if ended := m.faults.Swap(&conditions{healed: make(chan struct{})}); ended != nil {
+		close(ended.healed)
+	}
+}
 
 func (m *machine) afflict(change func(*conditions)) {
 	c := m.conditions()
@@ -114,21 +122,23 @@ func (p *process) end(powerLoss bool) {
 	p.endOnce.Do(func() { close(p.ended) })
 }
 
-// sleep returns early if the process ends, so that nothing holds up its removal.
-func (p *process) sleep(d time.Duration) {
+// sleep returns early if the process ends, so that nothing holds up its removal, or if healed is closed.
+func (p *process) sleep(d time.Duration, healed <-chan struct{}) {
 	if d <= 0 {
 		return
 	}
 	select {
 	case <-time.After(d):
+	case <-healed:
 	case <-p.ended:
 	}
 }
 
 // awaitDisk takes as long as an fsync.
 func (p *process) awaitDisk() {
-	r := p.machine.run
-	p.sleep(r.Fsync/2 + r.dice.upTo(r.Fsync) + p.machine.conditions().fsync)
+	r, c := p.machine.run, p.machine.conditions()
+	p.sleep(c.fsync, c.healed)
+	p.sleep(r.Fsync/2+r.dice.upTo(r.Fsync), nil)
 }
 
 // Write implements io.Writer for the node's log, which ends with the process.

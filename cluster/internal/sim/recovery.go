@@ -148,6 +148,8 @@ func (r *run) converged() error {
 			r.violate(ruleStates, "%s and %s have different states at index %d", m.name, leader.machine.name, got.AppliedIndex)
 		case err != nil:
 			return fmt.Errorf("%s is not ready: %w", m.name, err)
+		case p != leader && got.State != "Follower": // After a failed transfer, a candidate accepts entries too.
+			return fmt.Errorf("%s is a %s", m.name, got.State)
 		case !slices.Equal(got.Voters, want.Voters):
 			return fmt.Errorf("the voters are %v for %s, but %v for the leader", got.Voters, m.name, want.Voters)
 		}

@@ -91,7 +91,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 	r.ledger = newLedger(r.violate)
 	for i := range maxMachines {
 		m := &machine{run: r, name: fmt.Sprintf("n%d", i+1)}
-		m.faults.Store(new(conditions))
+		m.heal()
 		if i < s.Voters {
 			m.wipe(joining)
 		}

@@ -163,7 +163,7 @@ func (r *run) cut(s Step) {
 func (r *run) heal() {
 	r.net.heal()
 	for _, m := range r.machines {
-		m.faults.Store(new(conditions))
+		m.heal()
 	}
 	for _, m := range r.machines {
 		m.start()

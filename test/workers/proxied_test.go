@@ -14,15 +14,21 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// proxy makes the site's workers use a proxy that passes each request to see, and returns
-// the count of their connections.
-func (s *site) proxy(see func(*http.Request)) *atomic.Int64 {
+// proxy makes the site's workers use a proxy that passes each request to see, and each response
+// to the observers. It returns the count of their connections.
+func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
 	node, err := url.Parse(s.nodes[0])
 	must(s.t, err)
 	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(node)
 			see(r.Out)
+		},
+		ModifyResponse: func(r *http.Response) error {
+			for _, observe := range observers {
+				observe(r)
+			}
+			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	})
@@ -42,18 +48,22 @@ func (s *site) proxy(see func(*http.Request)) *atomic.Int64 {
 // rejection cancels the handler, which frees the only slot.
 func invalidLease(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
-	var renewals atomic.Int64
+	const foreign = "from-another-cluster"
+	var rejections atomic.Int64
 	s.proxy(func(r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/renew") && len(s.out.lines("start ")) < 2 {
-			renewals.Add(1)
-			r.Header.Set("Spooler-Lease", "from-another-cluster")
+			r.Header.Set("Spooler-Lease", foreign)
+		}
+	}, func(r *http.Response) { // A renewal that times out has no response, and was not rejected.
+		if r.Request.Header.Get("Spooler-Lease") == foreign {
+			rejections.Add(1)
 		}
 	})
 	s.send("wait", "order")
 	worker := s.start()
 	s.awaitLines("done order", 1)
 	worker.stop()
-	if n := renewals.Load(); n > 2 { // one may have been repeated at a slow node
+	if n := rejections.Load(); n > 2 { // one may have been repeated at a slow node
 		t.Errorf("the handler outlasted %d rejected renewals", n)
 	}
 }

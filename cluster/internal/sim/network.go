@@ -57,10 +57,19 @@ func (n *network) reset(machine string) {
 	})
 }
 
+// heal ends all partitions and extra delays, also for the data in transit.
 func (n *network) heal() {
 	n.change(func() {
 		clear(n.cuts)
 		clear(n.extra)
+		latest := time.Now().Add(2 * n.delay)
+		for _, c := range n.conns {
+			for i := range c.incoming {
+				if c.incoming[i].arrives.After(latest) {
+					c.incoming[i].arrives = latest
+				}
+			}
+		}
 	})
 }
 

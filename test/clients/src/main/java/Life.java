@@ -51,18 +51,18 @@ public class Life {
     want("its message", sent.getHeaders().get("spooler-message-id"), again.getHeaders().get("spooler-message-id"));
     file.delete();
 
-    var received = messages.receiveWithHttpInfo(SPOOL, QUEUE, 5, null, null);
+    var received = messages.receiveWithHttpInfo(SPOOL, QUEUE, 5, null, null, null);
     want("the payload", true, Arrays.equals(payload, Files.readAllBytes(received.getData().toPath())));
     received.getData().delete();
     String lease = received.getHeaders().get("spooler-lease").get(0);
     messages.renew(SPOOL, lease, null);
     messages.ack(SPOOL, lease, null);
-    want("a receive from an empty queue", 204, messages.receiveWithHttpInfo(SPOOL, QUEUE, 0, null, null).getStatusCode());
+    want("a receive from an empty queue", 204, messages.receiveWithHttpInfo(SPOOL, QUEUE, 0, null, null, null).getStatusCode());
 
     SendAnswers answers = batches.sendBatch(SPOOL, QUEUE, new SendBatch().items(List.of(
         new SendItem().payload("one").dedupString("b"), new SendItem().payload("one").dedupString("b"), new SendItem().payloadBase64("AP8="))), null);
     want("a batch", List.of(201, 200, 201), answers.getItems().stream().map(SendAnswer::getStatus).toList());
-    Deliveries leased = batches.receiveBatch(SPOOL, QUEUE, 10, 5, null, null, null);
+    Deliveries leased = batches.receiveBatch(SPOOL, QUEUE, 10, 5, null, null, null, null);
     want("the payloads of a batch", List.of("one", "AP8="), leased.getItems().stream()
         .map(d -> d.getPayload() != null ? d.getPayload() : d.getPayloadBase64()).toList());
     SettleAnswers settled = batches.settleBatch(SPOOL, new SettleBatch().items(leased.getItems().stream()

@@ -213,6 +213,7 @@ func (s *snapshotter) reclaim() {
 	if now := s.replica.backlog.Image(s.replica.shared()); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
 		kept.Reclaim(now)
 	}
+	runtime.GC() // Raft leaves a failed snapshot's file open, so its space is freed only when it is collected.
 }
 
 func (s *snapshotter) copySparse(step backlog.Step) {

@@ -21,10 +21,10 @@ var testDirs = map[string]string{
 	"stalecopy": "cluster/internal/stalecopy", "peer": "cluster/internal/peer", "arch": "test/arch", "server": "cmd/spoolraft",
 }
 
-// TestCoverageTableIsTrue holds the table in docs/fault-coverage.md against
+// TestCoverageTableIsTrue holds the table in COVERAGE.md against
 // the code: what it names exists, and no line is without a name.
 func TestCoverageTableIsTrue(t *testing.T) {
-	text, err := os.ReadFile("../docs/fault-coverage.md")
+	text, err := os.ReadFile("COVERAGE.md")
 	if err != nil {
 		t.Fatal(err)
 	}

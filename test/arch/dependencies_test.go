@@ -12,17 +12,17 @@ import (
 )
 
 // TestDependenciesAreDocumented: each module that our code or our tests import
-// is in docs/dependencies.md, with the version that go.mod pins. Its reason
+// is in DEPENDENCIES.md, with the version that go.mod pins. Its reason
 // and its traps are what the next person needs before changing it.
 func TestDependenciesAreDocumented(t *testing.T) {
-	data, err := os.ReadFile("../../docs/dependencies.md")
+	data, err := os.ReadFile("../../DEPENDENCIES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	page := string(data)
 	for path, version := range directModules(t) {
 		if row := fmt.Sprintf("| `%s` | %s |", path, version); !strings.Contains(page, row) {
-			t.Errorf("docs/dependencies.md has no row that starts with %s", row)
+			t.Errorf("DEPENDENCIES.md has no row that starts with %s", row)
 		}
 	}
 }

@@ -23,20 +23,35 @@ var update = flag.Bool("update", false, "rewrite the reference pages")
 
 const regenerate = "go test ./cmd/spoolraft/internal/reference -update"
 
-// option is a row in a table of flags.
+// option is a flag as the pages show it.
 type option struct{ Name, Value, Default, Usage string }
 
 func (o option) Variable() string { return server.EnvName(o.Name) }
 
-// command is a section of the CLI reference.
+// command is a section of the CLI reference. It refers to earlier sections instead of repeating them.
 type command struct {
 	*cobra.Command
 	Description string
+	Continued   *command // the earlier command whose description ends with the same paragraph
 	Options     []option
-	Common      []option // described once, at the top of the page
+	Shared      []sharedOptions
+	Common      []option // the common flags that it takes, if that is an unusual selection
 }
 
-func (c command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
+// sharedOptions are flags that the section of an earlier command describes.
+type sharedOptions struct {
+	Owner   *command
+	Options []option
+}
+
+func (c *command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
+
+func (c *command) Path() string { return strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ") }
+
+// Examples omits the examples that have no flag, because the usage line shows as much.
+func (c *command) Examples() []string {
+	return slices.DeleteFunc(strings.Split(c.Example, "\n"), func(line string) bool { return !strings.Contains(line, " --") })
+}
 
 var (
 	flagName = regexp.MustCompile(`--[a-z][a-z-]*`)
@@ -57,20 +72,60 @@ func optionsOf(c *cobra.Command) (options []option) {
 	return options
 }
 
-// commandsBelow lists the subcommands depth first, without the parts that they share.
-func commandsBelow(parent *cobra.Command, common []option, exitCodes string) (all []command) {
+// cliPage is the content of the CLI reference.
+type cliPage struct {
+	Common     []option
+	ExitCodes  string
+	Commands   []*command
+	Standalone []*command // those that take no common flag
+}
+
+// addCommands adds a section for each subcommand, depth first.
+func (p *cliPage) addCommands(parent *cobra.Command) {
 	for _, sub := range parent.Commands() {
-		c := command{Command: sub, Description: strings.TrimSpace(strings.TrimSuffix(cmp.Or(sub.Long, sub.Short+"."), exitCodes))}
-		for _, o := range optionsOf(sub) {
-			if slices.Contains(common, o) {
-				c.Common = append(c.Common, o)
-			} else {
-				c.Options = append(c.Options, o)
+		c := &command{Command: sub, Description: strings.TrimSpace(strings.TrimSuffix(cmp.Or(sub.Long, sub.Short+"."), p.ExitCodes))}
+		if i := strings.LastIndex(c.Description, "\n\n"); i >= 0 {
+			c.Continued = p.find(func(earlier *command) bool { return strings.HasSuffix(earlier.Description, c.Description[i:]) })
+			if c.Continued != nil {
+				c.Description = c.Description[:i]
 			}
 		}
-		all = append(append(all, c), commandsBelow(sub, common, exitCodes)...)
+		p.addOptions(c)
+		p.Commands = append(p.Commands, c)
+		p.addCommands(sub)
 	}
-	return all
+}
+
+// addOptions sorts the flags of a command into its own, shared and common ones.
+func (p *cliPage) addOptions(c *command) {
+	for _, o := range optionsOf(c.Command) {
+		owner := p.find(func(earlier *command) bool { return slices.Contains(earlier.Options, o) })
+		i := slices.IndexFunc(c.Shared, func(s sharedOptions) bool { return s.Owner == owner })
+		switch {
+		case slices.Contains(p.Common, o):
+			c.Common = append(c.Common, o)
+		case owner == nil:
+			c.Options = append(c.Options, o)
+		case i < 0:
+			c.Shared = append(c.Shared, sharedOptions{owner, []option{o}})
+		default:
+			c.Shared[i].Options = append(c.Shared[i].Options, o)
+		}
+	}
+	if len(c.Common) == 0 && !c.HasSubCommands() {
+		p.Standalone = append(p.Standalone, c)
+	}
+	if !slices.ContainsFunc(p.Common, func(o option) bool { return o.Name != "spool" && !slices.Contains(c.Common, o) }) {
+		c.Common = nil
+	}
+}
+
+// find returns the first section that matches, or nil.
+func (p *cliPage) find(matches func(*command) bool) *command {
+	if i := slices.IndexFunc(p.Commands, matches); i >= 0 {
+		return p.Commands[i]
+	}
+	return nil
 }
 
 func TestPagesMatchTheCode(t *testing.T) {
@@ -82,10 +137,12 @@ func TestPagesMatchTheCode(t *testing.T) {
 		}
 		return optionsOf(c)
 	}
-	common := flagsOf("queue", "get") // has no flags of its own
-	exitCodes := root.Long[strings.Index(root.Long, "Exit codes:"):]
-	data := map[string]any{"Common": common, "ExitCodes": exitCodes, "Commands": commandsBelow(root, common, exitCodes), "Settings": flagsOf("serve")}
-	for _, page := range []string{"cli", "configuration"} {
+	commands := &cliPage{
+		Common:    flagsOf("queue", "get"), // has no flags of its own
+		ExitCodes: root.Long[strings.Index(root.Long, "Exit codes:"):],
+	}
+	commands.addCommands(root)
+	for page, data := range map[string]any{"cli": commands, "configuration": map[string]any{"Settings": flagsOf("serve")}} {
 		want := bytes.NewBufferString("<!-- Generated. To update: " + regenerate + " -->\n")
 		if err := template.Must(template.ParseFiles(page+".tmpl")).Execute(want, data); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,7 @@
 // Command compare measures three nodes of spoolraft and three nodes of NATS JetStream on this
 // Linux machine. It prints each result to standard error and tables of medians to standard output.
 //
-// Run it with `make compare`. docs/guides/comparing-with-nats.md describes the method.
+// Run it with `make compare`. docs/reference/benchmarks.md describes the method.
 package main
 
 import (

@@ -48,9 +48,10 @@ func (c *command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), "
 
 func (c *command) Path() string { return strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ") }
 
-// Examples omits the examples that have no flag, because the usage line shows as much.
-func (c *command) Examples() []string {
-	return slices.DeleteFunc(strings.Split(c.Example, "\n"), func(line string) bool { return !strings.Contains(line, " --") })
+// FirstExample returns the first example that passes a flag. The usage line shows as much as
+// an example without one.
+func (c *command) FirstExample() string {
+	return regexp.MustCompile(`(?m)^  ` + c.CommandPath() + `.* --(.*\\\n)*.*`).FindString(c.Example)
 }
 
 var (

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestGossipHearsOfANewAddress has a node crash and come back at once with other
-// ports, while the others still take it for alive.
+// A node crashes and immediately returns with other ports, while its peers still consider it
+// alive.
 func TestGossipHearsOfANewAddress(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string, started int64) Peer {
@@ -39,7 +39,7 @@ func TestGossipHearsOfANewAddress(t *testing.T) {
 	defer back.Close()
 	await.Until(t, "the others know the new address", known("127.0.0.1:2001"))
 	t.Logf("known after %v", time.Since(begun))
-	// An older word changes nothing any more; the latest one does.
+	// An older announcement is ignored, and the latest one takes effect.
 	for _, g := range []*Gossip{b, c} {
 		g.Heard(self("a", "127.0.0.1:1001", 1))
 	}
@@ -54,8 +54,7 @@ func TestGossipHearsOfANewAddress(t *testing.T) {
 	}
 }
 
-// TestConfirmedAddress: the process that speaks for a member is found, whichever start
-// had the last word before.
+// A confirmed address replaces the known one, regardless of which start announced itself last.
 func TestConfirmedAddress(t *testing.T) {
 	t.Parallel()
 	for name, d := range map[string]Service{
@@ -77,7 +76,8 @@ func TestConfirmedAddress(t *testing.T) {
 		is("a copy was started", clone)
 		d.Confirm(original)
 		is("the original speaks", original)
-		// As after a restart whose first words overtook the last ones of the process before.
+		// This happens if a restarted node's first messages overtake the last ones of its
+		// previous process.
 		d.Confirm(clone)
 		is("the later start speaks", clone)
 	}

@@ -2,8 +2,8 @@ package discovery
 
 import "golang.org/x/sys/unix"
 
-// isBridge reports whether a network interface is a bridge, as far as the system tells.
-// The files in /sys may be those of another network namespace.
+// isBridge reports whether the kernel identifies a network interface as a bridge. It avoids
+// /sys, whose files may belong to another network namespace.
 func isBridge(name string) bool {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

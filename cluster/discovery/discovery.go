@@ -1,6 +1,7 @@
-// Package discovery has nodes find each other: by gossip, or within a process. It is
-// advice: where a node was last, and what it says of itself. Who belongs to the cluster is
-// up to raft's configuration.
+// Package discovery lets nodes find each other, by gossip or within one process.
+//
+// Its results are only hints: a node's last known address, and what the node announces about
+// itself. The Raft configuration alone decides which nodes are members of the cluster.
 package discovery
 
 import (
@@ -10,50 +11,50 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Peer is what a node says of itself before anybody talks to it.
+// Peer is what a node announces about itself before any connection is made.
 type Peer struct {
 	NodeID     string
 	InstanceID string
-	ClusterID  string // "": none yet
-	HasState   bool   // it is, or was, in a cluster
+	ClusterID  string // empty until the node is in a cluster
+	HasState   bool   // whether the node is or was a member of a cluster
 	Expect     int
-	Address    string      // of its peer port
-	Started    int64       // grows with every start of the node, so that the newest word wins
-	Version    int         // of the peer protocol
-	Knows      fsm.Version // the last version of the log that it knows; 0: it told none
+	Address    string      // the address of the peer port
+	Started    int64       // grows with every start of the node, so that the newest announcement wins
+	Version    int         // the version of the peer protocol
+	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
 
-	Seed   bool   `json:"-"` // it is at an address that this node was told to join
-	gossip string // where it gossips, if it does
+	Seed   bool   `json:"-"` // whether the node is at one of this node's join addresses
+	gossip string // the node's gossip address, if it has one
 }
 
 func (p *Peer) ID() member.ID { return member.IDOf(p.NodeID, p.InstanceID) }
 
-// Foreign reports whether a node is of another cluster than that one; "" is a node
-// that has none yet, and takes nobody for a stranger.
+// Foreign reports whether the node belongs to a cluster other than the given one. It returns
+// false if either cluster id is empty.
 func (p *Peer) Foreign(cluster string) bool {
 	return cluster != "" && p.ClusterID != "" && p.ClusterID != cluster
 }
 
-// Service finds nodes and carries what they say of themselves. It decides
-// nothing: raft's configuration alone says who is in the cluster.
+// Service finds nodes and carries their announcements. It makes no decisions about membership.
 type Service interface {
 	// Start announces self.
 	Start(self Peer) error
-	// Update replaces what this node says of itself.
+	// Update replaces this node's announcement.
 	Update(self Peer)
-	// Peers returns the nodes that are there now, without this one.
+	// Peers returns the other nodes that are currently alive.
 	Peers() []Peer
-	// Heard tells what a node said of itself to this one, by another way than
-	// discovery's own. It may be older than what is known already.
+	// Heard records an announcement that arrived by some means other than discovery. It is
+	// ignored if a newer one is already known.
 	Heard(p Peer)
-	// Confirm tells where the process of a member is that speaks for it now. What was
-	// heard from another start of it, be it a later one, was a copy's, or is over.
+	// Confirm records the address of the process that currently acts as a member. It overrides
+	// announcements from any other start, even a later one, because those came from a copy of
+	// the node or from a process that has ended.
 	Confirm(p Peer)
-	// Forget drops what is known of a node that has left the cluster for good.
+	// Forget drops the record of a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)
-	// Address returns where a node was last known to be.
+	// Address returns a node's last known address.
 	Address(nodeID, instanceID string) (address string, ok bool)
-	// Close says goodbye and stops.
+	// Close announces that this node is leaving, and stops the service.
 	Close() error
 }
 
@@ -69,7 +70,7 @@ func NewHub() *Hub {
 	return &Hub{members: make(map[*hubMember]struct{}), last: make(map[member.ID]Peer)}
 }
 
-// Service returns what one node of the process uses.
+// Service returns a new service for one node of the process.
 func (h *Hub) Service() Service { return &hubMember{hub: h} }
 
 type hubMember struct {
@@ -118,7 +119,8 @@ func (m *hubMember) Peers() (peers []Peer) {
 	return peers
 }
 
-// Forget implements [Service]. The hub is shared, and goes with its process.
+// Forget implements [Service]. It does nothing, because the hub is shared and ends with its
+// process.
 func (m *hubMember) Forget(string, string) {}
 
 func (m *hubMember) Address(nodeID, instanceID string) (string, bool) {

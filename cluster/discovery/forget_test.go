@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestGossipForgetsWhoLeftForGood: one that still gossips is forgotten once it
-// stops to, and one that is gone at once.
+// A removed node that still gossips is forgotten once it stops. One that is already gone is
+// forgotten immediately.
 func TestGossipForgetsWhoLeftForGood(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string) Peer {

@@ -23,19 +23,19 @@ const (
 	peersFile   = "peers.json"
 )
 
-// GossipConfig says how a node finds others.
+// GossipConfig configures how a node finds other nodes.
 type GossipConfig struct {
 	Listen string   // host:port, both for TCP and UDP
 	Join   []string // host[:port] of some other nodes
 
-	// Keys are those that gossip is encrypted with, of 16, 24 or 32 bytes: the first
-	// for what this node says, all for what it hears. Asked for every few seconds.
-	// nil: not encrypted.
+	// Keys returns the encryption keys, each of 16, 24 or 32 bytes. The first key encrypts
+	// outgoing messages, and all keys decrypt incoming ones. Gossip calls it every few seconds.
+	// If Keys is nil, gossip is not encrypted.
 	Keys func() [][]byte
 }
 
-// Gossip is [Service] by memberlist. What it hears is advice: a node that it
-// calls dead costs a line in the log, and its last known address is kept.
+// Gossip implements [Service] with memberlist. If memberlist declares a node dead, Gossip only
+// logs that, and keeps the node's last known address.
 type Gossip struct {
 	cfg       GossipConfig
 	advertise string // host that peers should use, or ""
@@ -43,23 +43,25 @@ type Gossip struct {
 	log       *slog.Logger
 	around    surroundings
 
-	mu      sync.Mutex // memberlist calls with its locks held, so it must not be called with this one held
+	// mu must not be held during a call to memberlist, because memberlist holds its own locks
+	// while it calls back.
+	mu      sync.Mutex
 	list    *memberlist.Memberlist
 	self    Peer
-	alive   map[string]Peer // by memberlist's name, which is the raft id
+	alive   map[string]Peer // by memberlist's name, which is the Raft id
 	known   map[string]knownPeer
-	leaving map[string]bool // to be forgotten when they are not alive any more
-	seeds   map[string]bool // where the addresses to join lead
-	unsaved bool            // known has changed
+	leaving map[string]bool // nodes to forget once they are no longer alive
+	seeds   map[string]bool // the resolved join addresses
+	unsaved bool            // whether known has changed since it was saved
 	bound   string          // address of the gossip port
-	host    string          // at which others find this node
+	host    string          // the host at which other nodes reach this one
 	stop    chan struct{}
 	done    sync.WaitGroup
-	keyring *memberlist.Keyring // nil: gossip is not encrypted
+	keyring *memberlist.Keyring // nil if gossip is not encrypted
 }
 
-// knownPeer is kept on disk, so that a node finds the others again although the
-// nodes that it was told to join are gone.
+// knownPeer is saved on disk, so that a node can find its peers even if the nodes at its join
+// addresses are gone.
 type knownPeer struct {
 	Address string `json:"address"`
 	Gossip  string `json:"gossip,omitempty"`
@@ -77,7 +79,7 @@ func NewGossip(cfg GossipConfig, advertise, dir string, log *slog.Logger) *Gossi
 		seeds: make(map[string]bool), stop: make(chan struct{}),
 	}
 	if data, err := os.ReadFile(filepath.Join(dir, peersFile)); err == nil {
-		_ = json.Unmarshal(data, &g.known) // a hint that cannot be read is no hint
+		_ = json.Unmarshal(data, &g.known) // The file is only a hint, so an unreadable one is ignored.
 	}
 	return g
 }
@@ -93,8 +95,8 @@ func (g *Gossip) Start(self Peer) error {
 	c.Delegate = g
 	c.Events = g
 	c.Conflict = g
-	// Names are random in part and nobody else's, so that a node that is back with
-	// another address need not wait until the others have forgotten it.
+	// Names are partly random and therefore unique. A node that returns with a new address need
+	// not wait until the others have forgotten it.
 	c.DeadNodeReclaimTime = time.Millisecond
 	host, port, err := SplitAddress(g.cfg.Listen, DefaultPort)
 	if err != nil {
@@ -133,7 +135,7 @@ func (g *Gossip) Start(self Peer) error {
 	return nil
 }
 
-// Bound is the address of the gossip port.
+// Bound returns the address of the gossip port.
 func (g *Gossip) Bound() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -207,16 +209,16 @@ func (g *Gossip) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// NotifyConflict implements memberlist.ConflictDelegate. A node that is back with
-// another address is taken for a second one until gossip misses the first, which
-// takes many seconds; so long its word is heard here.
+// NotifyConflict implements memberlist.ConflictDelegate. If a node returns with a new address,
+// memberlist treats it as a second node until it declares the first one dead, which takes many
+// seconds. In the meantime, the node's announcements arrive here.
 func (g *Gossip) NotifyConflict(_, other *memberlist.Node) {
 	if p, ok := peerOf(other); ok {
 		g.learn(p, other.Address())
 	}
 }
 
-// peerOf is what a node says of itself by gossip.
+// peerOf decodes a node's announcement.
 func peerOf(n *memberlist.Node) (p Peer, ok bool) {
 	p, ok = decodePeer(n.Meta)
 	if !ok || string(p.ID()) != n.Name {
@@ -226,7 +228,7 @@ func peerOf(n *memberlist.Node) (p Peer, ok bool) {
 	return p, true
 }
 
-// WithHost fills in a host that is left out.
+// WithHost adds host to an address that has none.
 func WithHost(address, host string) string {
 	if h, port, err := net.SplitHostPort(address); err == nil && h == "" {
 		return net.JoinHostPort(host, port)
@@ -244,8 +246,8 @@ func (g *Gossip) Confirm(p Peer) {
 	}
 }
 
-// learn keeps where a peer is, unless something newer is known. Who is of another
-// cluster is not kept: to ask it again would tie the two together for good.
+// learn records a peer's address, unless a newer one is known. It drops a peer of another
+// cluster, because contacting that peer again would link the two gossip pools permanently.
 func (g *Gossip) learn(p Peer, gossip string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -259,7 +261,7 @@ func (g *Gossip) learn(p Peer, gossip string) {
 	}
 }
 
-// place notes where a peer is. The caller holds the lock.
+// place records a peer's address. The caller holds the lock.
 func (g *Gossip) place(p Peer, gossip string) {
 	id := string(p.ID())
 	old, k := g.known[id], knownPeer{p.Address, gossip, p.Started}
@@ -276,8 +278,7 @@ func (g *Gossip) place(p Peer, gossip string) {
 	}
 }
 
-// Forget implements [Service]. A node that still gossips is forgotten when it
-// stops to.
+// Forget implements [Service]. A node that is still alive is forgotten once it stops gossiping.
 func (g *Gossip) Forget(nodeID, instanceID string) {
 	id := string(member.IDOf(nodeID, instanceID))
 	g.mu.Lock()
@@ -298,8 +299,8 @@ func (g *Gossip) forget(id string) {
 	}
 }
 
-// forgetPredecessors drops the addresses of nodes whose place in the cluster this
-// one has taken. The caller holds the lock.
+// forgetPredecessors drops the addresses of the nodes that p has replaced. The caller holds the
+// lock.
 func (g *Gossip) forgetPredecessors(p Peer) {
 	if p.ClusterID == "" {
 		return
@@ -332,7 +333,7 @@ func (g *Gossip) heard(n *memberlist.Node, joined bool) {
 	}
 }
 
-// remember saves the known peers where they have changed.
+// remember saves the known peers if they have changed.
 func (g *Gossip) remember() {
 	g.mu.Lock()
 	unsaved := g.unsaved

@@ -27,8 +27,8 @@ func TestSplitAddress(t *testing.T) {
 	}
 }
 
-// TestGossipAnswersWhileItHears: memberlist tells of changes with its locks held,
-// so that asking it with ours held would block both for good.
+// memberlist holds its locks while it reports changes, so calling it with our lock held would
+// deadlock.
 func TestGossipAnswersWhileItHears(t *testing.T) {
 	t.Parallel()
 	self := somebody("a", func(p *Peer) { p.Address = ":7000" })
@@ -53,8 +53,8 @@ func TestGossipAnswersWhileItHears(t *testing.T) {
 	}
 }
 
-// TestGossipStopsBesideASilentNode closes while an address to join takes the call and
-// does not answer, as a machine that hangs or is cut off.
+// Close must return even if a join address accepts the connection and never responds, as a hung
+// machine does.
 func TestGossipStopsBesideASilentNode(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,7 +74,7 @@ func TestGossipStopsBesideASilentNode(t *testing.T) {
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		io.Copy(io.Discard, conn) // until the one that joins gives up
+		io.Copy(io.Discard, conn) // This returns when the joining node gives up.
 	}()
 	if err := g.Close(); err != nil {
 		t.Error(err)
@@ -86,7 +86,7 @@ func TestGossipStopsBesideASilentNode(t *testing.T) {
 	}
 }
 
-// TestGossipOutlivesMalformedMessages: each of these ended a process with memberlist v0.6.0.
+// Each of these messages crashed the process with memberlist v0.6.0.
 func TestGossipOutlivesMalformedMessages(t *testing.T) {
 	g := startGossip(t, t.TempDir(), somebody("a", nil))
 	defer g.Close()
@@ -94,7 +94,7 @@ func TestGossipOutlivesMalformedMessages(t *testing.T) {
 	if err := lzw.NewWriter(&nothing, lzw.LSB, 8).Close(); err != nil {
 		t.Fatal(err)
 	}
-	for name, message := range map[string]string{ // their type, and MessagePack
+	for name, message := range map[string]string{ // Each message is a type byte followed by MessagePack.
 		"nothing compressed": "\x09\x82\xa4Algo\x00\xa3Buf" + string([]byte{0xa0 | byte(nothing.Len())}) + nothing.String(),
 		"half a version":     "\x06\x82\xa5Nodes\x01\xa4Join\xc3" + "\x82\xa4Name\xa1b\xa3Vsn\xa1\x01",
 		"an endless text":    "\x08\x81\xaaUserMsgLen\xd3\x7f\xff\xff\xff\xff\xff\xff\xff",
@@ -106,7 +106,7 @@ func TestGossipOutlivesMalformedMessages(t *testing.T) {
 			}
 			defer conn.Close()
 			io.WriteString(conn, "\xf4\x09spoolraft"+message)
-			io.Copy(io.Discard, conn) // until it has done with it
+			io.Copy(io.Discard, conn) // This returns when the node has handled the message.
 		})
 	}
 }

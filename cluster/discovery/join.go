@@ -13,11 +13,11 @@ import (
 
 const (
 	rejoinInterval = 2 * time.Second
-	patientRounds  = 3 // of asking in vain, before a line in the log
+	patientRounds  = 3 // failed rounds before a warning is logged
 )
 
-// keepJoining asks the others until somebody is there, and again whenever nobody
-// is, since after a partition two halves would not find each other by gossip.
+// keepJoining periodically contacts the peers that are missing, and the join addresses while
+// this node is alone. Gossip by itself would not reconnect the two sides of a partition.
 func (g *Gossip) keepJoining() {
 	defer g.done.Done()
 	for alone := 0; ; alone++ {
@@ -35,7 +35,7 @@ func (g *Gossip) keepJoining() {
 		var err error
 		select {
 		case err = <-joined:
-		case <-g.stop: // a machine that is cut off answers nothing for ten seconds
+		case <-g.stop: // A join to an unreachable machine blocks for ten seconds.
 			return
 		}
 		if len(g.Peers()) > 0 {
@@ -52,14 +52,14 @@ func (g *Gossip) keepJoining() {
 	}
 }
 
-// locate notes where addresses to join lead, so that the nodes there are recognised.
+// locate resolves the join addresses, so that the nodes at them can be recognized as seeds.
 func (g *Gossip) locate(seeds []string) {
 	for _, s := range seeds {
 		host, port, err := SplitAddress(s, DefaultPort)
 		if err != nil {
 			continue
 		}
-		hosts, _ := net.LookupHost(host) // who has no address yet is asked for again while nobody is there
+		hosts, _ := net.LookupHost(host) // A name that does not resolve yet is retried while this node is alone.
 		g.mu.Lock()
 		for _, h := range hosts {
 			g.seeds[net.JoinHostPort(h, strconv.Itoa(port))] = true
@@ -68,20 +68,20 @@ func (g *Gossip) locate(seeds []string) {
 	}
 }
 
-// join asks each address by itself: one that answers, as this node's own does,
-// would hide what is wrong with the others.
+// join contacts each address separately. Otherwise one address that responds, such as this
+// node's own, would hide the errors of the others.
 func (g *Gossip) join(addresses []string) error {
 	var failed []error
 	for _, a := range addresses {
 		if _, err := g.list.Join([]string{a}); err != nil {
-			failed = append(failed, errors.Unwrap(err)) // it is a list, of one
+			failed = append(failed, errors.Unwrap(err)) // The error wraps a list of one error.
 		}
 	}
 	return errors.Join(failed...)
 }
 
-// renewKeys makes the ring that of these keys, in their order. A ring shifts its
-// keys while others read them, unless the last one is removed.
+// renewKeys makes the ring hold exactly these keys, in this order. It only ever removes the
+// last key, because removing any other shifts the slice under concurrent readers.
 func renewKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	if slices.EqualFunc(ring.GetKeys(), keys, bytes.Equal) {
 		return nil
@@ -104,8 +104,8 @@ func renewKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	return nil
 }
 
-// missing returns whom to ask: the known peers that are not there, and the addresses
-// to join while there is nobody but nodes of other clusters.
+// missing returns the addresses to contact. These are the known peers that are not alive, and
+// also the join addresses if no live peer can belong to this cluster.
 func (g *Gossip) missing() (ask, seeds []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

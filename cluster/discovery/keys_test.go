@@ -30,8 +30,7 @@ func TestRenewKeys(t *testing.T) {
 	}
 }
 
-// TestGossipWithOtherKeysIsNotHeard has three nodes gossip, of which one has
-// another key, until it is given that of the others.
+// One of three nodes has a different key. The others ignore it until it gets their key.
 func TestGossipWithOtherKeysIsNotHeard(t *testing.T) {
 	t.Parallel()
 	one, other := slices.Repeat([]byte{1}, 32), slices.Repeat([]byte{2}, 32)

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 )
 
-// gossipLogger gives memberlist a logger that ends in ours. A node that gossip
-// misses costs no more than a line, and bytes that are not gossip only one at
-// the lowest level, since anybody can send them.
+// gossipLogger returns a logger for memberlist that writes to l. Its warnings become info
+// lines, because a node that gossip misses is harmless. Its errors become debug lines, because
+// any host can cause them by sending malformed packets.
 func gossipLogger(l *slog.Logger) *log.Logger { return log.New(gossipWriter{l}, "", 0) }
 
 type gossipWriter struct{ log *slog.Logger }

@@ -9,20 +9,22 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 )
 
-const routeTimeout = 2 * time.Second // for names to be resolved
+const routeTimeout = 2 * time.Second // limits the resolution of names
 
-// surroundings are what a machine knows of its networks.
+// networkInfo describes a machine's networks.
 type surroundings struct {
-	// private is the address that memberlist announces by itself, "" where there is none,
-	// and whether it is a bridge's.
+	// private returns the address that memberlist announces by default, or "" if there is none,
+	// and whether that address belongs to a bridge.
 	private func() (address string, bridge bool)
-	// towards is the address from which the machine reaches another, nil where it can't.
+	// towards returns the source address from which the machine reaches another, or nil if
+	// there is no route.
 	towards func(address string, late time.Time) net.IP
 }
 
-// ownAddress is where the others find this machine, for nodes that were not told. That is
-// its private address. But one of a bridge between containers is the same on every machine:
-// then, or without any, it is the one from which the machine reaches those that it is to join.
+// ownAddress chooses the address to advertise if none is configured. It prefers the machine's
+// private address. A container bridge has the same address on every machine, however. If the
+// private address is a bridge's or there is none, ownAddress uses the source address of the
+// route to a join address.
 func (s surroundings) ownAddress(join []string) (string, error) {
 	private, bridge := s.private()
 	if private != "" && !bridge {
@@ -61,7 +63,7 @@ func privateAddress() (address string, bridge bool) {
 	return address, false
 }
 
-// addressTowards sends nothing: to connect a UDP socket is to look its route up.
+// addressTowards finds the route to an address by connecting a UDP socket, which sends nothing.
 func addressTowards(address string, late time.Time) net.IP {
 	d := net.Dialer{Deadline: late}
 	for _, network := range [...]string{"udp4", "udp6"} {

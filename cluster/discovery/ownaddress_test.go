@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// TestOwnAddress has machines in a public network, some with a private address or a bridge
-// between containers besides.
+// The machines are in a public network. Some also have a private address or a container bridge.
 func TestOwnAddress(t *testing.T) {
 	t.Parallel()
 	const (
@@ -50,7 +49,7 @@ func TestOwnAddress(t *testing.T) {
 	}
 }
 
-// TestGossipAnnouncesItsOwnAddress starts on all addresses of a machine with a bridge.
+// The node listens on all addresses of a machine that has a bridge.
 func TestGossipAnnouncesItsOwnAddress(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// startGossip runs discovery by itself.
+// startGossip starts discovery without a node.
 func startGossip(t *testing.T, dir string, self Peer, join ...string) *Gossip {
 	t.Helper()
 	g := NewGossip(GossipConfig{Listen: "127.0.0.1:0", Join: join}, "127.0.0.1", dir, slog.New(slog.DiscardHandler))
@@ -17,7 +17,7 @@ func startGossip(t *testing.T, dir string, self Peer, join ...string) *Gossip {
 	return g
 }
 
-// crash ends discovery without a goodbye.
+// crash stops discovery without announcing it.
 func crash(g *Gossip) {
 	close(g.stop)
 	g.done.Wait()
@@ -32,7 +32,7 @@ func somebody(id string, change func(*Peer)) Peer {
 	return p
 }
 
-// FuzzPeer: anybody can say anything by gossip.
+// Any host can send any bytes as an announcement.
 func FuzzPeer(f *testing.F) {
 	said, err := json.Marshal(somebody("a", nil))
 	if err != nil {

@@ -11,20 +11,20 @@ import (
 	"strings"
 )
 
-// ID is a node as raft knows it: "<node>/<instance>". Raft is given it as
-// the server's id and as its address. The instance is made with the data directory.
+// ID identifies a node as "<node>/<instance>". Raft uses it as both the server's id and its
+// address. The instance id is generated when the data directory is created.
 type ID string
 
 // IDOf returns the id of a node.
 func IDOf(node, instance string) ID { return ID(node + "/" + instance) }
 
-// Node is the name that the operator gave.
+// Node returns the name that the operator gave to the node.
 func (r ID) Node() string {
 	node, _, _ := strings.Cut(string(r), "/")
 	return node
 }
 
-// Instance is what tells two nodes of one name apart.
+// Instance returns the part that distinguishes two nodes with the same name.
 func (r ID) Instance() string {
 	_, instance, _ := strings.Cut(string(r), "/")
 	return instance
@@ -32,7 +32,7 @@ func (r ID) Instance() string {
 
 const instanceBytes = 8
 
-// NewInstance returns another one each time.
+// NewInstance returns a random instance id.
 func NewInstance() string {
 	b := make([]byte, instanceBytes)
 	rand.Read(b)
@@ -49,11 +49,11 @@ var (
 // ValidNode reports whether a node may have that name.
 func ValidNode(s string) bool { return validNode.MatchString(s) }
 
-// Valid reports whether somebody may have this id.
+// Valid reports whether the id is well formed.
 func (r ID) Valid() bool { return validID.MatchString(string(r)) }
 
-// ClusterOf names the cluster that these nodes found. Their instance ids are
-// random and made once, so no two clusters have the same name.
+// ClusterOf returns the id of the cluster that these initial members bootstrap. Instance ids
+// are random and generated once, so no two clusters have the same id.
 func ClusterOf(founders []ID) string {
 	instances := make([]string, len(founders))
 	for i, f := range founders {

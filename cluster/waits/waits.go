@@ -1,7 +1,9 @@
-// Package waits is who waits for a message, on the leader. Waiting changes nothing and
-// promises nothing: who is woken asks for a message like anybody else, but only
-// as many are woken as there are messages within the rate limit. A woken one has its turn until it has
-// asked, or is gone, or the turn has lasted too long.
+// Package waits tracks long polls on the leader.
+//
+// Waiting changes no state and reserves no message. A woken waiter makes an ordinary receive,
+// but the list wakes only as many waiters as there are messages within the rate limit. Each
+// woken waiter holds a turn until it has made its receive, has left, or has exceeded the turn's
+// timeout.
 package waits
 
 import (
@@ -14,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// List is who waits, by queue.
+// List holds the waiters of each queue.
 type List struct {
 	receivable func(spool, queue string) (p fsm.Prospect, nowMs int64)
 	turn       time.Duration
@@ -22,8 +24,8 @@ type List struct {
 	mu      sync.Mutex
 	open    bool
 	queues  map[queueKey]*waitQueue
-	numbers map[uint64]*waitQueue // the same, as tokens name them
-	events  eventHeap             // queues by when they need a look without a command
+	numbers map[uint64]*waitQueue // the same queues by number, which is how tokens name them
+	events  eventHeap             // queues ordered by the time of their next scheduled check
 	kick    chan struct{}
 
 	keyed keyWaiters
@@ -31,25 +33,27 @@ type List struct {
 
 type queueKey struct{ spool, queue string }
 
-// waitQueue is one queue that somebody waits for.
+// waitQueue holds the waiters of one queue.
 type waitQueue struct {
 	key    queueKey
-	number uint64    // at the last look
-	fifo   list.List // of *waiter
-	turns  list.List // of *waiter, woken, the oldest first
-	wakeAt time.Time // when something becomes visible by itself; zero: never
-	nextAt time.Time // key in events
-	heapAt int       // index in events
+	number uint64    // the queue's number at the last check
+	fifo   list.List // waiters that have not been woken
+	turns  list.List // woken waiters, oldest first
+	wakeAt time.Time // when a message becomes visible without a command; zero if none will
+	nextAt time.Time // the sort key in List.events
+	heapAt int       // the index in List.events
 }
 
-// Waiter is one who waits, or has its turn.
+// Waiter is a long poll that is waiting or holds a turn.
 type Waiter struct {
-	wake func(lost bool) // called once, without locks; lost: ask the next leader
+	// wake is called once, with no lock held. If lost is true, the caller must wait at the next
+	// leader.
+	wake func(lost bool)
 
 	q     *waitQueue
-	in    *list.List // fifo or turns; nil: gone
+	in    *list.List // the queue's fifo or turns list; nil once the waiter has left
 	elem  *list.Element
-	since time.Time // of the turn
+	since time.Time // when the turn began
 }
 
 func New(receivable func(spool, queue string) (fsm.Prospect, int64), turn time.Duration) *List {
@@ -60,7 +64,8 @@ func New(receivable func(spool, queue string) (fsm.Prospect, int64), turn time.D
 	}
 }
 
-// Serve opens and closes the waits with the leadership.
+// Serve opens the list when this node becomes the leader, and closes it when the leadership
+// ends. In both cases it wakes all current waiters with lost set to true.
 func (w *List) Serve(open bool) {
 	w.mu.Lock()
 	w.open = open
@@ -84,7 +89,7 @@ func (w *List) Serve(open bool) {
 	}
 }
 
-// Add has somebody wait. wake may be called before add returns.
+// Add registers a waiter for a queue. It may call wake before it returns.
 func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
 	x := &Waiter{wake: wake}
 	w.mu.Lock()
@@ -107,7 +112,7 @@ func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
 	return x
 }
 
-// End takes somebody out, whether still waiting or with its turn.
+// End removes a waiter, whether it is still waiting or holds a turn.
 func (w *List) End(x *Waiter) {
 	w.mu.Lock()
 	var woken []*Waiter
@@ -120,7 +125,7 @@ func (w *List) End(x *Waiter) {
 	wakeAll(woken)
 }
 
-// Count is how many wait for a queue and have not been woken.
+// Count returns the number of waiters of a queue that have not been woken.
 func (w *List) Count(spool, queue string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,7 +153,8 @@ func wakeAll(woken []*Waiter) {
 	}
 }
 
-// look wakes whose turn it is in a queue, and notes when to look again.
+// check ends expired turns, returns the waiters that get a turn now, and schedules the queue's
+// next check. The caller must wake them after releasing the lock.
 func (w *List) look(q *waitQueue) (woken []*Waiter) {
 	now := time.Now()
 	for e := q.turns.Front(); e != nil && now.Sub(e.Value.(*Waiter).since) >= w.turn; e = q.turns.Front() {
@@ -169,7 +175,7 @@ func (w *List) look(q *waitQueue) (woken []*Waiter) {
 		case fsm.CodeRateLimited:
 			q.wakeAt = now.Add(time.Duration(p.RetryAfterMs) * time.Millisecond)
 		default:
-			visible = math.MaxInt // everybody hears of the refusal
+			visible = math.MaxInt // Every waiter must receive the error.
 		}
 		for q.turns.Len() < visible && q.fifo.Len() > 0 {
 			x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
@@ -181,7 +187,7 @@ func (w *List) look(q *waitQueue) (woken []*Waiter) {
 	return woken
 }
 
-// renumber notes the number that a queue has now, 0 for none.
+// renumber records a queue's current number, which is 0 if the queue does not exist.
 func (w *List) renumber(q *waitQueue, number uint64) {
 	if q.number == number {
 		return
@@ -192,11 +198,11 @@ func (w *List) renumber(q *waitQueue, number uint64) {
 	}
 }
 
-// maxLook bounds how long a clock that was set forward stays unnoticed.
+// maxCheckInterval bounds how long a forward step of the clock can go unnoticed.
 const maxLook = 250 * time.Millisecond
 
-// schedule notes when the queue needs a look although nothing happens, and
-// forgets a queue that nobody waits for.
+// schedule records when the queue must be checked even if no command arrives. It removes a
+// queue that has no waiters.
 func (w *List) schedule(q *waitQueue, now time.Time) {
 	next := time.Time{}
 	if q.fifo.Len() > 0 {
@@ -231,8 +237,8 @@ func (w *List) schedule(q *waitQueue, now time.Time) {
 	}
 }
 
-// Applied looks at the queues in which a batch may have made something visible,
-// or made waiting pointless.
+// Applied checks the queues in which a batch may have made a message visible, or may have made
+// receives fail.
 func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	w.keyed.applied(b, results)
 	w.mu.Lock()
@@ -256,13 +262,13 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		switch c.Op {
-		case fsm.OpReceive, fsm.OpReceiveMany: // whoever asks ends a turn
+		case fsm.OpReceive, fsm.OpReceiveMany: // A receive causes a check anyway, when its waiter ends its turn.
 		case fsm.OpSetCaps, fsm.OpUpdateSpool:
 			touchSpool(c.Spool)
 		case fsm.OpWork, fsm.OpDeadLetter:
-			touch(w.queues[queueKey{c.Spool, c.Queue}]) // removing a head unblocks its group
+			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Removing the head of a group unblocks the group.
 			if r := &results[i]; r.Code == fsm.CodeOK && r.ID.Queue == 0 {
-				touchSpool(c.Spool) // a redrive can reach any queue
+				touchSpool(c.Spool) // A redrive can reach any queue.
 			} else {
 				touch(w.numbers[r.ID.Queue])
 			}
@@ -279,7 +285,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	wakeAll(woken)
 }
 
-// Run looks at queues whose time has come.
+// Run performs the scheduled checks until stop is closed.
 func (w *List) Run(stop <-chan struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

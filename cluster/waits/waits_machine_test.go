@@ -12,11 +12,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// waitsRig is a machine with those who wait for its messages, without a cluster.
+// waitsRig connects a state machine to a list of waiters, without a cluster.
 type waitsRig struct {
 	w   *List
 	rnd *rand.Rand
-	log []string // what was done
+	log []string // the steps so far, for failure messages
 
 	mu    sync.Mutex
 	m     *fsm.Machine
@@ -66,7 +66,7 @@ func (r *waitsRig) wait(queue string) {
 	})
 }
 
-// answer has those ask who were woken, and wait again where there was nothing.
+// answer lets each woken waiter receive, and wait again if it got no message.
 func (r *waitsRig) answer() {
 	for {
 		synctest.Wait()
@@ -101,7 +101,8 @@ func (r *waitsRig) tokens(state fsm.MessageState, sort fsm.TokenSort) (all []fsm
 	return all
 }
 
-// command draws one that makes something visible sooner or later, or ends a queue.
+// command returns a random command that eventually makes a message visible, or that ends a
+// queue.
 func (r *waitsRig) command() fsm.Command {
 	c := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: pick(r, rigQueues...)}
 	op := pick(r, fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpReceive, fsm.OpReceive, fsm.OpReceive, fsm.OpAck, fsm.OpNack, fsm.OpNack, fsm.OpRelease,
@@ -144,8 +145,8 @@ func (r *waitsRig) command() fsm.Command {
 	return c
 }
 
-// sleeper names a queue of which nobody has a turn, although there is something to
-// hear for those who wait.
+// sleeper returns a queue in which no waiter has a turn, although a receive would return a
+// message or an error.
 func (r *waitsRig) sleeper() string {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
@@ -157,8 +158,7 @@ func (r *waitsRig) sleeper() string {
 	return ""
 }
 
-// TestNobodySleepsBesideAMessage: whatever makes a message visible, or ends a queue,
-// wakes who waits for it.
+// Every command that makes a message visible or ends a queue must wake a waiter of that queue.
 func TestNobodySleepsBesideAMessage(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
@@ -183,7 +183,7 @@ func TestNobodySleepsBesideAMessage(t *testing.T) {
 	}
 }
 
-// TestAcksOfAnotherQueue: what concerns no queue that is waited for looks at none.
+// A command for a queue without waiters must not cause a check of any other queue.
 func TestAcksOfAnotherQueue(t *testing.T) {
 	looks := 0
 	w := New(func(string, string) (fsm.Prospect, int64) {

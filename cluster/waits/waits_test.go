@@ -9,11 +9,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// fakeQueue is what a receive would find.
+// fakeQueue describes what a receive would find.
 type fakeQueue struct {
 	code    fsm.Code
 	visible int
-	due     time.Time // when one more becomes visible
+	due     time.Time // when one more message becomes visible
 }
 
 func (q *fakeQueue) receivable(string, string) (fsm.Prospect, int64) {
@@ -69,12 +69,12 @@ func TestWakesAsManyAsThereAreMessages(t *testing.T) {
 	if woken.Load() != 3 {
 		t.Fatalf("%d woken for 3 messages", woken.Load())
 	}
-	q.visible = 2 // the first got its message
+	q.visible = 2 // The first waiter got its message.
 	w.End(ws[0])
 	if woken.Load() != 3 {
 		t.Errorf("%d woken, although the other two have their turn", woken.Load())
 	}
-	w.End(ws[1]) // gone without asking
+	w.End(ws[1]) // This waiter leaves without receiving.
 	if woken.Load() != 4 {
 		t.Errorf("%d woken, although a turn is free", woken.Load())
 	}
@@ -164,7 +164,7 @@ func TestWakeByClockAndByTurn(t *testing.T) {
 		if woken.Load() != 1 {
 			t.Errorf("%d woken when one was due", woken.Load())
 		}
-		time.Sleep(time.Second) // the turn is over and the message still there
+		time.Sleep(time.Second) // The turn expires while the message is still visible.
 		synctest.Wait()
 		if woken.Load() != 2 {
 			t.Errorf("%d woken after the turn was over", woken.Load())

@@ -13,8 +13,8 @@ import (
 
 const headerRequestID = "X-Request-Id"
 
-// The API's own answers, as its cluster's failures make it give them. A test
-// holds them against it.
+// These are the API's own responses to cluster failures. A test compares them with the real
+// ones.
 const (
 	noLeader        = "no leader is known to this node"
 	bodyUnavailable = `{"message":"The cluster is unavailable because ` + noLeader + `. The request was not applied and never will be. Retry after the time in Retry-After."}` + "\n"
@@ -23,8 +23,8 @@ const (
 	bodyUnconfirmed = `{"kind":"operation_unconfirmed","message":"The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}` + "\n"
 )
 
-// inject gives the client the fault instead of an answer. The request id is
-// that of the call where the API has seen it.
+// inject sends the fault to the client in place of the response. If the API has seen the
+// request, requestID is the id that the API gave it.
 func (i *Injector) inject(w http.ResponseWriter, fault string, t target, requestID string) {
 	switch fault {
 	case faultDrop, faultReset, faultRefuse:
@@ -74,8 +74,8 @@ func answerLikeProxy(w http.ResponseWriter, status int) {
 	_, _ = io.WriteString(w, body)
 }
 
-// reset ends the connection as a crashed peer does: with a reset where it is
-// TCP, and never with an answer.
+// reset ends the connection without a response, as a crashed server does. A TCP connection ends
+// with a reset.
 func reset(w http.ResponseWriter) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
@@ -87,7 +87,8 @@ func reset(w http.ResponseWriter) {
 	_ = conn.Close()
 }
 
-// cut ends the connection in the middle of the answer's body, or behind its first line.
+// cut ends the connection in the middle of the response's body, or after the status line if
+// there is no body.
 func (a *heldAnswer) cut() {
 	conn, _, err := http.NewResponseController(a.w).Hijack()
 	if err != nil {
@@ -102,7 +103,7 @@ func (a *heldAnswer) cut() {
 	}
 }
 
-// heldAnswer is an answer that does not go out until it is released.
+// heldResponse buffers a response until it is released.
 type heldAnswer struct {
 	w      http.ResponseWriter
 	header http.Header
@@ -114,7 +115,7 @@ func hold(w http.ResponseWriter) *heldAnswer {
 	return &heldAnswer{w: w, header: make(http.Header)}
 }
 
-// Header is that of the held answer.
+// Header returns the header of the buffered response.
 func (a *heldAnswer) Header() http.Header { return a.header }
 
 // WriteHeader keeps the first status.
@@ -124,19 +125,19 @@ func (a *heldAnswer) WriteHeader(status int) {
 	}
 }
 
-// Write keeps a part of the body.
+// Write buffers a part of the body.
 func (a *heldAnswer) Write(p []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	return a.body.Write(p)
 }
 
-// FlushError holds back what a flush would send.
+// FlushError does nothing, so that a flush sends nothing to the client.
 func (a *heldAnswer) FlushError() error { return nil }
 
-// Unwrap lends the connection, for its deadlines.
+// Unwrap returns the underlying writer, so that handlers can set deadlines.
 func (a *heldAnswer) Unwrap() http.ResponseWriter { return a.w }
 
-// release sends the answer.
+// release sends the buffered response.
 func (a *heldAnswer) release() {
 	maps.Copy(a.w.Header(), a.header)
 	a.WriteHeader(http.StatusOK)

@@ -16,14 +16,15 @@ const (
 	maxBodyBytes = 64 << 20
 )
 
-// readAhead reads the body of a call before anything becomes of it. A client that is still
-// sending would else lose an injected answer with the connection, and could leave unseen.
+// readAhead reads a request's body before any rule applies. Otherwise a client that is still
+// sending could lose an injected response when the connection closes, or could disconnect
+// unnoticed.
 func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	if r.ContentLength == 0 {
 		return nil
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	body, _ := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes)) // the API meets the error again
+	body, _ := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes)) // The API gets the same error when it reads the body.
 	r.Body = struct {
 		io.Reader
 		io.Closer
@@ -31,8 +32,8 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay keeps a call waiting, and notes where the client of a send has sat that out: it has
-// no time limit then, or a longer one.
+// delay holds a request for d. If the client of a send waits that long without disconnecting or
+// retrying, delay records it, because it shows that the client has a longer timeout or none.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return
@@ -53,8 +54,8 @@ func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	}
 }
 
-// pause waits, also for a client that has gone: what it sent is still on its
-// way. Only the end of the server cuts it short.
+// pause waits for d even if the client disconnects, as a request that is delayed in the network
+// would. Only the server's shutdown ends the wait early.
 func pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -67,14 +68,14 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// hasLeft reports whether nobody waits for the answer any more, as far as is known: on Windows
-// a connection that net/http does not watch can't tell.
+// hasLeft reports whether the client may have disconnected. On Windows a [plain.Conn] cannot
+// detect that, so hasLeft assumes it.
 func hasLeft(r *http.Request) bool {
 	conn := plain.Of(r)
 	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())
 }
 
-// forget ends what decide began.
+// forget removes the plan that decide recorded.
 func (i *Injector) forget(p *plan) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

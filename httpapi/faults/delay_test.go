@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestLongestWait is told of each rule. A client that leaves has a time limit, and so has one
-// that makes its send again meanwhile, although its connection is still there.
+// Each rule reports the longest delay that a client waited through. A delay does not count if
+// the client disconnects, or if it retries while the first connection is still open.
 func TestLongestWait(t *testing.T) {
 	const delayMs = 2000
 	servers := map[string]func(*testing.T) *server{
@@ -22,7 +22,7 @@ func TestLongestWait(t *testing.T) {
 	tests := []struct {
 		name, call, body, key string
 		leaves                bool
-		thenBody, thenKey     string // of another send meanwhile, if any
+		thenBody, thenKey     string // a second send during the delay, if there is one
 		longestWaitMs         int64
 	}{
 		{name: "stays", call: "send", body: "x", longestWaitMs: delayMs},

@@ -20,11 +20,11 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// TestFaults: what a client sees of each fault, and whether the call was made.
+// TestFaults checks what a client sees of each fault, and whether the request was applied.
 func TestFaults(t *testing.T) {
 	tests := []struct {
 		rule    string
-		status  int // 0: no answer
+		status  int // 0 means no response
 		carried int64
 		hidden  uint64
 	}{
@@ -67,7 +67,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestFirstOfKey: each key meets the fault as often as is said, whatever others do.
+// Each key gets the fault the configured number of times, regardless of other requests.
 func TestFirstOfKey(t *testing.T) {
 	busy := newServer(t)
 	busy.broker.code = fsm.CodeDedupInFlight
@@ -87,8 +87,7 @@ func TestFirstOfKey(t *testing.T) {
 	}
 }
 
-// TestAnswersAreTheAPIs: what is injected differs in nothing from what the API
-// answers when its cluster fails.
+// An injected response must equal the API's own response to the same cluster failure.
 func TestAnswersAreTheAPIs(t *testing.T) {
 	tests := []struct {
 		rule         string
@@ -129,8 +128,7 @@ func TestAnswersAreTheAPIs(t *testing.T) {
 	}
 }
 
-// TestOperationsAreTheAPIs: every call under /v1 can be named, by the name that
-// metrics give it.
+// A rule can name every operation under /v1, by the name that metrics use.
 func TestOperationsAreTheAPIs(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	api := newAPI(t, &broker{}, func(c *httpapi.Config) { c.Metrics = registry })
@@ -174,7 +172,7 @@ func TestOperationsAreTheAPIs(t *testing.T) {
 	}
 }
 
-// documented are the calls under /v1 in the API's own document.
+// documented returns the operations under /v1 in the OpenAPI document.
 func documented(t *testing.T, api http.Handler) map[string]bool {
 	t.Helper()
 	w := httptest.NewRecorder()
@@ -195,7 +193,7 @@ func documented(t *testing.T, api http.Handler) map[string]bool {
 	return calls
 }
 
-// TestTargets: which calls a rule strikes.
+// TestTargets checks which requests a rule matches.
 func TestTargets(t *testing.T) {
 	tests := []struct {
 		name, rule, method, path string
@@ -230,7 +228,7 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// TestRulesByKeysNeedKeys: one that could never strike is refused.
+// A rule that could never match is rejected.
 func TestRulesByKeysNeedKeys(t *testing.T) {
 	s := newServer(t)
 	for _, rule := range []string{`{"fault":"409","operation":"deliver"}`, `{"fault":"drop","firstOfKey":1,"operation":"send_batch"}`, `{"fault":"409","operation":"settlements"}`} {
@@ -240,8 +238,8 @@ func TestRulesByKeysNeedKeys(t *testing.T) {
 	}
 }
 
-// TestCountAndProbability: a seed draws the same fates in every run, whether or not the
-// rule names the spool, as the commands do, and a rule ends with its count.
+// A seed gives the same outcomes in every run, whether or not the rule names the spool as the
+// CLI does. A rule stops firing when it reaches its count.
 func TestCountAndProbability(t *testing.T) {
 	fates := func(seed int, more string) string {
 		s := newServer(t)
@@ -268,7 +266,7 @@ func TestCountAndProbability(t *testing.T) {
 	}
 }
 
-// TestDelayThenFault: a delay goes on to the next rule.
+// After a delay, the next rule still applies.
 func TestDelayThenFault(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"delay","delayMs":1}`)
@@ -283,7 +281,7 @@ func TestDelayThenFault(t *testing.T) {
 	}
 }
 
-// TestADelayOutlivesItsClient: the call is made although nobody waits for it.
+// A delayed request is applied even if its client has disconnected.
 func TestADelayOutlivesItsClient(t *testing.T) {
 	s := newServer(t)
 	s.broker.did = make(chan struct{}, 1)
@@ -295,7 +293,7 @@ func TestADelayOutlivesItsClient(t *testing.T) {
 	<-s.broker.did
 }
 
-// TestALostReceiveKeepsItsLease: nothing is given back, as for a real loss.
+// A receive whose response is dropped keeps its lease, as after a real network failure.
 func TestALostReceiveKeepsItsLease(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"drop","operation":"receive"}`)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzRule: whatever is taken for a rule is complete, and means the same when
-// it is given again as it is listed.
+// FuzzRule checks that each accepted rule is complete, and that its listed form parses to the
+// same rule.
 func FuzzRule(f *testing.F) {
 	for _, rule := range []string{
 		`{"fault":"drop"}`, `{"fault":"503","operation":"send","queue":"orders","probability":0.3,"count":5,"seed":7}`,

@@ -18,12 +18,12 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// broker carries out every command, or fails as told, and counts.
+// broker counts commands. It lets each succeed, or fails it with err.
 type broker struct {
 	err   error
 	code  fsm.Code
 	calls atomic.Int64
-	did   chan struct{} // gets a value for each command, where it is not nil
+	did   chan struct{} // if not nil, receives a value for each command
 }
 
 func (b *broker) Do(context.Context, *fsm.Command) (fsm.Result, error) {
@@ -78,7 +78,7 @@ func newAPI(t *testing.T, b *broker, change ...func(*httpapi.Config)) *httpapi.S
 	return api
 }
 
-// server is an API behind an injector, on a real connection.
+// server serves the API behind an injector, on a real connection.
 type server struct {
 	*httptest.Server
 	t      *testing.T
@@ -90,7 +90,7 @@ type server struct {
 func newServer(t *testing.T, change ...func(*httpapi.Config)) *server {
 	t.Helper()
 	s := unstarted(t, change...)
-	s.Listener = s.api.Listener(s.port, s.Config) // most calls come without net/http then, as in the product
+	s.Listener = s.api.Listener(s.port, s.Config) // Most requests then take the fast path, as in production.
 	s.Start()
 	return s
 }
@@ -114,7 +114,7 @@ type answered struct {
 	body   string
 }
 
-// call makes one call. The error is that of a connection without an answer.
+// call makes one request. It returns an error if the connection ends without a response.
 func (s *server) call(method, path, body string, header ...string) (answered, error) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.URL+path, strings.NewReader(body))

@@ -16,18 +16,17 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// Injector holds the rules. One can stand in front of several nodes, which then
-// share them.
+// Injector holds the fault rules. Several nodes can share one.
 type Injector struct {
 	logger        *slog.Logger
 	requestPrefix string
 	requestCount  atomic.Uint64
-	pendingSends  atomic.Int64 // calls that may yet store something
+	pendingSends  atomic.Int64 // requests in progress that may still store a message
 
 	mu     sync.Mutex
 	rules  []*rule // in the order in which they were added
 	lastID uint64
-	latest map[string]*plan // of the sends that are under way, by [plan.send]
+	latest map[string]*plan // the latest plan of each send in progress, by [plan.send]
 }
 
 // New returns an injector without rules.
@@ -37,8 +36,9 @@ func New(logger *slog.Logger) *Injector {
 	return &Injector{logger: logger, requestPrefix: hex.EncodeToString(id[:]) + "-", latest: make(map[string]*plan)}
 }
 
-// Wrap returns a handler that stands in front of the API: calls under /v1 meet
-// the rules, and /faults manages them. The ports are those of the node whose API it is.
+// Wrap returns a handler that applies the rules to requests under /v1, manages the rules under
+// /faults, and passes all other requests to api. The ports are the listeners of the node that
+// api belongs to.
 func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.Path; {
@@ -52,19 +52,18 @@ func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 	})
 }
 
-// plan is what is to happen to one call.
+// plan holds the faults that the rules chose for one request.
 type plan struct {
 	delayBefore time.Duration
 	delayAfter  time.Duration
-	end         *rule // what ends the call instead of its answer, nil for nothing
+	end         *rule // the rule whose fault replaces the response, or nil
 	rules       []*rule
 	late        []*rule // rules that decide once the response is known
-	send        string  // what a send and its retries have in common, "" for other calls
-	retried     bool    // before its answer; the injector's lock guards it
+	send        string  // identifies a send and its retries; empty for other requests
+	retried     bool    // whether a retry arrived before the response; guarded by the injector's lock
 }
 
-// decide asks the rules in their order. A delay goes on to the next rule,
-// everything else ends the search.
+// decide tries the rules in order. It continues after a delay, and stops at any other fault.
 func (i *Injector) decide(t target, send string) *plan {
 	p := &plan{send: send}
 	i.mu.Lock()
@@ -96,12 +95,12 @@ func (i *Injector) decide(t target, send string) *plan {
 	return p
 }
 
-// decideLate returns the first rule that strikes a receive which was not empty, or nil.
+// decideLate returns the first rule that fires for a receive that returned a message, or nil.
 func (i *Injector) decideLate(p *plan, t target) *rule {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range p.late {
-		if slices.Contains(i.rules, r) && r.strikes(t) { // it may have been removed during a long poll
+		if slices.Contains(i.rules, r) && r.strikes(t) { // The rule may have been removed during a long poll.
 			i.logStrike(r, t)
 			return r
 		}
@@ -175,7 +174,8 @@ func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseW
 	}
 }
 
-// nextRequestID names a call that never reaches the API, which else names it.
+// nextRequestID returns an id for a request that never reaches the API, which normally assigns
+// the id.
 func (i *Injector) nextRequestID() string {
 	return i.requestPrefix + strconv.FormatUint(i.requestCount.Add(1), 10)
 }

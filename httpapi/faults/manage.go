@@ -11,13 +11,12 @@ import (
 	"strings"
 )
 
-// rulesPath is where the rules are: the collection, and below it each by its
-// id.
+// rulesPath is the path of the rule collection. Each rule is below it, under its id.
 const rulesPath = "/faults"
 
 const maxRuleBytes = 64 << 10
 
-// ruleJSON is a rule with what it has done.
+// ruleJSON is a rule with its counters.
 type ruleJSON struct {
 	ID string `json:"id"`
 	spec
@@ -27,8 +26,8 @@ type ruleJSON struct {
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"`
 }
 
-// stateJSON tells programs that test with faults when to look, and several nodes with the same
-// rules from such with rules of their own.
+// stateJSON is the response to a list request. A test program uses PendingSends to know when it
+// can inspect the queue, and Injector to learn whether several nodes share their rules.
 type stateJSON struct {
 	Items        []ruleJSON `json:"items"`
 	PendingSends int64      `json:"pendingSends"`
@@ -45,7 +44,7 @@ type errorJSON struct {
 	Message string `json:"message"`
 }
 
-// manage answers the calls about rules.
+// manage serves the requests that list, add and remove rules.
 func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Request) {
 	if !authorized(api, w, r) {
 		return
@@ -75,9 +74,10 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 	}
 }
 
-// authorized asks the API about the key, and passes its refusal on. The call
-// that it asks with needs the admin scope; with that it is refused for the name
-// of its queue, before the API looks at anything.
+// authorized checks that the request's key has the admin scope, and otherwise passes the API's
+// rejection on to the client. It does so with a probe request that needs that scope and has an
+// invalid queue name. For an admin key, the API responds with 400 before it reads or changes
+// anything.
 func authorized(api http.Handler, w http.ResponseWriter, r *http.Request) bool {
 	question := r.Clone(r.Context())
 	question.Method, question.Body, question.ContentLength = http.MethodPut, http.NoBody, 0
@@ -168,7 +168,7 @@ func refuse(w http.ResponseWriter, status int, kind, message string) {
 	answer(w, status, errorJSON{Kind: kind, Message: message})
 }
 
-// answer encodes one of this package's own types, which cannot fail.
+// writeJSON responds with one of this package's own types, whose encoding cannot fail.
 func answer(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// TestBadRules: each is refused with a sentence that says why.
+// Each bad rule is rejected with a sentence that gives the reason.
 func TestBadRules(t *testing.T) {
 	tests := []struct{ rule, message string }{
 		{``, "one JSON object"},
@@ -62,7 +62,7 @@ func TestBadRules(t *testing.T) {
 	}
 }
 
-// TestPendingSends are known until their outcome is.
+// A send counts as pending until its outcome is known.
 func TestPendingSends(t *testing.T) {
 	s := newServer(t)
 	s.broker.did = make(chan struct{})
@@ -79,7 +79,7 @@ func TestPendingSends(t *testing.T) {
 	}
 	<-s.broker.did
 	<-ended
-	for !strings.Contains(s.mustCall("GET", rulesPath, "", 200).body, `"pendingSends":0`) { // soon after its answer
+	for !strings.Contains(s.mustCall("GET", rulesPath, "", 200).body, `"pendingSends":0`) { // The count drops shortly after the response.
 		runtime.Gosched()
 	}
 }
@@ -120,8 +120,7 @@ func TestManage(t *testing.T) {
 	s.mustCall("POST", rulesPath, `{"fault":"drop"}`, 409)
 }
 
-// TestKeys: only a key with the admin scope manages rules, and the others hear
-// the same as of any other call.
+// Only a key with the admin scope manages rules. Other keys get the API's usual rejection.
 func TestKeys(t *testing.T) {
 	keys, err := httpapi.ParseKeys(strings.NewReader("boss\nsender scopes=send\ngone blocked\n"))
 	if err != nil {
@@ -146,7 +145,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// TestWithoutTheInjector there are no rules.
+// Without an injector, the API has no route for rules.
 func TestWithoutTheInjector(t *testing.T) {
 	s := newServer(t)
 	s.Config.Handler = newAPI(t, s.broker)

@@ -9,16 +9,16 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// operation is a call of the API that a rule can name.
+// operation is an API operation that a rule can name.
 type operation struct {
 	name   string
 	method string
-	path   string // segments of the form :x stand for any
-	read   bool   // it changes nothing
-	queue  bool   // it names a queue, in the path or in a header
+	path   string // a segment of the form :x matches any value
+	read   bool   // whether the operation changes nothing
+	queue  bool   // whether the operation names a queue, in the path or in a header
 }
 
-// stores reports whether a call leaves messages behind.
+// stores reports whether the operation stores messages.
 func (o *operation) stores() bool {
 	switch o.name {
 	case "send", "send_batch", "ack_and_send", "deliver":
@@ -27,7 +27,7 @@ func (o *operation) stores() bool {
 	return false
 }
 
-// inSpool reports whether a call names a spool.
+// inSpool reports whether the operation names a spool.
 func (o *operation) inSpool() bool { return strings.HasPrefix(o.path, spoolPath) }
 
 // Names that a rule can use for several operations, in order to test a worker.
@@ -47,7 +47,7 @@ func (o *operation) set() string {
 	return ""
 }
 
-// keyed reports whether a call stores under the one dedup key of its headers.
+// keyed reports whether the operation takes a deduplication key in its headers.
 func (o *operation) keyed() bool { return o.name == "send" || o.name == "ack_and_send" }
 
 const (
@@ -55,8 +55,8 @@ const (
 	queuePath = spoolPath + "/queues/:queue"
 )
 
-// operations are all the calls under /v1, by the names that metrics and the
-// access log give them.
+// operations lists all operations under /v1, with the names that metrics and the access log
+// use.
 var operations = []operation{
 	{name: "send", method: http.MethodPost, path: queuePath + "/send", queue: true},
 	{name: "receive", method: http.MethodPost, path: queuePath + "/recv", queue: true},
@@ -141,17 +141,17 @@ func operationNames() string {
 	return strings.Join(append(names, setReceives, setSettlements), ", ")
 }
 
-// target is what a call under /v1 aims at. All of it is zero where the API has
-// no such call.
+// target describes a request for the rules to match. It is zero if the API has no such
+// operation.
 type target struct {
 	operation operation
 	spool     string
 	queue     string
-	key       string // dedup key, "" for none
-	attempt   string // what a receive or settlement has in common with its retries, "" for nothing
+	key       string // the deduplication key, if there is one
+	attempt   string // identifies a receive or a settlement and its retries; may be empty
 
 	sqs      bool          // the request is for the SQS API
-	protocol wire.Protocol // of such a request
+	protocol wire.Protocol // the protocol of an SQS request
 }
 
 func targetOf(r *http.Request) target {
@@ -168,7 +168,8 @@ func targetOf(r *http.Request) target {
 		if !ok {
 			continue
 		}
-		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")} // one of them at most
+		// A valid request has at most one of the two headers.
+		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
 		if op.inSpool() {
 			t.spool = names[0]
 		}
@@ -197,7 +198,8 @@ func attemptOf(op *operation, r *http.Request, body []byte) string {
 	return ""
 }
 
-// matchPath returns the decoded segments that stand where the path has a name.
+// matchPath matches segments against a path pattern, and returns the decoded values of its
+// parameters.
 func matchPath(path string, segments []string) (names []string, ok bool) {
 	want := strings.Split(path, "/")
 	if len(want) != len(segments) {

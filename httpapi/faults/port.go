@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// reopenPause is how long to wait where a port can't be opened again, since some other
-// program has it just then.
+// reopenPause is the time between attempts to reopen a port that another program has taken.
 const reopenPause = 100 * time.Millisecond
 
 // Port is a listener of a node that a rule can close for a while.
@@ -17,12 +16,12 @@ type Port struct {
 
 	mu       sync.Mutex
 	listener net.Listener
-	conns    []*net.TCPConn // all that are open, and some that are not
+	conns    []*net.TCPConn // all open connections, and possibly some closed ones
 	reopened chan struct{}  // closed when the port is open again, nil while it is open
 	over     bool
 }
 
-// NewPort takes l over.
+// NewPort returns a Port that owns l.
 func NewPort(l net.Listener) *Port { return &Port{addr: l.Addr(), listener: l} }
 
 // Addr implements [net.Listener].
@@ -45,8 +44,8 @@ func (p *Port) Accept() (net.Conn, error) {
 	}
 }
 
-// took keeps a connection for when the port is closed. It reports false, and ends the
-// connection, where that has happened since l was asked for it.
+// track records a connection, so that shut can end it. If the port was shut during the Accept
+// on l, track ends the connection and returns false.
 func (p *Port) took(l net.Listener, conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +78,7 @@ func (p *Port) Close() error {
 	return p.listener.Close()
 }
 
-// shut ends all connections and has new ones refused for so long.
+// shut ends all connections and closes the port for d.
 func (p *Port) shut(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +110,7 @@ func (p *Port) open() {
 	p.reopened = nil
 }
 
-// abort ends a connection as the end of its process does.
+// abort resets a connection, as the kernel does when a process dies.
 func abort(conn *net.TCPConn) {
 	_ = conn.SetLinger(0)
 	_ = conn.Close()

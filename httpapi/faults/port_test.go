@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestRefuse: the port is closed from the struck call on, for everybody, and opens by itself.
+// The fault refuse closes the port for all clients, and the port reopens by itself.
 func TestRefuse(t *testing.T) {
 	s := newServer(t)
 	other, err := net.Dial("tcp", s.port.Addr().String())
@@ -17,7 +17,7 @@ func TestRefuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	s.mustCall("GET", "/healthz", "", 200) // accepted later than the other
+	s.mustCall("GET", "/healthz", "", 200) // The server accepts this connection after the idle one.
 	s.add(`{"fault":"refuse","forMs":60000,"operation":"send"}`)
 	if got, err := s.call("POST", sendPath, "x"); err == nil {
 		t.Fatalf("answered %+v", got)
@@ -32,7 +32,7 @@ func TestRefuse(t *testing.T) {
 	if r := s.rules()[0]; r.Injected != 1 || r.Count != 1 || s.broker.calls.Load() != 0 {
 		t.Errorf("the rule did %+v, and %d calls were carried out", r, s.broker.calls.Load())
 	}
-	s.mustCall("POST", sendPath, "x", 201) // it strikes once
+	s.mustCall("POST", sendPath, "x", 201) // The rule fires only once.
 
 	s.add(`{"fault":"refuse","forMs":1}`)
 	if got, err := s.call("POST", sendPath, "x"); err == nil {
@@ -46,7 +46,7 @@ func TestRefuse(t *testing.T) {
 	}
 }
 
-// TestRefuseOverHTTP2, where one connection would go on with further calls.
+// With HTTP/2, an open connection could otherwise carry further requests.
 func TestRefuseOverHTTP2(t *testing.T) {
 	s := unstarted(t)
 	s.EnableHTTP2 = true
@@ -60,7 +60,7 @@ func TestRefuseOverHTTP2(t *testing.T) {
 	}
 }
 
-// TestAClosedPortEnds with its server.
+// A port that a rule has closed does not reopen after its server has stopped.
 func TestAClosedPortEnds(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"refuse","forMs":60000}`)
@@ -68,7 +68,7 @@ func TestAClosedPortEnds(t *testing.T) {
 		t.Fatalf("answered %+v", got)
 	}
 	s.Close()
-	s.port.open() // as its time does later
+	s.port.open() // The port's timer would make this call later.
 	if conn, err := net.Dial("tcp", s.port.Addr().String()); err == nil {
 		conn.Close()
 		t.Error("the port is open after its server ended")

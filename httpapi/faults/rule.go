@@ -15,27 +15,27 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// What a rule can do.
+// These are the faults that a rule can inject.
 const (
-	faultDrop   = "drop"   // the call is carried out, its connection reset instead of an answer
-	faultReset  = "reset"  // the connection is reset, the call never made
-	faultRefuse = "refuse" // the same, and the node that was called refuses connections for a while
-	faultCut    = "cut"    // the call is carried out, its connection ends in the middle of the answer
-	faultDelay  = "delay"  // the call, or its answer, takes longer
-	fault409    = "409"    // dedup_in_flight, as while an earlier attempt is under way
-	fault500    = "500"    // operation_unconfirmed, as of a cluster that lost track
-	fault502    = "502"    // as of a proxy that lost the server
-	fault503    = "503"    // as of a cluster without a leader
-	fault504    = "504"    // as of a proxy that lost patience
+	faultDrop   = "drop"   // The request is applied, and its connection is reset before the response.
+	faultReset  = "reset"  // The connection is reset, and the request is not applied.
+	faultRefuse = "refuse" // As with reset, and the node then refuses connections for a while.
+	faultCut    = "cut"    // The request is applied, and its connection ends in the middle of the response.
+	faultDelay  = "delay"  // The request or its response is delayed.
+	fault409    = "409"    // The response is dedup_in_flight, as if an earlier attempt were in progress.
+	fault500    = "500"    // The response is operation_unconfirmed, as if the outcome were unknown.
+	fault502    = "502"    // The response is that of a proxy that lost its connection to the server.
+	fault503    = "503"    // The response is that of a cluster without a leader.
+	fault504    = "504"    // The response is that of a proxy that timed out.
 )
 
-// When it does so: before the call is carried out, or after.
+// A fault is injected either before or after the request is applied.
 const (
 	before = "before"
 	after  = "after"
 )
 
-// timing says for each fault when it can strike, the default first.
+// timing lists when each fault can be injected. The first entry is the default.
 var timing = map[string][]string{
 	faultDrop:   {after},
 	faultReset:  {before},
@@ -50,46 +50,50 @@ var timing = map[string][]string{
 }
 
 const (
-	maxDelay = 90 * time.Second // beyond the minute that a patient client waits, and within what the server has for an answer
+	// maxDelay exceeds a client timeout of one minute, and stays within the server's write
+	// timeout.
+	maxDelay = 90 * time.Second
 	maxShut  = time.Minute
 	maxCount = 1_000_000
 	maxRules = 100
 )
 
-// spec is a rule as it is given and as it is listed.
+// spec is the JSON form of a rule.
 type spec struct {
 	Fault       string  `json:"fault"`
 	When        string  `json:"when"`
-	Operation   string  `json:"operation,omitempty"` // "": every call under /v1
-	Spool       string  `json:"spool,omitempty"`     // "": every one
-	Queue       string  `json:"queue,omitempty"`     // "": every one, and calls that name none
+	Operation   string  `json:"operation,omitempty"` // empty matches every operation under /v1
+	Spool       string  `json:"spool,omitempty"`     // empty matches every spool
+	Queue       string  `json:"queue,omitempty"`     // empty matches every queue, and requests that name none
 	DelayMs     int64   `json:"delayMs,omitempty"`
-	ForMs       int64   `json:"forMs,omitempty"` // of a refuse
+	ForMs       int64   `json:"forMs,omitempty"` // how long the fault refuse lasts
 	Probability float64 `json:"probability"`
-	Count       uint64  `json:"count,omitempty"`      // 0: no limit
-	FirstOfKey  uint64  `json:"firstOfKey,omitempty"` // only so many attempts of each key; 0: any, and calls without one
-	Seed        uint32  `json:"seed"`
+	Count       uint64  `json:"count,omitempty"` // 0 means no limit
+	// FirstOfKey limits the rule to that many attempts of each key. If it is 0, the rule
+	// matches all attempts, and also requests without a key.
+	FirstOfKey uint64 `json:"firstOfKey,omitempty"`
+	Seed       uint32 `json:"seed"`
 }
 
-// rule is a spec at work. The injector's lock guards it.
+// rule is an active spec with its counters. The injector's lock guards it.
 type rule struct {
 	spec
 	id          uint64
 	random      *rand.Rand
-	matched     uint64            // calls that it could have struck
-	injected    uint64            // calls that it struck
-	hidden      uint64            // of these, calls whose success the client was not told
-	longestWait time.Duration     // the longest delay to whose end the client of a send has waited
-	attempts    map[string]uint64 // struck, by key, where FirstOfKey is set
+	matched     uint64            // requests that matched the rule
+	injected    uint64            // requests into which it injected its fault
+	hidden      uint64            // of those, the requests that succeeded without the client learning it
+	longestWait time.Duration     // the longest delay that the client of a send waited through
+	attempts    map[string]uint64 // injected faults by key, if FirstOfKey is set
 }
 
-// newRule sets a rule to work. What it draws depends on its seed and on what it
-// strikes: rules with one seed would else draw the same numbers one call apart,
-// and strike in chains. The spool has no part in it, since the commands always name one
-// and other programs seldom do.
+// newRule activates a spec. The rule's random numbers depend on its fault and target as well as
+// its seed. Otherwise rules with the same seed would draw the same numbers one request apart,
+// and fire in chains. The spool is left out, because the CLI always names one and other
+// programs rarely do.
 func newRule(id uint64, s spec) *rule {
 	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
-		s.Spool = "" // with which it would never strike
+		s.Spool = "" // With a spool, the rule would never match this operation.
 	}
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue) // never fails
@@ -110,7 +114,7 @@ func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }
 
-// strikes counts a call and draws whether the fault is for it.
+// fires counts a matching request, and draws whether the fault is injected into it.
 func (r *rule) strikes(t target) bool {
 	key := r.keyOf(t)
 	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
@@ -132,7 +136,7 @@ func (r *rule) strikes(t target) bool {
 	return true
 }
 
-// parseSpec reads and checks a rule. Its errors are for people.
+// parseSpec parses and validates a rule. Its errors are meant for users.
 func parseSpec(body []byte) (spec, error) {
 	s := spec{Probability: 1, Seed: rand.Uint32()}
 	if err := readMembers(body, s.set); err != nil {
@@ -141,7 +145,7 @@ func parseSpec(body []byte) (spec, error) {
 	return s, s.check()
 }
 
-// set takes one member of the JSON object.
+// set assigns one member of the JSON object.
 func (s *spec) set(name string, value json.Token) error {
 	switch name {
 	case "fault":
@@ -187,8 +191,8 @@ func (s *spec) set(name string, value json.Token) error {
 	}
 }
 
-// check completes the rule and refuses what would mean nothing, or would break
-// the promise of an answer.
+// check fills in defaults. It rejects a rule that is meaningless or would break the promise of
+// a response.
 func (s *spec) check() error {
 	times, known := timing[s.Fault]
 	if !known {
@@ -207,12 +211,12 @@ func (s *spec) check() error {
 	case (s.Fault == faultRefuse) != (s.ForMs > 0):
 		return fmt.Errorf("forMs, from 1 to %d, is required for the fault refuse and not allowed for any other", maxShut/time.Millisecond)
 	case s.Fault == faultRefuse && s.Count == 0:
-		s.Count = 1 // the next call would else close the port again as soon as it is open
+		s.Count = 1 // Otherwise the next request would close the port again as soon as it reopens.
 	}
 	return s.checkTarget()
 }
 
-// wrongTime says why a fault cannot strike at the other time.
+// wrongTime explains why a fault cannot be injected at the other time.
 var wrongTime = map[string]string{
 	fault503:    "a 503 guarantees that the request was not applied, so when must be before; to fail a request after it was applied, use 500, 502, 504 or drop",
 	fault409:    "a 409 guarantees that this attempt stored nothing, so when must be before",
@@ -244,8 +248,8 @@ func (s *spec) checkTarget() error {
 	return nil
 }
 
-// readMembers walks over one flat JSON object. It refuses what encoding/json
-// would let pass: other cases of a name, repetitions, null, trailing data.
+// readMembers calls set for each member of one flat JSON object. Unlike encoding/json, it does
+// not let names in another case, repeated names, null or trailing data pass.
 func readMembers(body []byte, set func(name string, value json.Token) error) error {
 	malformed := errors.New(`the body must be one JSON object of strings and numbers, like {"fault": "drop", "operation": "send"}`)
 	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\ufeff"))))

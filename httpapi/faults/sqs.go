@@ -28,8 +28,8 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 	})
 }
 
-// sqsTargetOf identifies the attempts of a call by its deduplication id or receive attempt id,
-// or else by the id that its SDK gave it.
+// sqsTargetOf describes an SQS request. It identifies retries by the deduplication id or the
+// receive attempt id, or else by the SDK's invocation id.
 func sqsTargetOf(r *http.Request, body []byte) target {
 	call := sqs.Call{HTTP: r, Protocol: wire.ProtocolOf(r)}
 	_ = call.Request.Decode(call.Protocol, r, body) // the API reports the error

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// answer is an [http.ResponseWriter] that writes to a connection which net/http
-// does not have. Such an answer says its length, or has no body.
+// response is an [http.ResponseWriter] for a connection that net/http does not own. The handler
+// must set Content-Length or write no body.
 type answer struct {
 	conn   *Conn
 	proto  string
 	header http.Header
 	status int
-	last   bool          // the connection is closed after it
-	out    *bufio.Writer // from the status until all is written
+	last   bool          // whether the connection is closed after this response
+	out    *bufio.Writer // set from WriteHeader until FlushError
 }
 
 var answerWriters = sync.Pool{New: func() any { return bufio.NewWriter(nil) }}
@@ -48,8 +48,7 @@ func (a *answer) WriteHeader(status int) {
 	_, _ = a.out.Write(appendFields(b, a.header))
 }
 
-// appendFields appends the lines of a header, in the order of their names, to what
-// stands before them.
+// appendFields appends the header's fields to b, sorted by name.
 func appendFields(b []byte, header http.Header) []byte {
 	var room [16]string
 	names := room[:0]
@@ -59,7 +58,7 @@ func appendFields(b []byte, header http.Header) []byte {
 	slices.Sort(names)
 	for _, name := range names {
 		for _, value := range header[name] {
-			if consistsOf(value, inValue) { // else it could bring lines of its own
+			if consistsOf(value, inValue) { // A value with a line break could inject fields.
 				b = append(append(append(append(b, "\r\n"...), name...), ": "...), value...)
 			}
 		}
@@ -73,7 +72,7 @@ func (a *answer) Write(p []byte) (int, error) { return a.out.Write(p) }
 // WriteString implements [io.StringWriter].
 func (a *answer) WriteString(s string) (int, error) { return a.out.WriteString(s) }
 
-// FlushError is found by an [http.ResponseController].
+// FlushError is called through an [http.ResponseController].
 func (a *answer) FlushError() error {
 	if a.out == nil {
 		return nil
@@ -82,6 +81,6 @@ func (a *answer) FlushError() error {
 	a.out.Reset(nil)
 	answerWriters.Put(a.out)
 	a.out = nil
-	a.last = a.last || err != nil // a part of it may have gone out
+	a.last = a.last || err != nil // A partial response makes the connection unusable.
 	return err
 }

@@ -10,32 +10,33 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// SpareConnections are accepted beyond the bound for calls without a key: a node that
-// is full of waiting receives is well, and has to be able to say so.
+// SpareConnections is the number of connections that are accepted beyond the limit, for
+// requests that need no API key. A node that is full of long polls is healthy, and must still
+// respond to health checks.
 const SpareConnections = 16
 
-// Config is what [Clients] are made of.
+// Config configures [Clients].
 type Config struct {
 	Times
-	MaxConnections int      // 0: no bound
-	Headers        []string // of the API, which come with many requests
+	MaxConnections int      // 0 means no limit
+	Headers        []string // the API's frequent request headers
 	Logger         *slog.Logger
 	Metrics        prometheus.Registerer
-	Draining       context.Context // over once the server shuts down
-	Drain          func()          // ends that
+	Draining       context.Context // canceled when the server shuts down
+	Drain          func()          // cancels Draining
 }
 
-// Times bound what a client may take, and what the server may at its end.
+// Times holds the timeouts for clients and for the server's shutdown.
 type Times struct {
 	Header time.Duration // for the first request of a connection
 	Idle   time.Duration // between two requests
-	Write  time.Duration // from the end of the headers until the answer is taken
-	// Closing is how long a shutdown leaves to clients that are reading the answers of
-	// parked calls, and LastCalls how long to calls that are under way.
+	Write  time.Duration // from the end of the request's headers until the client has read the response
+	// At a shutdown, Closing is how long clients may take to read the responses to parked
+	// requests, and LastCalls is how long requests in progress may take to finish.
 	Closing, LastCalls time.Duration
 }
 
-// Clients are those that are connected, over all listeners.
+// Clients tracks the client connections of all listeners.
 type Clients struct {
 	Times
 	most        int64
@@ -47,7 +48,7 @@ type Clients struct {
 	drain       func()
 }
 
-// NewClients returns nobody yet.
+// NewClients returns an empty connection tracker.
 func NewClients(config Config) (*Clients, error) {
 	c := &Clients{
 		Times: config.Times,
@@ -71,13 +72,14 @@ func NewClients(config Config) (*Clients, error) {
 	return c, config.Metrics.Register(c.refused)
 }
 
-// Connected is how many connections are open.
+// Connected returns the number of open connections.
 func (c *Clients) Connected() int64 { return c.open.Load() }
 
-// CountRefused counts one that was refused at its first call.
+// CountRefused counts a connection that was rejected at its first request.
 func (c *Clients) CountRefused() { c.refused.Inc() }
 
-// enter counts a new connection, or closes it and returns nil where that is one too many.
+// enter counts a new connection. If the connection is over the limit, enter closes it and
+// returns nil.
 func (c *Clients) enter(conn *net.TCPConn) *socket {
 	s := &socket{TCPConn: conn, clients: c}
 	n := c.open.Add(1)

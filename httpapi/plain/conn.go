@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// Conn is a connection that net/http cannot watch. net/http watches every
-// connection while a handler runs, to end the request's context when the client
-// goes: a goroutine, a read and a deadline for each call, of which only those that
-// wait have any use.
+// Conn is a connection that prevents net/http's background read. While a handler runs, net/http
+// normally reads from the connection in order to cancel the request's context if the client
+// disconnects. That costs a goroutine, a read and a deadline for each request, and only long
+// polls need it.
 type Conn struct {
 	*socket
 	from  *listener
-	early []byte      // what has been read of the next request
-	busy  atomic.Bool // net/http has a handler run, or is about to
+	early []byte      // the bytes of the next request that were already read
+	busy  atomic.Bool // whether net/http is running a handler or is about to
 }
 
 // Read implements [net.Conn].
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.busy.Load() && cap(p) == 1 {
-		// Only the watch of net/http reads into so little while a handler runs. It
-		// takes an empty read for the end of its work.
+		// Only net/http's background read uses a one-byte buffer while a handler runs. An empty
+		// read ends it.
 		return 0, nil
 	}
 	if len(c.early) > 0 {
@@ -35,27 +35,28 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return c.socket.Read(p)
 }
 
-// Listen returns when the client sends something, of which it keeps what fits into p, or
-// an error when it has gone or the deadline for reads has passed.
+// Listen blocks until the client sends something, and keeps up to len(p) bytes for the next
+// request. It returns an error if the client has disconnected or the read deadline has passed.
 func (c *Conn) Listen(p []byte) error {
 	n, err := c.socket.Read(p)
 	c.early = append(c.early, p[:n]...)
 	return err
 }
 
-// IsFull reports whether the client has sent as much ahead as is kept.
+// IsFull reports whether the buffer for the client's next request is full.
 func (c *Conn) IsFull() bool { return len(c.early) >= MaxBytes }
 
 // Interrupt ends a [Conn.Listen].
 func (c *Conn) Interrupt() { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 
-// hurry ends a listen, and bounds what a write may still take, at a shutdown.
+// hurry interrupts Listen and shortens the write deadline. It is called at a shutdown.
 func (c *Conn) hurry() {
 	c.Interrupt()
 	_ = c.SetWriteDeadline(time.Now().Add(c.from.clients.Closing))
 }
 
-// sendsMore waits for the next request of a connection that was taken from its server.
+// sendsMore waits for the next request on a hijacked connection, and reports whether one has
+// begun.
 func (c *Conn) sendsMore() bool {
 	_ = c.SetReadDeadline(time.Now().Add(c.from.clients.Idle))
 	stop := context.AfterFunc(c.from.clients.draining, c.Interrupt)
@@ -64,7 +65,7 @@ func (c *Conn) sendsMore() bool {
 	return stop() && came
 }
 
-// ConnState is the ConnState of an [http.Server].
+// ConnState is the function to set as [http.Server.ConnState].
 func ConnState(conn net.Conn, state http.ConnState) {
 	if c, ok := conn.(*Conn); ok {
 		c.busy.Store(state == http.StateActive)
@@ -75,7 +76,7 @@ type connKey struct{}
 
 type spareKey struct{}
 
-// ConnContext is the ConnContext of an [http.Server].
+// ConnContext is the function to set as [http.Server.ConnContext].
 func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	switch c := conn.(type) {
 	case *Conn:
@@ -96,7 +97,7 @@ func IsSpare(r *http.Request) bool {
 	return r.Context().Value(spareKey{}) != nil
 }
 
-// Of returns the connection that a request came over, nil where net/http watches it.
+// Of returns the connection on which a request arrived, or nil if it is not a [Conn].
 func Of(r *http.Request) *Conn {
 	conn, _ := r.Context().Value(connKey{}).(*Conn)
 	return conn

@@ -1,9 +1,10 @@
-// Package plain answers the sort of request that a busy queue gets most, without
-// net/http's server, which would take a fifth of all the processor time of a send: a short
-// POST about a spool or to the SQS API, over HTTP/1.1 and without TLS. The handler notices no difference.
+// Package plain is a fast path for the most frequent requests of a busy queue: short POST
+// requests to a spool or to the SQS API, over HTTP/1.1 without TLS. It serves them without
+// net/http's server, which would take a fifth of the CPU time of a send. Handlers see no
+// difference, and all other requests go to net/http. To learn what a request does, you can skip
+// this package.
 //
-// Everything else goes to net/http: who wants to know what a call does can pass over this
-// package. It owns the connections of clients, whoever answers them: how many there are,
-// how they end so that the last answer arrives, and those of calls that wait for long.
-// DESIGN.md says why.
+// The package also owns all client connections. It limits their number, closes them in a way
+// that lets the last response arrive, and holds the connections of long polls. DESIGN.md gives
+// the reasons.
 package plain

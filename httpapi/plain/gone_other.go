@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// IsGone reports whether the client has closed its side, as far as this one knows yet.
+// IsGone reports whether this machine has seen the client close its side of the connection.
 func (c *Conn) IsGone() bool {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -22,11 +22,12 @@ func (c *Conn) IsGone() bool {
 	return gone || err != nil
 }
 
-// resetTime is how long a refusal of an answer may take to come back.
+// resetTime is how long a TCP reset may take to arrive after a response is sent.
 const resetTime = time.Second
 
-// IsReset reports whether the client's system has refused what was sent last, as it does
-// where the program is gone. One that has only closed its own side is there to read.
+// IsReset reports whether the client's machine has reset the connection after the last write,
+// which it does if the program has exited. A client that has only closed its sending side can
+// still read, and causes no reset.
 func (c *Conn) IsReset() bool {
 	raw, err := c.SyscallConn()
 	reset := err != nil

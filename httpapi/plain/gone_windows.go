@@ -1,6 +1,7 @@
 package plain
 
-// IsGone can't tell on Windows: a message that nobody took comes back when its lease ends.
+// IsGone always returns false on Windows. A message that is granted to a disconnected client
+// returns to its queue when the lease ends.
 func (c *Conn) IsGone() bool { return false }
 
 func (c *Conn) IsReset() bool { return false }

@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// Listener returns l for server, whose ConnState and ConnContext have to be those of this
-// package. It counts the connections, and closes them with care for what the clients still send.
+// Listener wraps l for server, which must use this package's [ConnState] and [ConnContext]. The
+// listener counts connections, and drains what a client is still sending before it closes one.
 //
-// Without TLS, plain requests are answered here, by the server's Handler; what it accepts
-// are connections over which anything else came. They are not watched while a handler
-// runs, and those of calls that wait for long are held here too (see [Conn.Park]).
-// Closing it shuts the server down; Accept returns then when all calls that are here are
-// answered, or should have been.
+// Without TLS, the listener serves plain requests itself by calling the server's Handler.
+// Accept returns only the connections on which some other request has arrived, each as a
+// [Conn]. The listener also holds the connections of long polls (see [Conn.Park]).
+//
+// Closing the listener shuts the server down. Accept then returns once the requests that the
+// listener holds have finished or timed out.
 func (c *Clients) Listener(l net.Listener, server *http.Server) net.Listener {
 	if server.TLSConfig != nil {
 		return &socketListener{l, c}
@@ -32,7 +33,7 @@ type listener struct {
 
 	mu     sync.Mutex
 	closed chan struct{}
-	held   sync.WaitGroup // connections that are here; none is added once closed
+	held   sync.WaitGroup // the connections that the listener holds; none is added after Close
 }
 
 type arrival struct {
@@ -60,8 +61,7 @@ func (l *listener) accept() {
 	}
 }
 
-// arrive hands over what Accept returns next, or reports false where the listener is
-// closed.
+// arrive passes the next result to Accept. It returns false if the listener is closed.
 func (l *listener) arrive(a arrival) bool {
 	select {
 	case l.arrivals <- a:
@@ -80,8 +80,8 @@ func (l *listener) pass(c *Conn) {
 	l.arrive(arrival{conn: c})
 }
 
-// end closes a connection that net/http does not have, and tells the server's ConnState
-// as net/http would.
+// end closes a connection that net/http does not own, and calls the server's ConnState as
+// net/http would.
 func (l *listener) end(c *Conn) {
 	c.Close()
 	l.server.ConnState(c, http.StateClosed)
@@ -98,8 +98,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitCalls waits for the calls that are here. Its time is bounded, since a shutdown
-// of an [http.Server] waits for Accept whatever its context says.
+// awaitRequests waits for the requests that the listener holds. It has a timeout, because the
+// shutdown of an [http.Server] waits for Accept regardless of its context.
 func (l *listener) awaitCalls() {
 	answered := make(chan struct{})
 	go func() {
@@ -126,7 +126,7 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
-// hold counts a connection as held here, unless the listener is closed.
+// hold counts a connection as held by the listener. It returns false if the listener is closed.
 func (l *listener) hold() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,7 @@ func (l *listener) hold() bool {
 	}
 }
 
-// socketListener accepts connections that are all for net/http.
+// socketListener passes all of its connections to net/http.
 type socketListener struct {
 	net.Listener
 	clients *Clients

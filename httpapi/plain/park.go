@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Parked is a call whose connection is not with net/http any more, and the
-// [http.ResponseWriter] of its answer.
+// Parked is a request whose connection has been taken from net/http. It is also the request's
+// [http.ResponseWriter].
 type Parked struct{ answer }
 
-// Park takes the connection from net/http, which holds 10 KB of buffers and a deep
-// stack for each that has a call under way. The rest of the call is for [Parked.Finish], in a
-// goroutine that holds next to nothing. Park returns nil where that can't be done.
+// Park takes the connection from net/http, which holds 10 KB of buffers and a deep stack for
+// each request in progress. The caller completes the request with [Parked.Finish], in a new
+// goroutine with a small stack. Park returns nil if it cannot take the connection.
 func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
-	hijacker, ok := w.(http.Hijacker) // not so where a fault is to be injected into the answer
+	hijacker, ok := w.(http.Hijacker) // This fails if a fault rule is holding the response.
 	if !ok || !c.from.hold() {
 		return nil
 	}
@@ -30,9 +30,9 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	return p
 }
 
-// Finish has respond write the answer, which the client has to take until then. It calls
-// drained if the server shuts down meanwhile, and goes on with what comes next over the
-// connection.
+// Finish calls respond to write the response, with until as the write deadline. It calls
+// drained if the server shuts down in the meantime. Afterwards it serves the next requests on
+// the connection.
 func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	c := p.conn
 	_ = c.SetWriteDeadline(until)

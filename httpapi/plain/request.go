@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// request reads requests of the sort that a busy queue gets most: a POST about a
-// spool or to the SQS API, in the words that every HTTP library uses. It is one [http.Request], whose
-// parts are used again for the next.
+// request parses plain requests: a POST to a spool or to the SQS API, in the form that common
+// HTTP libraries send. It reuses one [http.Request] and its parts for all requests of a
+// connection.
 type request struct {
 	*http.Request
 	url         url.URL
 	body        body
-	values      [maxHeaders]string // what the header's slices point to
+	values      [maxHeaders]string // the backing array of the header's slices
 	headerNames map[string]string  // see [namesOf]
 }
 
@@ -40,15 +40,16 @@ func newRequest(ctx context.Context, remote string, headerNames map[string]strin
 		Method: http.MethodPost,
 		URL:    &p.url,
 		Proto:  "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header:     make(http.Header), // most requests have few, and a large map is dear to clear
+		Header:     make(http.Header), // Most requests have few headers, and a large map is expensive to clear.
 		RemoteAddr: remote,
 	}).WithContext(ctx)
 	return p
 }
 
-// read takes the request at the start of b and returns how long it is. It returns 0
-// where that is no plain request, and net/http has to see it. If it returns more than len(b),
-// the body is incomplete and nothing is taken. What it takes is what [http.ReadRequest] makes of the same bytes. The body stays in b.
+// read parses the request at the start of b and returns its length. It returns 0 if the request
+// is not plain and must go to net/http. A result above len(b) means that the body is
+// incomplete, and that the request cannot be used yet. The parsed request equals what
+// [http.ReadRequest] returns for the same bytes. Its body points into b.
 func (p *request) read(b []byte) (size int) {
 	if !bytes.HasPrefix(b, []byte(onlyMethod+spoolPath)) && !bytes.HasPrefix(b, []byte(onlyMethod+sqsPath+onlyProto)) {
 		return 0
@@ -83,7 +84,7 @@ func (p *request) read(b []byte) (size int) {
 	return size
 }
 
-// readFields reads the lines below the first, each with its end.
+// readFields parses the header lines, each of which ends with CRLF.
 func (p *request) readFields(lines string) bool {
 	clear(p.Header)
 	p.Host, p.ContentLength = "", 0
@@ -114,19 +115,20 @@ func (p *request) readFields(lines string) bool {
 				return false
 			}
 		case "Expect", "Pragma", "Trailer", "Transfer-Encoding", "Upgrade":
-			return false // they mean something to net/http
+			return false // net/http gives these headers a special meaning.
 		}
 		p.values[count] = value
 		p.Header[name] = p.values[count : count+1 : count+1]
 		if count++; len(p.Header) != count {
-			return false // it was there before
+			return false // The header is repeated.
 		}
 	}
 	return p.Host != ""
 }
 
-// namesOf has the names of headers that need no second look, in both ways to write them:
-// those of every HTTP library, and more.
+// namesOf maps the canonical and lowercase forms of well-known header names to the canonical
+// form. These names need no validation. They are the headers of common HTTP libraries, plus
+// more.
 func namesOf(more []string) map[string]string {
 	names := make(map[string]string)
 	common := []string{"Accept", "Accept-Encoding", "Authorization", "Connection", "Content-Length", "Content-Type", "Host", "User-Agent"}
@@ -136,7 +138,7 @@ func namesOf(more []string) map[string]string {
 	return names
 }
 
-// canonicalName is the name as net/http keys its maps by, or nothing where it is none.
+// canonicalName returns the canonical form of a header name, or "" if the name is invalid.
 func (p *request) canonicalName(name string) string {
 	if known := p.headerNames[name]; known != "" {
 		return known
@@ -147,7 +149,7 @@ func (p *request) canonicalName(name string) string {
 	return textproto.CanonicalMIMEHeaderKey(name)
 }
 
-// Where a character may stand in a plain request.
+// These bits give the parts of a plain request in which a character is allowed.
 const (
 	inTarget uint8 = 1 << iota
 	inHost

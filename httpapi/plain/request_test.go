@@ -14,7 +14,8 @@ import (
 const plainText = "POST /v1/spools/default/queues/orders/send?handle=true HTTP/1.1\r\n" +
 	"Host: localhost:8080\r\nauthorization: Bearer k\r\nX-odd-nAme: \t a b \r\nContent-Length: 5\r\n\r\n12345"
 
-// TestPlainRequests: what is taken for one, and how much of the bytes it is.
+// TestPlainRequests checks which requests count as plain, and the length that read reports for
+// each.
 func TestPlainRequests(t *testing.T) {
 	line, rest, _ := strings.Cut(plainText, "\r\n")
 	with := func(field string) string { return line + "\r\n" + field + "\r\n" + rest }
@@ -59,8 +60,8 @@ func TestPlainRequests(t *testing.T) {
 	}
 }
 
-// FuzzPlainRequest: what is taken for a plain request is the same to net/http, and
-// nothing of the request before is left in it.
+// FuzzPlainRequest checks that net/http parses each plain request identically, and that nothing
+// remains of the previous request.
 func FuzzPlainRequest(f *testing.F) {
 	f.Add(plainText)
 	f.Add(strings.Replace(plainText, "?handle=true", "", 1))

@@ -26,22 +26,20 @@ const (
 
 var wholeRequests = sync.Pool{New: func() any { return new([maxWholeBytes]byte) }}
 
-// plainConn is a connection over which plain requests come, each of them whole. They
-// are answered without net/http's server, which would take a fifth of all the processor
-// time of a send. At the first bytes that are anything else that server gets the
-// connection, before anything was made of them.
+// plainConn serves plain requests without net/http's server. At the first request that is not
+// plain, it passes the connection to net/http, including all bytes of that request.
 type plainConn struct {
 	*Conn
 	request *request
 	answer  plainAnswer
 	in      [MaxBytes]byte
-	have    int       // bytes of in
-	size    int       // bytes of in that belong to the request that is answered
+	have    int       // the number of valid bytes in the buffer
+	size    int       // the number of those bytes that belong to the current request
 	limited time.Time // when the deadlines were set
 	readBy  time.Time // the read deadline that was set then
 }
 
-// serve answers what comes over a connection that the listener holds.
+// serve serves the requests on a connection that the listener holds.
 func (l *listener) serve(c *Conn) {
 	defer l.held.Done()
 	stop := context.AfterFunc(l.clients.draining, c.hurry)
@@ -52,7 +50,7 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.answer = plainAnswer{answer: answer{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	if len(c.early) > 1 { // else the start of a request is awaited
+	if len(c.early) > 1 { // With fewer bytes, the timeout for a first request applies.
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
 	p.keep(c.early)
@@ -65,7 +63,7 @@ func (l *listener) serve(c *Conn) {
 	}
 }
 
-// Why a plainConn ends.
+// These errors say why a plainConn has ended.
 var (
 	errOther  = errors.New("the request is not eligible for the fast path")
 	errOver   = errors.New("the connection cannot be reused")
@@ -73,7 +71,7 @@ var (
 )
 
 func (p *plainConn) run() error {
-	if p.have == 1 && !p.receive() { // only the byte is there that sendsMore waited for
+	if p.have == 1 && !p.receive() { // Only the byte that sendsMore read has arrived.
 		return errOver
 	}
 	for {
@@ -88,7 +86,7 @@ func (p *plainConn) run() error {
 	}
 }
 
-// serveOne answers the request at the start of the buffer.
+// serveOne serves the request at the start of the buffer.
 func (p *plainConn) serveOne() error {
 	arrived := p.in[:p.have]
 	size := p.request.read(arrived)
@@ -119,15 +117,15 @@ func (p *plainConn) receiveRest(whole []byte) []byte {
 	n, _ := io.ReadFull(p.socket, whole[have:]) // net/http meets any lasting error again.
 	_ = p.SetReadDeadline(p.readBy)
 	if p.from.clients.draining.Err() != nil {
-		p.Interrupt() // The deadline that the shutdown set may be gone.
+		p.Interrupt() // The calls above may have overwritten the shutdown's deadline.
 	}
 	return whole[:have+n]
 }
 
-// receive waits for the client to send something. It reports false where it won't.
+// receive waits for more bytes from the client. It returns false if none will arrive.
 func (p *plainConn) receive() bool {
-	// A write has its time from the end of the wait on, however long that was. To set
-	// the deadlines for each request would cost more than to be exact is worth.
+	// The write deadline counts from the end of the longest possible wait. Setting exact
+	// deadlines for each request would cost more than it is worth.
 	now := time.Now()
 	if wait := p.nextWait(now); wait > 0 {
 		p.readBy = now.Add(wait)
@@ -135,15 +133,15 @@ func (p *plainConn) receive() bool {
 		_ = p.SetWriteDeadline(now.Add(wait + p.from.clients.Write))
 	}
 	if p.from.clients.draining.Err() != nil {
-		return false // its deadline may be gone
+		return false // The calls above may have overwritten the shutdown's deadline.
 	}
 	n, err := p.socket.Read(p.in[p.have:])
 	p.keep(p.in[:p.have+n])
 	return err == nil
 }
 
-// nextWait is how long the client may take from now on, 0 where the deadline that is
-// set leaves it the whole idle time still.
+// nextWait returns the next read timeout, or 0 if the current deadline still leaves the client
+// its whole idle time.
 func (p *plainConn) nextWait(now time.Time) time.Duration {
 	idle := p.from.clients.Idle
 	switch {
@@ -158,12 +156,12 @@ func (p *plainConn) nextWait(now time.Time) time.Duration {
 	}
 }
 
-// keep moves bytes to the start, but for the ends of lines that some clients put
+// keep moves b to the start of the buffer, without the blank lines that some clients send
 // between requests.
 func (p *plainConn) keep(b []byte) { p.have = copy(p.in[:], bytes.TrimLeft(b, "\r\n")) }
 
-// respond has the request answered. It reports false where the connection is of no
-// more use.
+// respond runs the handler and flushes its response. It returns false if the connection cannot
+// be reused.
 func (p *plainConn) respond() (ok bool) {
 	defer func() {
 		if v := recover(); v != nil && v != http.ErrAbortHandler {
@@ -184,7 +182,7 @@ func (p *plainConn) respond() (ok bool) {
 	return a.FlushError() == nil && !a.last
 }
 
-// plainAnswer is the [http.ResponseWriter] of a plain request.
+// plainResponse is the [http.ResponseWriter] of a plain request.
 type plainAnswer struct {
 	answer
 	plain    *plainConn
@@ -203,5 +201,6 @@ func (a *plainAnswer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, bufio.NewReadWriter(ahead, bufio.NewWriter(c)), nil
 }
 
-// SetReadDeadline is found by an [http.ResponseController]. The body is here already.
+// SetReadDeadline is called through an [http.ResponseController]. It does nothing, because the
+// whole body has already been read.
 func (a *plainAnswer) SetReadDeadline(time.Time) error { return nil }

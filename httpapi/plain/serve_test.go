@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestIdleTime: clients keep connections for 90 seconds, and have to find them open then,
-// whenever the last call was.
+// Clients keep idle connections for 90 seconds, so the server must keep them open at least that
+// long after any request.
 func TestIdleTime(t *testing.T) {
 	clients := &Clients{Times: Times{Idle: 2 * time.Minute}}
 	p := &plainConn{Conn: &Conn{from: &listener{clients: clients}}}
@@ -24,7 +24,7 @@ func TestIdleTime(t *testing.T) {
 	}
 }
 
-// TestAnswerBringsNoLines: a header that holds an end of a line is left out.
+// A header value that contains a line break is left out of the response.
 func TestAnswerBringsNoLines(t *testing.T) {
 	got := string(appendFields(nil, http.Header{"B": {"1"}, "A": {"x\r\nC: 2", "3"}}))
 	if got != "\r\nA: 3\r\nB: 1\r\n\r\n" {

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Bounds on what a client may still send once its connection is to be closed.
+// These limits apply to what a client sends after the server has decided to close its
+// connection.
 const (
 	lingerTime  = 30 * time.Second
-	lingerPause = 2 * time.Second // without a byte
+	lingerPause = 2 * time.Second // the longest silence
 	lingerBytes = 32 << 20
 )
 
@@ -17,7 +18,7 @@ const (
 type socket struct {
 	*net.TCPConn
 	clients  *Clients
-	spare    bool        // beyond those that are allowed
+	spare    bool        // whether this is one of the SpareConnections
 	answered atomic.Bool // something was written after the last read
 	closing  atomic.Bool
 }
@@ -34,10 +35,10 @@ func (s *socket) Write(p []byte) (int, error) {
 	return s.TCPConn.Write(p)
 }
 
-// Close implements [net.Conn]. After an answer the client may be sending still, most
-// often the body of a call that was refused. To close at once would have its system
-// throw the answer away, unread. So what comes is dropped until the client closes its
-// side, within bounds. A second Close ends that.
+// Close implements [net.Conn]. After a response, the client may still be sending, usually the
+// body of a rejected request. Closing immediately would cause a reset, and the client's kernel
+// would discard the unread response. Close therefore drains the connection, within limits,
+// until the client closes its side. A second Close ends the draining.
 func (s *socket) Close() error {
 	if s.closing.Swap(true) {
 		return s.TCPConn.Close()
@@ -52,13 +53,14 @@ func (s *socket) Close() error {
 	return s.end()
 }
 
-// end closes the connection for good.
+// end closes the connection immediately.
 func (s *socket) end() error {
 	s.clients.leave()
 	return s.TCPConn.Close()
 }
 
-// Drop reads and drops what a client still sends, until an error or a bound.
+// Drop reads and discards what a client still sends, until an error occurs or a limit is
+// reached.
 func Drop(setDeadline func(time.Time) error, read func([]byte) (int, error)) {
 	p := make([]byte, 2<<10)
 	until := time.Now().Add(lingerTime)

@@ -10,10 +10,10 @@ import (
 
 // A node crashes and immediately returns with other ports, while its peers still consider it
 // alive.
-func TestGossipHearsOfANewAddress(t *testing.T) {
+func TestGossipLearnsANewAddress(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string, started int64) Peer {
-		return somebody(id, func(p *Peer) { p.Address, p.Started = address, started })
+		return testPeer(id, func(p *Peer) { p.Address, p.Started = address, started })
 	}
 	dirs := map[string]string{"a": t.TempDir(), "b": t.TempDir(), "c": t.TempDir()}
 	a := startGossip(t, dirs["a"], self("a", ":1001", 1))
@@ -24,7 +24,7 @@ func TestGossipHearsOfANewAddress(t *testing.T) {
 	known := func(address string) func() bool {
 		return func() bool {
 			for _, g := range []*Gossip{b, c} {
-				p := somebody("a", nil)
+				p := testPeer("a", nil)
 				if at, _ := g.Address(p.NodeID, p.InstanceID); at != address {
 					return false
 				}
@@ -62,7 +62,7 @@ func TestConfirmedAddress(t *testing.T) {
 		"hub":    NewHub().Service(),
 	} {
 		at := func(address string, started int64) Peer {
-			return somebody("a", func(p *Peer) { p.Address, p.Started = address, started })
+			return testPeer("a", func(p *Peer) { p.Address, p.Started = address, started })
 		}
 		original, clone := at("127.0.0.1:1001", 1), at("127.0.0.1:2001", 2)
 		is := func(when string, want Peer) {

@@ -8,22 +8,22 @@ import (
 
 // A removed node that still gossips is forgotten once it stops. One that is already gone is
 // forgotten immediately.
-func TestGossipForgetsWhoLeftForGood(t *testing.T) {
+func TestGossipForgetsRemovedNodes(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string) Peer {
-		return somebody(id, func(p *Peer) { p.Address, p.Started = address, 1 })
+		return testPeer(id, func(p *Peer) { p.Address, p.Started = address, 1 })
 	}
 	a := startGossip(t, t.TempDir(), self("a", ":1001"))
 	b := startGossip(t, t.TempDir(), self("b", ":1002"), a.bound)
 	c := startGossip(t, t.TempDir(), self("c", ":1003"), a.bound)
 	defer a.Close()
 	known := func(id string) bool {
-		p := somebody(id, nil)
+		p := testPeer(id, nil)
 		_, ok := a.Address(p.NodeID, p.InstanceID)
 		return ok
 	}
 	forget := func(id string) {
-		p := somebody(id, nil)
+		p := testPeer(id, nil)
 		a.Forget(p.NodeID, p.InstanceID)
 	}
 	await.Until(t, "all have met", func() bool { return known("b") && known("c") && len(a.Peers()) == 2 })

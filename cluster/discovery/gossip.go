@@ -41,7 +41,7 @@ type Gossip struct {
 	advertise string // host that peers should use, or ""
 	dir       string
 	log       *slog.Logger
-	around    surroundings
+	network   networkInfo
 
 	// mu must not be held during a call to memberlist, because memberlist holds its own locks
 	// while it calls back.
@@ -74,7 +74,7 @@ func NewGossip(cfg GossipConfig, advertise, dir string, log *slog.Logger) *Gossi
 		host = advertise
 	}
 	g := &Gossip{
-		cfg: cfg, advertise: host, dir: dir, log: log, around: surroundings{privateAddress, addressTowards},
+		cfg: cfg, advertise: host, dir: dir, log: log, network: networkInfo{privateAddress, addressTowards},
 		alive: make(map[string]Peer), known: make(map[string]knownPeer), leaving: make(map[string]bool),
 		seeds: make(map[string]bool), stop: make(chan struct{}),
 	}
@@ -113,7 +113,7 @@ func (g *Gossip) Start(self Peer) error {
 		}
 		c.AdvertiseAddr = ip.String()
 	} else if net.ParseIP(c.BindAddr).IsUnspecified() {
-		if c.AdvertiseAddr, err = g.around.ownAddress(g.cfg.Join); err != nil {
+		if c.AdvertiseAddr, err = g.network.ownAddress(g.cfg.Join); err != nil {
 			return err
 		}
 	}

@@ -29,16 +29,16 @@ func TestSplitAddress(t *testing.T) {
 
 // memberlist holds its locks while it reports changes, so calling it with our lock held would
 // deadlock.
-func TestGossipAnswersWhileItHears(t *testing.T) {
+func TestGossipDoesNotDeadlockWithMemberlist(t *testing.T) {
 	t.Parallel()
-	self := somebody("a", func(p *Peer) { p.Address = ":7000" })
+	self := testPeer("a", func(p *Peer) { p.Address = ":7000" })
 	g := startGossip(t, t.TempDir(), self)
 	defer g.Close()
 	changed := make(chan struct{})
 	go func() {
 		defer close(changed)
 		for n := range 2000 {
-			g.Update(somebody("a", func(p *Peer) { p.Address, p.Started = ":7000", int64(n+1) }))
+			g.Update(testPeer("a", func(p *Peer) { p.Address, p.Started = ":7000", int64(n+1) }))
 		}
 	}()
 	for {
@@ -88,7 +88,7 @@ func TestGossipStopsBesideASilentNode(t *testing.T) {
 
 // Each of these messages crashed the process with memberlist v0.6.0.
 func TestGossipOutlivesMalformedMessages(t *testing.T) {
-	g := startGossip(t, t.TempDir(), somebody("a", nil))
+	g := startGossip(t, t.TempDir(), testPeer("a", nil))
 	defer g.Close()
 	var nothing bytes.Buffer
 	if err := lzw.NewWriter(&nothing, lzw.LSB, 8).Close(); err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	rejoinInterval = 2 * time.Second
-	patientRounds  = 3 // failed rounds before a warning is logged
+	rejoinInterval      = 2 * time.Second
+	roundsBeforeWarning = 3 // failed rounds before a warning is logged
 )
 
 // keepJoining periodically contacts the peers that are missing, and the join addresses while
@@ -40,7 +40,7 @@ func (g *Gossip) keepJoining() {
 		}
 		if len(g.Peers()) > 0 {
 			alone = 0
-		} else if alone == patientRounds && err != nil {
+		} else if alone == roundsBeforeWarning && err != nil {
 			g.log.Warn("no other node answers gossip: check --join, the ports (TCP and UDP), and that --gossip-keys includes the other nodes' keys", "error", err)
 		}
 		g.remember()

@@ -31,15 +31,15 @@ func TestRenewKeys(t *testing.T) {
 }
 
 // One of three nodes has a different key. The others ignore it until it gets their key.
-func TestGossipWithOtherKeysIsNotHeard(t *testing.T) {
+func TestGossipWithOtherKeysIsIgnored(t *testing.T) {
 	t.Parallel()
 	one, other := slices.Repeat([]byte{1}, 32), slices.Repeat([]byte{2}, 32)
-	var late atomic.Pointer[[][]byte]
-	late.Store(&[][]byte{other})
+	var deadline atomic.Pointer[[][]byte]
+	deadline.Store(&[][]byte{other})
 	start := func(id string, keys func() [][]byte, join ...string) *Gossip {
 		t.Helper()
 		g := NewGossip(GossipConfig{Listen: "127.0.0.1:0", Join: join, Keys: keys}, "127.0.0.1", t.TempDir(), slog.New(slog.DiscardHandler))
-		if err := g.Start(somebody(id, func(p *Peer) { p.Address = ":7000" })); err != nil {
+		if err := g.Start(testPeer(id, func(p *Peer) { p.Address = ":7000" })); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = g.Close() })
@@ -47,7 +47,7 @@ func TestGossipWithOtherKeysIsNotHeard(t *testing.T) {
 	}
 	a := start("a", func() [][]byte { return [][]byte{one} })
 	b := start("b", func() [][]byte { return [][]byte{one} }, a.bound)
-	c := start("c", func() [][]byte { return *late.Load() }, a.bound)
+	c := start("c", func() [][]byte { return *deadline.Load() }, a.bound)
 	await.Until(t, "those with one key find each other", func() bool { return len(a.Peers()) == 1 && len(b.Peers()) == 1 })
 	if err := c.join([]string{a.bound, c.bound}); err == nil || !strings.Contains(err.Error(), "decrypt") {
 		t.Errorf("a node with another key is told: %v", err)
@@ -55,6 +55,6 @@ func TestGossipWithOtherKeysIsNotHeard(t *testing.T) {
 	if len(a.Peers()) != 1 || len(c.Peers()) != 0 {
 		t.Errorf("a hears of %v, c of %v", a.Peers(), c.Peers())
 	}
-	late.Store(&[][]byte{one, other})
+	deadline.Store(&[][]byte{one, other})
 	await.Until(t, "all find each other", func() bool { return len(a.Peers()) == 2 && len(c.Peers()) == 2 })
 }

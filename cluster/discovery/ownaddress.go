@@ -12,31 +12,31 @@ import (
 const routeTimeout = 2 * time.Second // limits the resolution of names
 
 // networkInfo describes a machine's networks.
-type surroundings struct {
+type networkInfo struct {
 	// private returns the address that memberlist announces by default, or "" if there is none,
 	// and whether that address belongs to a bridge.
 	private func() (address string, bridge bool)
 	// towards returns the source address from which the machine reaches another, or nil if
 	// there is no route.
-	towards func(address string, late time.Time) net.IP
+	towards func(address string, deadline time.Time) net.IP
 }
 
 // ownAddress chooses the address to advertise if none is configured. It prefers the machine's
 // private address. A container bridge has the same address on every machine, however. If the
 // private address is a bridge's or there is none, ownAddress uses the source address of the
 // route to a join address.
-func (s surroundings) ownAddress(join []string) (string, error) {
+func (s networkInfo) ownAddress(join []string) (string, error) {
 	private, bridge := s.private()
 	if private != "" && !bridge {
 		return private, nil
 	}
-	late := time.Now().Add(routeTimeout)
+	deadline := time.Now().Add(routeTimeout)
 	for _, a := range join {
 		host, port, err := SplitAddress(a, DefaultPort)
 		if err != nil {
 			continue
 		}
-		if ip := s.towards(net.JoinHostPort(host, strconv.Itoa(port)), late); ip.IsGlobalUnicast() {
+		if ip := s.towards(net.JoinHostPort(host, strconv.Itoa(port)), deadline); ip.IsGlobalUnicast() {
 			return ip.String(), nil
 		}
 	}
@@ -64,8 +64,8 @@ func privateAddress() (address string, bridge bool) {
 }
 
 // addressTowards finds the route to an address by connecting a UDP socket, which sends nothing.
-func addressTowards(address string, late time.Time) net.IP {
-	d := net.Dialer{Deadline: late}
+func addressTowards(address string, deadline time.Time) net.IP {
+	d := net.Dialer{Deadline: deadline}
 	for _, network := range [...]string{"udp4", "udp6"} {
 		if conn, err := d.Dial(network, address); err == nil {
 			defer conn.Close()

@@ -30,16 +30,16 @@ func TestOwnAddress(t *testing.T) {
 		{"neither", "", []string{neighbour}, public},
 		{"neither, and nobody to join", "", nil, ""},
 	} {
-		s := surroundings{
+		s := networkInfo{
 			private: func() (string, bool) { return tt.private, tt.private == bridge },
-			towards: func(address string, late time.Time) net.IP {
+			towards: func(address string, deadline time.Time) net.IP {
 				switch address {
 				case neighbour:
 					return net.ParseIP(public)
 				case unreachable:
 					return nil
 				}
-				return addressTowards(address, late) // loopback
+				return addressTowards(address, deadline) // loopback
 			},
 		}
 		got, err := s.ownAddress(tt.join)
@@ -59,11 +59,11 @@ func TestGossipAnnouncesItsOwnAddress(t *testing.T) {
 	defer silent.Close()
 	for advertise, want := range map[string]string{"": "203.0.113.1:7000", "127.0.0.1": "127.0.0.1:7000"} {
 		g := NewGossip(GossipConfig{Listen: ":0", Join: []string{silent.Addr().String()}}, advertise, t.TempDir(), slog.New(slog.DiscardHandler))
-		g.around = surroundings{
+		g.network = networkInfo{
 			private: func() (string, bool) { return "172.17.0.1", true },
 			towards: func(string, time.Time) net.IP { return net.IPv4(203, 0, 113, 1) },
 		}
-		self := somebody("a", func(p *Peer) { p.Address = ":7000" })
+		self := testPeer("a", func(p *Peer) { p.Address = ":7000" })
 		if err := g.Start(self); err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ func crash(g *Gossip) {
 	g.list.Shutdown()
 }
 
-func somebody(id string, change func(*Peer)) Peer {
+func testPeer(id string, change func(*Peer)) Peer {
 	p := Peer{NodeID: id, InstanceID: strings.Repeat(id, 16)[:16], Expect: 3, Version: 1}
 	if change != nil {
 		change(&p)
@@ -34,7 +34,7 @@ func somebody(id string, change func(*Peer)) Peer {
 
 // Any host can send any bytes as an announcement.
 func FuzzPeer(f *testing.F) {
-	said, err := json.Marshal(somebody("a", nil))
+	said, err := json.Marshal(testPeer("a", nil))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -54,9 +54,9 @@ func (r ID) Valid() bool { return validID.MatchString(string(r)) }
 
 // ClusterOf returns the id of the cluster that these initial members bootstrap. Instance ids
 // are random and generated once, so no two clusters have the same id.
-func ClusterOf(founders []ID) string {
-	instances := make([]string, len(founders))
-	for i, f := range founders {
+func ClusterOf(initial []ID) string {
+	instances := make([]string, len(initial))
+	for i, f := range initial {
 		instances[i] = f.Instance()
 	}
 	slices.Sort(instances)

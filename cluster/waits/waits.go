@@ -106,7 +106,7 @@ func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
 	}
 	x.q, x.in = q, &q.fifo
 	x.elem = q.fifo.PushBack(x)
-	woken := w.look(q)
+	woken := w.check(q)
 	w.mu.Unlock()
 	wakeAll(woken)
 	return x
@@ -119,7 +119,7 @@ func (w *List) End(x *Waiter) {
 	if x.in != nil {
 		x.in.Remove(x.elem)
 		x.in = nil
-		woken = w.look(x.q)
+		woken = w.check(x.q)
 	}
 	w.mu.Unlock()
 	wakeAll(woken)
@@ -155,7 +155,7 @@ func wakeAll(woken []*Waiter) {
 
 // check ends expired turns, returns the waiters that get a turn now, and schedules the queue's
 // next check. The caller must wake them after releasing the lock.
-func (w *List) look(q *waitQueue) (woken []*Waiter) {
+func (w *List) check(q *waitQueue) (woken []*Waiter) {
 	now := time.Now()
 	for e := q.turns.Front(); e != nil && now.Sub(e.Value.(*Waiter).since) >= w.turn; e = q.turns.Front() {
 		e.Value.(*Waiter).in = nil
@@ -199,7 +199,7 @@ func (w *List) renumber(q *waitQueue, number uint64) {
 }
 
 // maxCheckInterval bounds how long a forward step of the clock can go unnoticed.
-const maxLook = 250 * time.Millisecond
+const maxCheckInterval = 250 * time.Millisecond
 
 // schedule records when the queue must be checked even if no command arrives. It removes a
 // queue that has no waiters.
@@ -207,7 +207,7 @@ func (w *List) schedule(q *waitQueue, now time.Time) {
 	next := time.Time{}
 	if q.fifo.Len() > 0 {
 		if !q.wakeAt.IsZero() {
-			next = now.Add(max(min(q.wakeAt.Sub(now), maxLook), time.Millisecond))
+			next = now.Add(max(min(q.wakeAt.Sub(now), maxCheckInterval), time.Millisecond))
 		}
 		if e := q.turns.Front(); e != nil {
 			if over := e.Value.(*Waiter).since.Add(w.turn); next.IsZero() || over.Before(next) {
@@ -279,7 +279,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	}
 	var woken []*Waiter
 	for q := range touched {
-		woken = append(woken, w.look(q)...)
+		woken = append(woken, w.check(q)...)
 	}
 	w.mu.Unlock()
 	wakeAll(woken)
@@ -294,7 +294,7 @@ func (w *List) Run(stop <-chan struct{}) {
 		var woken []*Waiter
 		now := time.Now()
 		for len(w.events) > 0 && !w.events[0].nextAt.After(now) {
-			woken = append(woken, w.look(w.events[0])...)
+			woken = append(woken, w.check(w.events[0])...)
 		}
 		wait := time.Hour
 		if len(w.events) > 0 {

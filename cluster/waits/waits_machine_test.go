@@ -159,7 +159,7 @@ func (r *waitsRig) sleeper() string {
 }
 
 // Every command that makes a message visible or ends a queue must wake a waiter of that queue.
-func TestNobodySleepsBesideAMessage(t *testing.T) {
+func TestEveryVisibleMessageWakesAWaiter(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newWaitsRig(seed)
@@ -173,7 +173,7 @@ func TestNobodySleepsBesideAMessage(t *testing.T) {
 					r.apply(r.command(), r.command())
 				}
 				r.answer()
-				time.Sleep(maxLook + pick(r, 0, 0, 100*time.Millisecond, time.Second, 20*time.Second))
+				time.Sleep(maxCheckInterval + pick(r, 0, 0, 100*time.Millisecond, time.Second, 20*time.Second))
 				r.answer()
 				if s := r.sleeper(); s != "" {
 					t.Fatalf("seed %d: %s, after\n%s", seed, s, strings.Join(r.log[max(0, len(r.log)-15):], "\n"))

@@ -100,7 +100,7 @@ func TestWakesAsManyAsThereAreMessages(t *testing.T) {
 	}
 }
 
-func TestRefusalWakesAll(t *testing.T) {
+func TestAnErrorWakesAllWaiters(t *testing.T) {
 	q := new(fakeQueue)
 	w, add, woken := openWaits(q)
 	add(5)
@@ -111,7 +111,7 @@ func TestRefusalWakesAll(t *testing.T) {
 	}
 }
 
-func TestAQueueThatDrainedTellsItsWaiters(t *testing.T) {
+func TestADrainedQueueWakesItsWaiters(t *testing.T) {
 	q := new(fakeQueue)
 	w, add, woken := openWaits(q)
 	add(3)
@@ -122,7 +122,7 @@ func TestAQueueThatDrainedTellsItsWaiters(t *testing.T) {
 	}
 }
 
-func TestLostLeadTellsWaiters(t *testing.T) {
+func TestLostLeadershipWakesWaiters(t *testing.T) {
 	q := new(fakeQueue)
 	w := New(q.receivable, time.Second)
 	lost := 0

@@ -47,9 +47,9 @@ func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if p.retried {
 		return
 	}
-	for _, struck := range p.rules {
-		if struck.Fault == faultDelay {
-			struck.longestWait = max(struck.longestWait, d)
+	for _, fired := range p.rules {
+		if fired.Fault == faultDelay {
+			fired.longestWait = max(fired.longestWait, d)
 		}
 	}
 }

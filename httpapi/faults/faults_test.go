@@ -88,7 +88,7 @@ func TestFirstOfKey(t *testing.T) {
 }
 
 // An injected response must equal the API's own response to the same cluster failure.
-func TestAnswersAreTheAPIs(t *testing.T) {
+func TestInjectedResponsesEqualTheAPIs(t *testing.T) {
 	tests := []struct {
 		rule         string
 		err          error
@@ -129,7 +129,7 @@ func TestAnswersAreTheAPIs(t *testing.T) {
 }
 
 // A rule can name every operation under /v1, by the name that metrics use.
-func TestOperationsAreTheAPIs(t *testing.T) {
+func TestEveryOperationCanBeNamed(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	api := newAPI(t, &broker{}, func(c *httpapi.Config) { c.Metrics = registry })
 	names := map[string]bool{}
@@ -198,7 +198,7 @@ func TestTargets(t *testing.T) {
 	tests := []struct {
 		name, rule, method, path string
 		header                   []string
-		struck                   bool
+		fired                    bool
 	}{
 		{"any call", `{"fault":"503"}`, "GET", "/v1/spools/default/stats", nil, true},
 		{"a call that there is not", `{"fault":"503"}`, "POST", "/v1/nothing", nil, true},
@@ -221,8 +221,8 @@ func TestTargets(t *testing.T) {
 			s := newServer(t)
 			s.add(tt.rule)
 			got, err := s.call(tt.method, tt.path, "", tt.header...)
-			if err != nil || (got.status == 503) != tt.struck {
-				t.Errorf("answered %+v (%v), struck is to be %v", got, err, tt.struck)
+			if err != nil || (got.status == 503) != tt.fired {
+				t.Errorf("answered %+v (%v), struck is to be %v", got, err, tt.fired)
 			}
 		})
 	}

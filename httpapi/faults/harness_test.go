@@ -108,14 +108,14 @@ func unstarted(t *testing.T, change ...func(*httpapi.Config)) *server {
 
 const sendPath = "/v1/spools/default/queues/orders/send"
 
-type answered struct {
+type reply struct {
 	status int
 	header http.Header
 	body   string
 }
 
 // call makes one request. It returns an error if the connection ends without a response.
-func (s *server) call(method, path, body string, header ...string) (answered, error) {
+func (s *server) call(method, path, body string, header ...string) (reply, error) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -127,14 +127,14 @@ func (s *server) call(method, path, body string, header ...string) (answered, er
 	}
 	res, err := s.Client().Do(r)
 	if err != nil {
-		return answered{}, err
+		return reply{}, err
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
-	return answered{res.StatusCode, res.Header, string(text)}, err
+	return reply{res.StatusCode, res.Header, string(text)}, err
 }
 
-func (s *server) mustCall(method, path, body string, want int, header ...string) answered {
+func (s *server) mustCall(method, path, body string, want int, header ...string) reply {
 	s.t.Helper()
 	a, err := s.call(method, path, body, header...)
 	if err != nil || a.status != want {

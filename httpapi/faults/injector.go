@@ -77,7 +77,7 @@ func (i *Injector) decide(t target, send string) *plan {
 			p.late = append(p.late, r)
 			continue
 		}
-		if !r.strikes(t) {
+		if !r.fires(t) {
 			continue
 		}
 		p.rules = append(p.rules, r)
@@ -100,15 +100,15 @@ func (i *Injector) decideLate(p *plan, t target) *rule {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range p.late {
-		if slices.Contains(i.rules, r) && r.strikes(t) { // The rule may have been removed during a long poll.
-			i.logStrike(r, t)
+		if slices.Contains(i.rules, r) && r.fires(t) { // The rule may have been removed during a long poll.
+			i.logInjection(r, t)
 			return r
 		}
 	}
 	return nil
 }
 
-func (i *Injector) logStrike(r *rule, t target) {
+func (i *Injector) logInjection(r *rule, t target) {
 	i.logger.Info("fault injected", "rule", r.id, "fault", r.Fault, "when", r.When, "operation", t.operation.name)
 }
 
@@ -135,8 +135,8 @@ func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseW
 	}
 	p := i.decide(t, send)
 	defer i.forget(p)
-	for _, struck := range p.rules {
-		i.logStrike(struck, t)
+	for _, fired := range p.rules {
+		i.logInjection(fired, t)
 	}
 	i.delay(r, p, p.delayBefore)
 	switch {

@@ -56,7 +56,7 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 	id, one := strings.CutPrefix(r.URL.Path, rulesPath+"/")
 	switch {
 	case !one && r.Method == http.MethodGet:
-		answer(w, http.StatusOK, stateJSON{i.list(), i.pendingSends.Load(), i.requestPrefix})
+		writeJSON(w, http.StatusOK, stateJSON{i.list(), i.pendingSends.Load(), i.requestPrefix})
 	case !one && r.Method == http.MethodPost:
 		i.add(w, r)
 	case !one && r.Method == http.MethodDelete:
@@ -79,16 +79,16 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 // invalid queue name. For an admin key, the API responds with 400 before it reads or changes
 // anything.
 func authorized(api http.Handler, w http.ResponseWriter, r *http.Request) bool {
-	question := r.Clone(r.Context())
-	question.Method, question.Body, question.ContentLength = http.MethodPut, http.NoBody, 0
-	question.URL.Path, question.URL.RawPath, question.URL.RawQuery = "/v1/spools/default/queues/!", "", ""
-	question.Header = http.Header{"Authorization": r.Header["Authorization"]}
-	said := hold(w)
-	api.ServeHTTP(said, question)
-	if said.status == http.StatusBadRequest {
+	probe := r.Clone(r.Context())
+	probe.Method, probe.Body, probe.ContentLength = http.MethodPut, http.NoBody, 0
+	probe.URL.Path, probe.URL.RawPath, probe.URL.RawQuery = "/v1/spools/default/queues/!", "", ""
+	probe.Header = http.Header{"Authorization": r.Header["Authorization"]}
+	verdict := hold(w)
+	api.ServeHTTP(verdict, probe)
+	if verdict.status == http.StatusBadRequest {
 		return true
 	}
-	said.release()
+	verdict.release()
 	return false
 }
 
@@ -128,7 +128,7 @@ func (i *Injector) add(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	i.logger.Warn("a fault rule was added", "rule", added.ID, "fault", s.Fault, "when", s.When, "operation", s.Operation)
-	answer(w, http.StatusCreated, added)
+	writeJSON(w, http.StatusCreated, added)
 }
 
 func (i *Injector) addRule(s spec) (ruleJSON, bool) {
@@ -165,11 +165,11 @@ func (i *Injector) remove(w http.ResponseWriter, id string) {
 }
 
 func refuse(w http.ResponseWriter, status int, kind, message string) {
-	answer(w, status, errorJSON{Kind: kind, Message: message})
+	writeJSON(w, status, errorJSON{Kind: kind, Message: message})
 }
 
 // writeJSON responds with one of this package's own types, whose encoding cannot fail.
-func answer(w http.ResponseWriter, status int, v any) {
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		panic(err)

@@ -38,7 +38,7 @@ func (p *Port) Accept() (net.Conn, error) {
 			continue
 		}
 		conn, err := l.Accept()
-		if p.took(l, conn) {
+		if p.track(l, conn) {
 			return conn, err
 		}
 	}
@@ -46,7 +46,7 @@ func (p *Port) Accept() (net.Conn, error) {
 
 // track records a connection, so that shut can end it. If the port was shut during the Accept
 // on l, track ends the connection and returns false.
-func (p *Port) took(l net.Listener, conn net.Conn) bool {
+func (p *Port) track(l net.Listener, conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tcp, ok := conn.(*net.TCPConn)

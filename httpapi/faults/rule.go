@@ -115,7 +115,7 @@ func (r *rule) awaitsResponse(t target) bool {
 }
 
 // fires counts a matching request, and draws whether the fault is injected into it.
-func (r *rule) strikes(t target) bool {
+func (r *rule) fires(t target) bool {
 	key := r.keyOf(t)
 	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
 		r.Spool != "" && r.Spool != t.spool ||
@@ -294,11 +294,11 @@ func setText(to *string, name string, value json.Token) error {
 	return nil
 }
 
-func whole(name string, value json.Token, least, most uint64) (uint64, error) {
+func whole(name string, value json.Token, lowest, highest uint64) (uint64, error) {
 	number, _ := value.(json.Number)
 	n, err := strconv.ParseUint(number.String(), 10, 64)
-	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("%s must be a whole number from %d to %d", name, least, most)
+	if err != nil || n < lowest || n > highest {
+		return 0, fmt.Errorf("%s must be a whole number from %d to %d", name, lowest, highest)
 	}
 	return n, nil
 }

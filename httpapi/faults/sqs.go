@@ -50,14 +50,14 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 }
 
 // emptyReceive reports whether the response to a receive has no message and no error.
-func (t target) emptyReceive(a *heldAnswer) bool {
+func (t target) emptyReceive(a *heldResponse) bool {
 	if t.sqs {
 		return a.status == http.StatusOK && !bytes.Contains(a.body.Bytes(), []byte("ReceiptHandle"))
 	}
 	return a.status == http.StatusNoContent
 }
 
-func answerLikeSQS(w http.ResponseWriter, protocol wire.Protocol, e *wire.Error, requestID string) {
+func respondLikeSQS(w http.ResponseWriter, protocol wire.Protocol, e *wire.Error, requestID string) {
 	h := w.Header()
 	body := e.Encode(protocol, h, requestID)
 	h.Set(wire.HeaderRequestID, requestID)

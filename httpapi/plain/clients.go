@@ -39,7 +39,7 @@ type Times struct {
 // Clients tracks the client connections of all listeners.
 type Clients struct {
 	Times
-	most        int64
+	limit       int64
 	open        atomic.Int64
 	refused     prometheus.Counter
 	headerNames map[string]string // see [namesOf]
@@ -52,7 +52,7 @@ type Clients struct {
 func NewClients(config Config) (*Clients, error) {
 	c := &Clients{
 		Times: config.Times,
-		most:  int64(config.MaxConnections),
+		limit: int64(config.MaxConnections),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_http_connections_refused_total",
 			Help: "Client connections rejected, immediately or at their first request, because the connection limit was reached.",
@@ -83,10 +83,10 @@ func (c *Clients) CountRefused() { c.refused.Inc() }
 func (c *Clients) enter(conn *net.TCPConn) *socket {
 	s := &socket{TCPConn: conn, clients: c}
 	n := c.open.Add(1)
-	if c.most == 0 || n <= c.most {
+	if c.limit == 0 || n <= c.limit {
 		return s
 	}
-	if s.spare = n <= c.most+SpareConnections; s.spare {
+	if s.spare = n <= c.limit+SpareConnections; s.spare {
 		return s
 	}
 	c.refused.Inc()

@@ -93,21 +93,21 @@ func (l *listener) Accept() (net.Conn, error) {
 	case a := <-l.arrivals:
 		return a.conn, a.err
 	case <-l.closed:
-		l.awaitCalls()
+		l.awaitRequests()
 		return nil, net.ErrClosed
 	}
 }
 
 // awaitRequests waits for the requests that the listener holds. It has a timeout, because the
 // shutdown of an [http.Server] waits for Accept regardless of its context.
-func (l *listener) awaitCalls() {
-	answered := make(chan struct{})
+func (l *listener) awaitRequests() {
+	responded := make(chan struct{})
 	go func() {
 		l.held.Wait()
-		close(answered)
+		close(responded)
 	}()
 	select {
-	case <-answered:
+	case <-responded:
 	case <-time.After(l.clients.LastCalls):
 		l.clients.logger.Warn("requests were still in progress when the API shut down")
 	}

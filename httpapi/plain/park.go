@@ -9,7 +9,7 @@ import (
 
 // Parked is a request whose connection has been taken from net/http. It is also the request's
 // [http.ResponseWriter].
-type Parked struct{ answer }
+type Parked struct{ response }
 
 // Park takes the connection from net/http, which holds 10 KB of buffers and a deep stack for
 // each request in progress. The caller completes the request with [Parked.Finish], in a new
@@ -19,7 +19,7 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	if !ok || !c.from.hold() {
 		return nil
 	}
-	p := &Parked{answer{conn: c, proto: r.Proto, header: w.Header(), last: r.Close || !r.ProtoAtLeast(1, 1)}}
+	p := &Parked{response{conn: c, proto: r.Proto, header: w.Header(), last: r.Close || !r.ProtoAtLeast(1, 1)}}
 	_, buffered, err := hijacker.Hijack()
 	if err != nil {
 		c.from.held.Done()

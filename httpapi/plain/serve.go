@@ -30,13 +30,13 @@ var wholeRequests = sync.Pool{New: func() any { return new([maxWholeBytes]byte) 
 // plain, it passes the connection to net/http, including all bytes of that request.
 type plainConn struct {
 	*Conn
-	request *request
-	answer  plainAnswer
-	in      [MaxBytes]byte
-	have    int       // the number of valid bytes in the buffer
-	size    int       // the number of those bytes that belong to the current request
-	limited time.Time // when the deadlines were set
-	readBy  time.Time // the read deadline that was set then
+	request  *request
+	response plainResponse
+	in       [MaxBytes]byte
+	have     int       // the number of valid bytes in the buffer
+	size     int       // the number of those bytes that belong to the current request
+	limited  time.Time // when the deadlines were set
+	readBy   time.Time // the read deadline that was set then
 }
 
 // serve serves the requests on a connection that the listener holds.
@@ -49,7 +49,7 @@ func (l *listener) serve(c *Conn) {
 		return
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
-	p.answer = plainAnswer{answer: answer{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
+	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
 	if len(c.early) > 1 { // With fewer bytes, the timeout for a first request applies.
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
@@ -102,7 +102,7 @@ func (p *plainConn) serveOne() error {
 		return errOther
 	}
 	p.size = min(size, p.have)
-	if ok := p.respond(); p.answer.hijacked {
+	if ok := p.respond(); p.response.hijacked {
 		return errHijack
 	} else if !ok {
 		return errOver
@@ -168,7 +168,7 @@ func (p *plainConn) respond() (ok bool) {
 			p.from.clients.logger.Error("a handler panicked", "stack", string(debug.Stack()))
 		}
 	}()
-	a := &p.answer
+	a := &p.response
 	clear(a.header)
 	a.status = 0
 	p.from.server.Handler.ServeHTTP(a, p.request.Request)
@@ -183,14 +183,14 @@ func (p *plainConn) respond() (ok bool) {
 }
 
 // plainResponse is the [http.ResponseWriter] of a plain request.
-type plainAnswer struct {
-	answer
+type plainResponse struct {
+	response
 	plain    *plainConn
 	hijacked bool
 }
 
 // Hijack implements [http.Hijacker].
-func (a *plainAnswer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (a *plainResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	a.hijacked = true
 	c, p := a.conn, a.plain
 	_ = c.SetDeadline(time.Time{})
@@ -203,4 +203,4 @@ func (a *plainAnswer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // SetReadDeadline is called through an [http.ResponseController]. It does nothing, because the
 // whole body has already been read.
-func (a *plainAnswer) SetReadDeadline(time.Time) error { return nil }
+func (a *plainResponse) SetReadDeadline(time.Time) error { return nil }

@@ -25,7 +25,7 @@ func TestIdleTime(t *testing.T) {
 }
 
 // A header value that contains a line break is left out of the response.
-func TestAnswerBringsNoLines(t *testing.T) {
+func TestHeaderValuesCannotInjectLines(t *testing.T) {
 	got := string(appendFields(nil, http.Header{"B": {"1"}, "A": {"x\r\nC: 2", "3"}}))
 	if got != "\r\nA: 3\r\nB: 1\r\n\r\n" {
 		t.Errorf("%q", got)

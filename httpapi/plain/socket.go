@@ -17,21 +17,21 @@ const (
 // socket is the TCP connection of a client.
 type socket struct {
 	*net.TCPConn
-	clients  *Clients
-	spare    bool        // whether this is one of the SpareConnections
-	answered atomic.Bool // something was written after the last read
-	closing  atomic.Bool
+	clients   *Clients
+	spare     bool        // whether this is one of the SpareConnections
+	responded atomic.Bool // something was written after the last read
+	closing   atomic.Bool
 }
 
 // Read implements [net.Conn].
 func (s *socket) Read(p []byte) (int, error) {
-	s.answered.Store(false)
+	s.responded.Store(false)
 	return s.TCPConn.Read(p)
 }
 
 // Write implements [net.Conn].
 func (s *socket) Write(p []byte) (int, error) {
-	s.answered.Store(true)
+	s.responded.Store(true)
 	return s.TCPConn.Write(p)
 }
 
@@ -43,7 +43,7 @@ func (s *socket) Close() error {
 	if s.closing.Swap(true) {
 		return s.TCPConn.Close()
 	}
-	if s.answered.Load() && s.CloseWrite() == nil {
+	if s.responded.Load() && s.CloseWrite() == nil {
 		go func() {
 			Drop(s.SetReadDeadline, s.TCPConn.Read)
 			s.end()

@@ -30,16 +30,16 @@ func (i *Injector) inject(w http.ResponseWriter, fault string, t target, request
 	case faultDrop, faultReset, faultRefuse:
 		reset(w)
 	case fault409:
-		answerLikeAPI(w, http.StatusConflict, bodyInFlight, requestID)
+		respondLikeAPI(w, http.StatusConflict, bodyInFlight, requestID)
 	case fault500:
 		if t.sqs {
-			answerLikeSQS(w, t.protocol, wire.ErrUnconfirmed, requestID)
+			respondLikeSQS(w, t.protocol, wire.ErrUnconfirmed, requestID)
 			return
 		}
-		answerLikeAPI(w, http.StatusInternalServerError, bodyUnconfirmed, requestID)
+		respondLikeAPI(w, http.StatusInternalServerError, bodyUnconfirmed, requestID)
 	case fault503:
 		if t.sqs {
-			answerLikeSQS(w, t.protocol, wire.Unavailable(noLeader), requestID)
+			respondLikeSQS(w, t.protocol, wire.Unavailable(noLeader), requestID)
 			return
 		}
 		body := bodyUnavailable
@@ -47,15 +47,15 @@ func (i *Injector) inject(w http.ResponseWriter, fault string, t target, request
 			body = bodyUnreadable
 		}
 		w.Header().Set("Retry-After", "1")
-		answerLikeAPI(w, http.StatusServiceUnavailable, body, requestID)
+		respondLikeAPI(w, http.StatusServiceUnavailable, body, requestID)
 	case fault502:
-		answerLikeProxy(w, http.StatusBadGateway)
+		respondLikeProxy(w, http.StatusBadGateway)
 	case fault504:
-		answerLikeProxy(w, http.StatusGatewayTimeout)
+		respondLikeProxy(w, http.StatusGatewayTimeout)
 	}
 }
 
-func answerLikeAPI(w http.ResponseWriter, status int, body, requestID string) {
+func respondLikeAPI(w http.ResponseWriter, status int, body, requestID string) {
 	h := w.Header()
 	h.Set(headerRequestID, requestID)
 	h.Set("Content-Type", "application/json")
@@ -65,7 +65,7 @@ func answerLikeAPI(w http.ResponseWriter, status int, body, requestID string) {
 	_, _ = io.WriteString(w, body)
 }
 
-func answerLikeProxy(w http.ResponseWriter, status int) {
+func respondLikeProxy(w http.ResponseWriter, status int) {
 	title := fmt.Sprintf("%d %s", status, http.StatusText(status))
 	body := "<html>\r\n<head><title>" + title + "</title></head>\r\n<body>\r\n<center><h1>" + title + "</h1></center>\r\n</body>\r\n</html>\r\n"
 	w.Header().Set("Content-Type", "text/html")
@@ -89,7 +89,7 @@ func reset(w http.ResponseWriter) {
 
 // cut ends the connection in the middle of the response's body, or after the status line if
 // there is no body.
-func (a *heldAnswer) cut() {
+func (a *heldResponse) cut() {
 	conn, _, err := http.NewResponseController(a.w).Hijack()
 	if err != nil {
 		panic(http.ErrAbortHandler) // net/http ends the stream
@@ -104,41 +104,41 @@ func (a *heldAnswer) cut() {
 }
 
 // heldResponse buffers a response until it is released.
-type heldAnswer struct {
+type heldResponse struct {
 	w      http.ResponseWriter
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func hold(w http.ResponseWriter) *heldAnswer {
-	return &heldAnswer{w: w, header: make(http.Header)}
+func hold(w http.ResponseWriter) *heldResponse {
+	return &heldResponse{w: w, header: make(http.Header)}
 }
 
 // Header returns the header of the buffered response.
-func (a *heldAnswer) Header() http.Header { return a.header }
+func (a *heldResponse) Header() http.Header { return a.header }
 
 // WriteHeader keeps the first status.
-func (a *heldAnswer) WriteHeader(status int) {
+func (a *heldResponse) WriteHeader(status int) {
 	if a.status == 0 {
 		a.status = status
 	}
 }
 
 // Write buffers a part of the body.
-func (a *heldAnswer) Write(p []byte) (int, error) {
+func (a *heldResponse) Write(p []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	return a.body.Write(p)
 }
 
 // FlushError does nothing, so that a flush sends nothing to the client.
-func (a *heldAnswer) FlushError() error { return nil }
+func (a *heldResponse) FlushError() error { return nil }
 
 // Unwrap returns the underlying writer, so that handlers can set deadlines.
-func (a *heldAnswer) Unwrap() http.ResponseWriter { return a.w }
+func (a *heldResponse) Unwrap() http.ResponseWriter { return a.w }
 
 // release sends the buffered response.
-func (a *heldAnswer) release() {
+func (a *heldResponse) release() {
 	maps.Copy(a.w.Header(), a.header)
 	a.WriteHeader(http.StatusOK)
 	a.w.WriteHeader(a.status)

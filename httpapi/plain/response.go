@@ -11,7 +11,7 @@ import (
 
 // response is an [http.ResponseWriter] for a connection that net/http does not own. The handler
 // must set Content-Length or write no body.
-type answer struct {
+type response struct {
 	conn   *Conn
 	proto  string
 	header http.Header
@@ -20,13 +20,13 @@ type answer struct {
 	out    *bufio.Writer // set from WriteHeader until FlushError
 }
 
-var answerWriters = sync.Pool{New: func() any { return bufio.NewWriter(nil) }}
+var responseWriters = sync.Pool{New: func() any { return bufio.NewWriter(nil) }}
 
 // Header implements [http.ResponseWriter].
-func (a *answer) Header() http.Header { return a.header }
+func (a *response) Header() http.Header { return a.header }
 
 // WriteHeader implements [http.ResponseWriter].
-func (a *answer) WriteHeader(status int) {
+func (a *response) WriteHeader(status int) {
 	a.status = status
 	clients := a.conn.from.clients
 	if clients.draining.Err() != nil {
@@ -36,7 +36,7 @@ func (a *answer) WriteHeader(status int) {
 	if a.last = a.last || a.header["Connection"] != nil; a.last {
 		a.header["Connection"] = []string{"close"}
 	}
-	a.out = answerWriters.Get().(*bufio.Writer)
+	a.out = responseWriters.Get().(*bufio.Writer)
 	a.out.Reset(a.conn)
 	b := append(a.out.AvailableBuffer(), a.proto...)
 	b = strconv.AppendInt(append(b, ' '), int64(status), 10)
@@ -50,8 +50,8 @@ func (a *answer) WriteHeader(status int) {
 
 // appendFields appends the header's fields to b, sorted by name.
 func appendFields(b []byte, header http.Header) []byte {
-	var room [16]string
-	names := room[:0]
+	var buffer [16]string
+	names := buffer[:0]
 	for name := range header {
 		names = append(names, name)
 	}
@@ -67,19 +67,19 @@ func appendFields(b []byte, header http.Header) []byte {
 }
 
 // Write implements [http.ResponseWriter].
-func (a *answer) Write(p []byte) (int, error) { return a.out.Write(p) }
+func (a *response) Write(p []byte) (int, error) { return a.out.Write(p) }
 
 // WriteString implements [io.StringWriter].
-func (a *answer) WriteString(s string) (int, error) { return a.out.WriteString(s) }
+func (a *response) WriteString(s string) (int, error) { return a.out.WriteString(s) }
 
 // FlushError is called through an [http.ResponseController].
-func (a *answer) FlushError() error {
+func (a *response) FlushError() error {
 	if a.out == nil {
 		return nil
 	}
 	err := a.out.Flush()
 	a.out.Reset(nil)
-	answerWriters.Put(a.out)
+	responseWriters.Put(a.out)
 	a.out = nil
 	a.last = a.last || err != nil // A partial response makes the connection unusable.
 	return err

@@ -103,6 +103,23 @@ func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	}
 }
 
+// A send that times out in the leader's queue gets 503, which promises that it will never be applied.
+// Its retry must not be told that it is still in progress.
+func TestAWithdrawnSendFreesItsKey(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	first, retry := o.item(0, keyed("q", "k", "")), o.item(1, keyed("q", "k", ""))
+	b.submit(first)
+	first.withdraw()
+	b.submit(retry)
+	if got := b.queue.take().items; !slices.Equal(got, []*item{retry}) {
+		t.Errorf("%d commands are proposed instead of the retry, and these are settled: %+v", len(got), o.got)
+	}
+	b.submit(o.item(2, keyed("q", "k", "")))
+	if got := o.got[2]; got.Result.Code != fsm.CodeDedupInFlight {
+		t.Errorf("a send beside the retry got %+v", got)
+	}
+}
+
 func TestBatcherRefuses(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.serve(false)

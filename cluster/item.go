@@ -91,6 +91,7 @@ type keySet struct {
 // flight is one call's use of a key.
 type flight struct {
 	call  callID
+	first *item // the item that began this use
 	items int
 }
 
@@ -106,11 +107,14 @@ func (s *keySet) enter(i *item, always bool) (entered bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		f, taken := s.keys[k]
-		if !taken {
-			f.call = i.call
+		// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
+		free := !taken || f.first.state.Load() == itemWithdrawn
+		if free {
+			f.call, f.first = i.call, i
 		}
-		if entered = always || !taken || i.call != (callID{}) && i.call == f.call; entered {
-			s.keys[k] = flight{f.call, f.items + 1}
+		if entered = always || free || i.call != (callID{}) && i.call == f.call; entered {
+			f.items++
+			s.keys[k] = f
 			i.keys = s
 		}
 	})
@@ -133,7 +137,8 @@ func (i *item) leave() {
 	i.keys.mu.Lock()
 	eachKey(i.cmd, func(k flightKey) {
 		if f := i.keys.keys[k]; f.items > 1 {
-			i.keys.keys[k] = flight{f.call, f.items - 1}
+			f.items--
+			i.keys.keys[k] = f
 		} else {
 			delete(i.keys.keys, k)
 		}

@@ -1,9 +1,7 @@
-// Package budget keeps a process within the memory that it may use, so that it never
-// dies of it.
+// Package budget keeps a process within its memory limit.
 //
-// [Find] says how much that is, and a [Memory] how much of it the process keeps: what the
-// last collection left, not what the next one will take away. Whoever keeps more for good
-// tells it by [Memory.Add], and stops where it is [Memory.Full]. Growth that cannot be refused
-// later is counted in advance by [Memory.Reserve]. A [Pool] is the part that
-// calls share while they are under way.
+// [Find] determines the limit. A [Memory] tracks how much of it is live, as of the last garbage
+// collection. Code that retains more memory reports it with [Memory.Add], and stops while
+// [Memory.Full] is true. Growth that cannot be rejected later is counted in advance with
+// [Memory.Reserve]. A [Pool] limits the memory that requests in progress share.
 package budget

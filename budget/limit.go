@@ -9,18 +9,18 @@ import (
 
 // Limit is how much memory the process may use.
 type Limit struct {
-	Size Size   // 0: nobody knows
-	From string // whose word it is
+	Size Size   // 0 if the limit is unknown
+	From string // the source of the limit, for the log
 }
 
-// Find returns what was asked for or, where that is 0, what GOMEMLIMIT says, or what
-// the process's control group and the machine leave it. They hold more than what Go
-// counts: the kernel's buffers, files that are being written, and other processes.
+// Find returns the requested limit. If that is 0, it returns GOMEMLIMIT, or else a part of the
+// memory of the control group or the machine. It takes only a part, because those also hold
+// memory that Go does not count: kernel buffers, dirty pages and other processes.
 func Find(asked Size) Limit {
 	set := debug.SetMemoryLimit(-1)
 	group, err := memlimit.FromCgroup()
 	if err != nil {
-		group = 0 // there is none, or it has no limit
+		group = 0 // The process has no control group, or the group has no limit.
 	}
 	machine, err := memlimit.FromSystem()
 	if err != nil {

@@ -9,33 +9,33 @@ import (
 	"time"
 )
 
-// Levels, in percent of the limit. What is kept may take no more than the first: the
-// collector needs the rest, and so do calls under way.
+// These levels are percentages of the limit. Retained data may use no more than fullPercent,
+// because the garbage collector and requests in progress need the rest.
 const (
 	fullPercent     = 70
-	againPercent    = 65 // below, a full one has room again
+	againPercent    = 65 // a full process stops being full below this level
 	criticalPercent = 85
-	stepPercent     = 5 // may always be added between two collections
+	stepPercent     = 5 // this much may always be added between two collections
 )
 
 const (
-	minPause  = time.Second // between collections that find out whether a full one has room again
+	minPause  = time.Second // the shortest pause between forced collections while memory is full
 	maxPause  = 10 * time.Second
-	restTimes = 20 // as long as a collection took, at least, is the pause after it
+	restTimes = 20 // a pause lasts at least this many times as long as the collection
 )
 
-// Memory is how much of a limit the process keeps in use, as of the last collection.
-// It is safe for concurrent use, and nil is one without a limit.
+// Memory tracks how much of a limit the process uses, as of the last garbage collection. It is
+// safe for concurrent use. A nil Memory has no limit.
 type Memory struct {
 	limit int64
 	live  func() int64
 
-	heap      atomic.Int64 // what live said
-	used      atomic.Int64 // heap and reserved, at that time
+	heap      atomic.Int64 // the last result of live
+	used      atomic.Int64 // heap plus reserved, at that time
 	reserved  atomic.Int64
 	full      atomic.Bool
-	added     atomic.Int64 // since the last collection, as far as it was told
-	allowance atomic.Int64 // as much may be added until another collection is due
+	added     atomic.Int64 // bytes reported with Add since the last collection
+	allowance atomic.Int64 // bytes that may be added before another collection is forced
 
 	due       chan struct{}
 	collected chan struct{}
@@ -44,8 +44,8 @@ type Memory struct {
 	changed chan struct{}
 }
 
-// Start has the collector keep to the limit, and watches the process until it ends.
-// It returns nil where there is no limit.
+// Start sets the garbage collector's limit, and watches the process until it exits. It returns
+// nil if there is no limit.
 func Start(l Limit) *Memory {
 	if l.Size <= 0 {
 		return nil
@@ -57,14 +57,14 @@ func Start(l Limit) *Memory {
 	return m
 }
 
-// New returns a Memory that knows what live said when it looked last.
+// New returns a Memory that measures usage with live, once now and then at each [Memory.Look].
 func New(limit int64, live func() int64) *Memory {
 	m := &Memory{limit: limit, live: live, due: make(chan struct{}, 1), collected: make(chan struct{}, 1), changed: make(chan struct{})}
 	m.Look()
 	return m
 }
 
-// Limit is in bytes, 0 for none.
+// Limit returns the limit in bytes, or 0 if there is none.
 func (m *Memory) Limit() int64 {
 	if m == nil {
 		return 0
@@ -72,7 +72,7 @@ func (m *Memory) Limit() int64 {
 	return m.limit
 }
 
-// Share is most, or that part of the limit where it is less.
+// Share returns the limit divided by part, but no more than most.
 func (m *Memory) Share(part, most int64) int64 {
 	if m == nil {
 		return most
@@ -80,7 +80,7 @@ func (m *Memory) Share(part, most int64) int64 {
 	return min(most, m.limit/part)
 }
 
-// Used is in bytes, and includes what is reserved.
+// Used returns the bytes in use, including reserved ones.
 func (m *Memory) Used() int64 {
 	if m == nil {
 		return 0
@@ -88,22 +88,22 @@ func (m *Memory) Used() int64 {
 	return m.used.Load()
 }
 
-// Full reports whether nothing more should be kept.
+// Full reports whether the process should stop retaining more data.
 func (m *Memory) Full() bool { return m != nil && m.full.Load() }
 
-// Critical reports whether almost no memory is left, even without what is only reserved.
+// Critical reports whether almost no memory is left, even if reservations are not counted.
 func (m *Memory) Critical() bool { return m != nil && IsCritical(m.heap.Load(), m.limit) }
 
-// IsFull is Full for a process of another limit. One that was full needs more room until
-// it no longer is.
+// IsFull is [Memory.Full] for another process. If that process was full, it must fall below a
+// lower level to stop being full.
 func IsFull(used, limit int64, was bool) bool {
 	return used > limit/100*fullPercent || was && used >= limit/100*againPercent
 }
 
-// IsCritical reports whether so many bytes leave almost nothing of a limit.
+// IsCritical reports whether used leaves almost nothing of limit.
 func IsCritical(used, limit int64) bool { return used > limit/100*criticalPercent }
 
-// Changed returns a channel that is closed when it has become full, or no longer is.
+// Changed returns a channel that is closed when the result of [Memory.Full] changes.
 func (m *Memory) Changed() <-chan struct{} {
 	if m == nil {
 		return nil
@@ -113,16 +113,16 @@ func (m *Memory) Changed() <-chan struct{} {
 	return m.changed
 }
 
-// Add tells that as many bytes more are kept. The collector may not come by before they
-// fill the limit, so that it is called where they are enough to matter.
+// Add reports that the process retains that many more bytes. The garbage collector might not
+// run before they fill the limit, so Add forces a collection once enough have been added.
 func (m *Memory) Add(bytes int64) {
 	if m != nil && m.added.Add(bytes) >= m.allowance.Load() {
 		ring(m.due)
 	}
 }
 
-// Reserve counts so many more bytes as used, or fewer if the number is negative. It is for
-// growth that has not happened yet but cannot be refused when it does.
+// Reserve counts that many more bytes as used, or fewer if the number is negative. It is for
+// growth that has not happened yet but cannot be rejected when it does.
 func (m *Memory) Reserve(bytes int64) {
 	if m != nil && bytes != 0 {
 		m.reserved.Add(bytes)
@@ -130,7 +130,7 @@ func (m *Memory) Reserve(bytes int64) {
 	}
 }
 
-// Look takes in what the last collection left.
+// Look updates the usage from the last garbage collection.
 func (m *Memory) Look() {
 	m.added.Store(0)
 	m.heap.Store(m.live())
@@ -174,7 +174,8 @@ func (m *Memory) run() {
 	}
 }
 
-// afterCollection has each collection noticed: it finds what nobody holds.
+// afterCollection signals each garbage collection, by attaching a cleanup to an unreachable
+// object.
 func (m *Memory) afterCollection() {
 	type unheld struct{ _ [4]*byte }
 	runtime.AddCleanup(new(unheld), func(m *Memory) {
@@ -190,8 +191,8 @@ func ring(ch chan struct{}) {
 	}
 }
 
-// live is what the process holds that no collection takes away: what the last one has
-// marked, and what the runtime counts against the limit beside the heap.
+// live returns the memory that a collection cannot free: the heap that the last one marked,
+// plus the runtime's own memory that counts toward the limit.
 func live() int64 {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestFullUntilThereIsRoomAgain: what was full needs more room to be so no longer.
+// A full process must fall below a lower level to stop being full.
 func TestFullUntilThereIsRoomAgain(t *testing.T) {
 	used := int64(0)
 	m := New(1000, func() int64 { return used })
@@ -45,7 +45,7 @@ func TestNoLimit(t *testing.T) {
 	}
 }
 
-// TestAddHasItLookedAt: where enough was added to matter, nobody waits for the collector.
+// Once enough has been added, a collection is forced instead of awaited.
 func TestAddHasItLookedAt(t *testing.T) {
 	m := New(1000, func() int64 { return 600 })
 	m.Add(99)
@@ -63,7 +63,7 @@ func TestAddHasItLookedAt(t *testing.T) {
 	}
 }
 
-// TestLiveIsWhatIsKept: what nobody holds is no part of it.
+// Unreachable memory does not count as live.
 func TestLiveIsWhatIsKept(t *testing.T) {
 	const size = 64 << 20
 	look := func() int64 {

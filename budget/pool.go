@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Pool is an amount of memory that calls share while they are under way. It is safe for
-// concurrent use, and nil is one without an end.
+// Pool is an amount of memory that requests in progress share. It is safe for concurrent use. A
+// nil Pool is unlimited.
 type Pool struct {
 	size int64
 
 	mu      sync.Mutex
 	taken   int64
-	waiting []*taker // in the order in which they came
+	waiting []*taker // in order of arrival
 }
 
 type taker struct {
 	bytes int64
-	has   chan struct{} // closed once it has them
+	has   chan struct{} // closed when the bytes are granted
 }
 
-// NewPool returns a pool of so many bytes, and nil for 0.
+// NewPool returns a pool of the given size in bytes, or nil if the size is 0.
 func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
@@ -29,12 +29,12 @@ func NewPool(size int64) *Pool {
 	return &Pool{size: size}
 }
 
-// fits reports whether there is room. A piece counts for half of the pool at most, so
-// that the largest passes too, but only one at a time.
+// fits reports whether the pool can grant the bytes now. It counts a request as at most half of
+// the pool, so that even the largest succeeds, although only one at a time.
 func (p *Pool) fits(bytes int64) bool { return p.taken+min(bytes, p.size/2) <= p.size }
 
-// Take waits for so many bytes. It reports false, and has taken none, where patience
-// was over before.
+// Take waits until the pool has the bytes, and takes them. If the timeout ends first, it takes
+// nothing and returns false.
 func (p *Pool) Take(bytes int64, patience time.Duration) bool {
 	if p == nil {
 		return true
@@ -59,15 +59,15 @@ func (p *Pool) Take(bytes int64, patience time.Duration) bool {
 	defer p.mu.Unlock()
 	at := slices.Index(p.waiting, t)
 	if at < 0 {
-		return true // just now
+		return true // The bytes were granted just as the timeout ended.
 	}
 	p.waiting = slices.Delete(p.waiting, at, at+1)
-	p.serve() // those behind it may need less
+	p.serve() // The requests behind this one may need less.
 	return false
 }
 
-// Add takes what is there already, whether there is room or not: who comes next waits for
-// it. What is less than 0 is given back.
+// Add counts bytes that are already allocated, even if the pool is full. Later callers of Take
+// wait for them. A negative number returns bytes to the pool.
 func (p *Pool) Add(bytes int64) {
 	if p == nil || bytes == 0 {
 		return
@@ -78,7 +78,7 @@ func (p *Pool) Add(bytes int64) {
 	p.serve()
 }
 
-// serve is for callers that hold the lock.
+// serve grants waiting requests in order, while they fit. The caller holds the lock.
 func (p *Pool) serve() {
 	for len(p.waiting) > 0 && p.fits(p.waiting[0].bytes) {
 		p.taken += p.waiting[0].bytes

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestPoolServesInOrder: who needs much is not passed by those who need little, and who
-// gives up is out of their way.
+// Small requests do not overtake a large one, and a request that times out stops blocking the
+// others.
 func TestPoolServesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(100)
@@ -42,7 +42,7 @@ func TestPoolServesInOrder(t *testing.T) {
 	})
 }
 
-// TestPoolLetsTheLargestPass: one that is larger than the pool, at a time.
+// Requests that are larger than the pool succeed, one at a time.
 func TestPoolLetsTheLargestPass(t *testing.T) {
 	p := NewPool(100)
 	if !p.Take(50, 0) || !p.Take(1000, 0) {
@@ -57,7 +57,7 @@ func TestPoolLetsTheLargestPass(t *testing.T) {
 	}
 }
 
-// TestPoolWithoutEnd: nil gives everything.
+// A nil pool grants every request.
 func TestPoolWithoutEnd(t *testing.T) {
 	p := NewPool(0)
 	p.Add(1)

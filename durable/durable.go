@@ -1,4 +1,4 @@
-// Package durable makes files and names that a power cut does not take, and locks them.
+// Package durable provides file operations that survive a power failure, and file locks.
 package durable
 
 import (
@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 )
 
-// WriteFile writes a file so that after a crash either the old or the new one is there.
+// WriteFile replaces a file atomically. After a crash, the file has either its old or its new
+// contents.
 func WriteFile(path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -30,7 +31,7 @@ func WriteFile(path string, data []byte) error {
 	return err
 }
 
-// MakeDir makes a directory, and those above it, that a power cut does not take.
+// MakeDir creates a directory and any missing parents, and fsyncs their entries.
 func MakeDir(dir string) error {
 	err := os.Mkdir(dir, 0o700)
 	if errors.Is(err, os.ErrNotExist) {

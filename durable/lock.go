@@ -5,9 +5,9 @@ import (
 	"os"
 )
 
-// ErrLocked says that another process has a file.
+// ErrLocked reports that another process has locked a file.
 var ErrLocked = errors.New("another process has locked it")
 
-// Lock keeps a file from others that lock it, until it is closed, or does not wait and
-// returns [ErrLocked]. Several may share a file.
+// Lock locks a file until it is closed. If another process holds a conflicting lock, it returns
+// [ErrLocked] without waiting. Shared locks do not conflict with each other.
 func Lock(f *os.File, shared bool) error { return lock(f, shared) }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// SyncDir has the names in a directory on the disk.
+// SyncDir fsyncs the entries of a directory.
 func SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -18,10 +18,10 @@ func SyncDir(dir string) error {
 	return f.Sync()
 }
 
-// Rename renames a file that is open, and may be locked.
+// Rename renames an open file, which may be locked.
 func Rename(f *os.File, to string) error { return os.Rename(f.Name(), to) }
 
-// Remove removes a file that is open, by the name that it has now.
+// Remove removes an open file, given its current name.
 func Remove(_ *os.File, name string) error { return os.Remove(name) }
 
 func lock(f *os.File, shared bool) error {

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// SyncDir does nothing: Windows flushes no directories, whose changes it has in a journal.
+// SyncDir does nothing. Windows cannot fsync a directory, and journals its changes instead.
 func SyncDir(string) error { return nil }
 
-// Rename renames a file that is open, and has to close it before.
+// Rename closes a file and renames it, because Windows cannot rename an open file.
 func Rename(f *os.File, to string) error {
 	if err := f.Close(); err != nil {
 		return err
@@ -18,13 +18,14 @@ func Rename(f *os.File, to string) error {
 	return os.Rename(f.Name(), to)
 }
 
-// Remove removes a file that may be open, by the name that it has now.
+// Remove closes a file and removes it, given its current name.
 func Remove(f *os.File, name string) error {
 	f.Close()
 	return os.Remove(name)
 }
 
-// lock takes a byte far behind the end, since nobody else can read what is locked.
+// lock locks a byte far beyond the end of the file, because other processes cannot read locked
+// bytes.
 func lock(f *os.File, shared bool) error {
 	flags := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)
 	if !shared {

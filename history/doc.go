@@ -1,12 +1,12 @@
-// Package history remembers what the queues of a cluster were like, and the spools: the
-// last hour in short steps, the last day in long ones.
+// Package history keeps recent statistics of queues and spools: the last hour in short steps,
+// and the last day in long ones.
 //
-// A [Memory] is told at each step what all queues are like, and keeps what has changed. It
-// has no clock and writes nothing to disk. However many queues change, it keeps a bounded
-// number of changes of each step, and those first whose last one is the oldest: no queue is
-// left out, but with thousands of busy ones each is late.
+// At each step, a [Memory] receives a sample of all queues and keeps what has changed. It has
+// no clock and writes nothing to disk. It keeps a bounded number of changes per step, and
+// prefers the queues whose last recorded change is oldest. No queue is left out, but with
+// thousands of busy queues, each is updated late.
 //
-// A queue is known by its number, which no other ever has. A spool has only its name, so
-// that its past begins when the oldest of its queues was made: one of the same name that was
-// deleted before had none any more.
+// A queue is identified by its number, which is never reused. A spool has only a name, so its
+// history begins when its oldest queue was created. That excludes an earlier spool of the same
+// name, which had no queues when it was deleted.
 package history

@@ -7,18 +7,18 @@ import (
 	"slices"
 )
 
-// Level is what a queue, or a spool, is like at one time.
+// Level holds the statistics of a queue or a spool at one time.
 type Level struct {
-	Total    uint64 `json:",omitempty"` // messages
+	Total    uint64 `json:",omitempty"` // the number of messages
 	Visible  uint64 `json:",omitempty"`
 	Pending  uint64 `json:",omitempty"`
 	Failed   uint64 `json:",omitempty"`
-	Added    uint64 `json:",omitempty"` // since the queue was made
+	Added    uint64 `json:",omitempty"` // counted since the queue was created
 	Acked    uint64 `json:",omitempty"`
-	OldestMs int64  `json:",omitempty"` // creation of the oldest message, 0: none
+	OldestMs int64  `json:",omitempty"` // when the oldest message was created; 0 if there is none
 
 	Nacked         uint64 `json:",omitempty"`
-	WaitingSinceMs int64  `json:",omitempty"` // when the longest-waiting deliverable message became ready, 0: none
+	WaitingSinceMs int64  `json:",omitempty"` // when the longest-waiting deliverable message became ready; 0 if there is none
 }
 
 func (l *Level) add(o *Level) {
@@ -41,8 +41,8 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// line is the past of one queue or spool: a point for each change that was kept. The first
-// is what it was like when the memory begins.
+// line is the history of one queue or spool, with a point for each recorded change. The first
+// point holds the level at the start of the period.
 type line struct {
 	points []point
 	seenMs int64
@@ -55,7 +55,7 @@ type point struct {
 
 func (l *line) last() *point { return &l.points[len(l.points)-1] }
 
-// forget drops the changes before the last one until fromMs.
+// forget drops the points up to fromMs, except the last of them.
 func (l *line) forget(fromMs int64) {
 	over := 0
 	for over+1 < len(l.points) && l.points[over+1].atMs <= fromMs {
@@ -66,7 +66,7 @@ func (l *line) forget(fromMs int64) {
 	}
 }
 
-// levels are those at each of the times.
+// levels returns the level at each of the given times.
 func (l *line) levels(timesMs []int64) []Level {
 	all := make([]Level, len(timesMs))
 	if l == nil {
@@ -84,16 +84,17 @@ func (l *line) levels(timesMs []int64) []Level {
 	return all
 }
 
-// lines are those of queues or of spools. What never held anything has none.
+// lines holds the lines of all queues or all spools. One that has always been empty has no
+// line.
 type lines[K comparable] map[K]*line
 
-// reading is a level of what has been the same queue or spool since a time.
+// reading is the current level of a queue or spool that has existed since sinceMs.
 type reading struct {
 	sinceMs int64
 	Level
 }
 
-// note takes the readings of all, and keeps so many changes.
+// note takes the readings of all queues or all spools, and records a limited number of changes.
 func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], most int) {
 	type change struct {
 		*line

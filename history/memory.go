@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Period is how far back a question goes.
+// Period is how far back a query reaches.
 type Period uint8
 
-// The periods.
+// These are the periods.
 const (
 	Hour Period = 0
 	Day  Period = 1
@@ -22,28 +22,29 @@ var resolutions = [...]struct{ length, step time.Duration }{
 	Day:  {24 * time.Hour, 10 * time.Minute},
 }
 
-// Step is the time between two samples.
+// Step returns the time between two samples.
 func (p Period) Step() time.Duration { return resolutions[p].step }
 
-// The changes that are kept of one step. They come to some 8 MB for both periods.
+// These limit the changes that are recorded per step, which keeps both periods together within
+// about 8 MB.
 const (
 	mostQueues = 200
 	mostSpools = 50
 )
 
-// Memory is the past of all queues and spools. It is safe for concurrent use.
+// Memory holds the history of all queues and spools. It is safe for concurrent use.
 type Memory struct {
 	mu      sync.Mutex
 	periods [len(resolutions)]past
 }
 
 type past struct {
-	timesMs []int64 // of the samples
+	timesMs []int64 // the times of the samples
 	queues  lines[uint64]
 	spools  lines[string]
 }
 
-// New returns a memory that knows nothing yet.
+// New returns an empty Memory.
 func New() *Memory {
 	m := new(Memory)
 	for p := range m.periods {
@@ -52,42 +53,41 @@ func New() *Memory {
 	return m
 }
 
-// MaxQueues is how many a query may name. Answers about so many are a few megabytes, which
-// nodes can still send each other.
+// MaxQueues is the number of queues that a query may name. It keeps the response to a few
+// megabytes, which nodes can still send to each other.
 const MaxQueues = 100
 
-// Query asks for the past of a spool, and of queues in it.
+// Query asks for the history of a spool and of some of its queues.
 type Query struct {
 	Period Period
 	Spool  string
 	Queues []string `json:",omitempty"`
 }
 
-// Answer has a level for each of its times. Where nobody knew what the queues were like, a
-// time is missing.
+// Answer has a level for each of its times. A time at which no sample was taken is missing.
 type Answer struct {
 	TimesMs []int64
 	Spool   []Level
 	Queues  []QueuePast `json:",omitempty"`
-	Whole   bool        // no other memory can reach back further
+	Whole   bool        // whether the history is complete, so that no other node's can reach further back
 }
 
-// Beyond reports whether the answer reaches further back than another.
+// Beyond reports whether a reaches further back than b.
 func (a *Answer) Beyond(b *Answer) bool {
 	return len(a.TimesMs) > 0 && (len(b.TimesMs) == 0 || a.TimesMs[0] < b.TimesMs[0])
 }
 
-// QueuePast is the past of a queue. Before it was made it held nothing.
+// QueuePast is the history of a queue. Its levels are zero before the queue was created.
 type QueuePast struct {
 	Name, UID string
 	Levels    []Level
 }
 
-// Queue is a queue at one time.
+// Queue is a sample of one queue.
 type Queue struct {
 	Number  uint64
 	Spool   string
-	SinceMs int64 // when it was made
+	SinceMs int64 // when the queue was created
 	Level
 }
 
@@ -137,8 +137,8 @@ func (m *Memory) Note(nowMs int64, queues []Queue) {
 	}
 }
 
-// Past returns what the samples have of a spool, which is the same one since a time, and of
-// queues by their numbers.
+// Past returns the history of a spool from sinceMs on, and of the queues with the given
+// numbers.
 func (m *Memory) Past(p Period, spool string, sinceMs int64, queues []uint64) Answer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -152,7 +152,7 @@ func (m *Memory) Past(p Period, spool string, sinceMs int64, queues []uint64) An
 	return a
 }
 
-// whole reports whether the samples reach back for the period.
+// whole reports whether the samples cover the whole period.
 func (past *past) whole(p Period) bool {
 	n := len(past.timesMs)
 	length := resolutions[p].length - 2*p.Step()

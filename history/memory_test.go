@@ -9,10 +9,10 @@ import (
 
 const (
 	stepMs  = 15_000
-	startMs = 1_800_000_000_000 // at which a step of each period begins
+	startMs = 1_800_000_000_000 // a time at which a step of each period begins
 )
 
-// totals are the numbers of messages.
+// totals returns the number of messages at each level.
 func totals(levels []Level) (all []uint64) {
 	for _, l := range levels {
 		all = append(all, l.Total)
@@ -37,7 +37,7 @@ func TestPast(t *testing.T) {
 		if m.Due(nowMs + stepMs - 1) {
 			t.Errorf("another sample is due in step %d", i)
 		}
-		m.Note(nowMs+1, nil) // is none
+		m.Note(nowMs+1, nil) // No step has begun, so this sample is ignored.
 	}
 	a := m.Past(Hour, "a", old, []uint64{1, 2, 9})
 	if want := []int64{startMs, startMs + stepMs, startMs + 2*stepMs, startMs + 3*stepMs}; !slices.Equal(a.TimesMs, want) || a.Whole {
@@ -66,12 +66,12 @@ func TestSpoolHasTheSumOfNacksAndTheLongestWait(t *testing.T) {
 	}
 }
 
-// TestTheSameName: nothing that was made again shows what another of its name was like.
+// A recreated queue or spool does not show the history of its predecessor with the same name.
 func TestTheSameName(t *testing.T) {
 	m := New()
 	m.Note(startMs, []Queue{queue(1, "a", 1, 5)})
 	m.Note(startMs+stepMs, []Queue{queue(1, "a", 1, 5)})
-	again := int64(startMs + stepMs + 7) // the queue, or the whole spool
+	again := int64(startMs + stepMs + 7) // when the queue, or the whole spool, is recreated
 	if a := m.Past(Hour, "a", again, []uint64{2}); len(a.TimesMs) != 0 || !a.Whole {
 		t.Errorf("before the next sample the spool was %+v", a)
 	}
@@ -82,8 +82,8 @@ func TestTheSameName(t *testing.T) {
 	}
 }
 
-// TestLength: the memory reaches back as far as it says, for what has changed since and for
-// what has not, and takes no more the longer it runs.
+// The history covers its whole period, for both changing and idle queues, and its size stays
+// bounded.
 func TestLength(t *testing.T) {
 	m := New()
 	const steps = 2 * 24 * 240
@@ -118,8 +118,8 @@ func TestLength(t *testing.T) {
 	}
 }
 
-// TestManyQueues: where more queues change than the memory keeps, each comes late and none
-// is left out; and the sum over the spool is right all the time.
+// If more queues change than a step can record, each is recorded late but none is left out. The
+// spool's sum is always right.
 func TestManyQueues(t *testing.T) {
 	m := New()
 	const busy, steps = 10 * mostQueues, 60
@@ -147,8 +147,8 @@ func TestManyQueues(t *testing.T) {
 	}
 }
 
-// BenchmarkNote takes samples of 10,000 queues that change all the time, and tells what is
-// kept of them: with -benchtime 5760x, of a day.
+// BenchmarkNote samples 10,000 queues that change constantly, and reports the memory that it
+// retains. With -benchtime 5760x, it covers a day.
 func BenchmarkNote(b *testing.B) {
 	kept := func() float64 {
 		var m runtime.MemStats

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// machineOf has n messages of 256 bytes and n remembered keys.
+// machineOf returns a state machine with n messages of 256 bytes and n deduplication keys.
 func machineOf(b *testing.B, n int) *fsm.Machine {
 	f := newFeeder(b)
 	s := fsm.DefaultSettings()

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// wanderer sends a message to the queue "first", and then moves it in every way that there is. It
-// calls moved with the message's queue after each move.
+// wanderer sends a message to the queue "first", and then moves it in every possible way. After
+// each move it calls moved with the message's queue.
 func wanderer(t testing.TB, rules fsm.Version, moved func(m *fsm.Machine, queue string)) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(rules, false))
@@ -44,7 +44,8 @@ func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }
 
-// TestABirthOutlastsEveryMove and every snapshot. Before version 28, only the last failure is remembered.
+// A message's birth survives every move and every snapshot. Before log version 28, only the
+// last failure is recorded.
 func TestABirthOutlastsEveryMove(t *testing.T) {
 	want := fsm.Birth{ID: fsm.MessageID{Queue: 2, Message: 1}, AtMs: startMs}
 	for rules, moves := range map[fsm.Version]int{fsm.PayloadIdentity: 5, fsm.DeliveryOptions: 3} {

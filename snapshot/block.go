@@ -12,14 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Version is the newest format version. All from 1 are read; what is written has
-// the lowest that can hold it.
+// Version is the newest format version. This package reads every version from 1, and writes the
+// lowest one that can hold the state.
 const Version = 5
 
-// versionOf returns the lowest version that can hold the machine, so that earlier programs can
-// read it for as long as possible. Version 2 added documents, version 3 adopted rules,
-// version 4 the delivery options and the gaps that a restore leaves, and version 5 what came with
-// log version 28.
+// versionOf returns the lowest version that can hold the state, so that earlier releases can
+// read it for as long as possible. Version 2 added documents, version 3 adopted rules, version
+// 4 the delivery options and the gaps that a restore leaves, and version 5 the fields of log
+// version 28.
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
 	case h.Rules >= fsm.PayloadIdentity:
@@ -43,7 +43,7 @@ func hasGaps(img *fsm.Image) bool {
 	return false
 }
 
-// BlockBytes bounds a block's payload, unless the block is one large record.
+// BlockBytes limits a block's payload, unless the block holds a single large record.
 const BlockBytes = 128 << 10
 
 const (
@@ -51,11 +51,11 @@ const (
 	preambleBytes = len(magic) + 4 + 4 // magic, version, checksum
 	frameBytes    = 1 + 4 + 4          // kind, length, checksum
 
-	maxRecordBytes  = 1280 // of any record, without a message's payload
+	maxRecordBytes  = 1280 // the longest record, not counting a message's payload
 	maxPayloadBytes = fsm.MaxPayloadBytes + maxRecordBytes
 )
 
-// The kinds of blocks. Numbers are part of the format.
+// These are the kinds of blocks. The numbers are part of the format.
 const (
 	blockHeader  = 1
 	blockRecords = 2
@@ -64,18 +64,18 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// blockSum continues the checksum of the block before, so that a block that is
-// missing, repeated or out of place does not fit.
+// blockSum continues the checksum of the previous block, so that a missing, repeated or
+// reordered block is detected.
 func blockSum(previous uint32, frame, payload []byte) uint32 {
 	sum := crc32.Update(previous, castagnoli, frame[:5])
 	return crc32.Update(sum, castagnoli, payload)
 }
 
-// blockWriter collects records into blocks. The first failure stays in err and
-// nothing is written after it.
+// blockWriter collects records into blocks. It keeps the first error in err, and writes nothing
+// after it.
 type blockWriter struct {
 	w   io.Writer
-	buf []byte // room for the frame, then the payload
+	buf []byte // space for the frame, followed by the payload
 	sum uint32
 	err error
 }
@@ -89,8 +89,8 @@ func newBlockWriter(w io.Writer, version uint32) *blockWriter {
 	return b
 }
 
-// room makes place for a record with a payload of n bytes, by writing the
-// block of records so far where the two together would be too large.
+// room makes space for a record with a payload of n bytes. It first writes the current block if
+// the record would make that too large.
 func (b *blockWriter) room(n int) {
 	n += maxRecordBytes
 	if used := len(b.buf) - frameBytes; used > 0 && used+n > BlockBytes {
@@ -99,7 +99,7 @@ func (b *blockWriter) room(n int) {
 	b.buf = slices.Grow(b.buf, n)
 }
 
-// flush writes what was collected as one block. An empty one is left out.
+// flush writes the collected bytes as one block, unless there are none.
 func (b *blockWriter) flush(kind byte) {
 	payload := b.buf[frameBytes:]
 	if len(payload) == 0 {
@@ -131,14 +131,14 @@ type blockReader struct {
 	sum   uint32
 
 	version uint32
-	places  Places // that it may refer to
+	places  Places // the files that the snapshot may refer to
 }
 
 func (b *blockReader) damaged(format string, args ...any) error {
 	return &DamagedError{Offset: b.start, What: fmt.Sprintf(format, args...)}
 }
 
-// fill reads n bytes into buf, growing it only as they arrive.
+// fill reads n bytes into buf. It grows buf only as the bytes arrive.
 func (b *blockReader) fill(n int) error {
 	b.buf = b.buf[:0]
 	for len(b.buf) < n {
@@ -181,7 +181,7 @@ func (b *blockReader) preamble() error {
 	return nil
 }
 
-// next returns the next block, whose payload is valid until the call after.
+// next returns the next block. The payload is valid until the following call.
 func (b *blockReader) next() (kind byte, payload []byte, err error) {
 	b.start = b.read
 	if err := b.fill(frameBytes); err != nil {
@@ -193,7 +193,7 @@ func (b *blockReader) next() (kind byte, payload []byte, err error) {
 		return 0, nil, b.damaged("a block declares %d bytes, but must have 1 to %d", n, maxPayloadBytes)
 	}
 	if cap(b.buf) > 4*BlockBytes {
-		b.buf = nil // that of one large message
+		b.buf = nil // Release the buffer of a large message.
 	}
 	if err := b.fill(int(n)); err != nil {
 		return 0, nil, err
@@ -205,7 +205,7 @@ func (b *blockReader) next() (kind byte, payload []byte, err error) {
 	return frame[0], b.buf, nil
 }
 
-// end expects that nothing follows.
+// end returns an error if any data follows.
 func (b *blockReader) end() error {
 	b.start = b.read
 	switch _, err := b.r.ReadByte(); {

@@ -6,11 +6,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Summary is what a snapshot says of itself.
+// Summary describes a snapshot, from its header and its record counts.
 type Summary struct {
-	Version                                    uint32 // of the format
-	Index                                      uint64 // of the last log entry that it holds
-	NowMs                                      int64  // log time after it
+	Version                                    uint32 // the format version
+	Index                                      uint64 // the last log entry that the snapshot includes
+	NowMs                                      int64  // the log time after that entry
 	ClusterID                                  string
 	Spools, Queues, Messages, Claims, Channels uint64
 }
@@ -19,15 +19,15 @@ func summarize(version uint32, h fsm.HeaderRecord, n counts) Summary {
 	return Summary{version, h.Index, h.NowMs, h.ClusterID, n.spools, n.queues, n.messages, n.claims, n.channels}
 }
 
-// Check reads a snapshot to its end and expects that it is whole and unaltered. It
-// holds one block at a time and makes no machine: only [Read] proves that there is
-// one in it. The errors are those of Read.
+// Check reads a whole snapshot and verifies that it is complete and unaltered. It holds one
+// block at a time and builds no state machine, so only [Read] proves that the state is valid.
+// It returns the same errors as Read.
 func Check(r io.Reader) (s Summary, err error) {
 	return check(r, nil, func(*blockReader, []byte) error { return nil })
 }
 
-// Scan is [Check] that also decodes the records, and returns the messages whose payloads the
-// snapshot left out. Places are where it may refer to; with nil it may not.
+// Scan is like [Check], but also decodes the records, and returns the messages whose payloads
+// the snapshot left out. The snapshot may refer to payload files only if places is not nil.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
 		files numbered

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestCheck holds what is said of a snapshot against the machine in it, and has it
-// cut short, lengthened and altered at every byte.
+// TestCheck compares a snapshot's summary with its state. It then truncates, extends and alters
+// the snapshot at every byte.
 func TestCheck(t *testing.T) {
 	for _, path := range []string{"testdata/v1.snapshot", "testdata/v2.snapshot", "testdata/v3.snapshot"} {
 		data, err := os.ReadFile(path)

@@ -30,7 +30,7 @@ func leaseOf(d fsm.Delivery) fsm.Token {
 	return fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
 }
 
-// deliveryMachine also has everything that version 4 added.
+// deliveryMachine extends adoptingMachine with everything that version 4 added.
 func deliveryMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: adoptingMachine(t), nowMs: startMs + 3_000}
 	f.index = f.m.AppliedIndex()
@@ -97,7 +97,7 @@ func TestRepeatsSurviveARestore(t *testing.T) {
 	}
 }
 
-// TestGapsNeedVersion4: they must survive a restart even before the cluster adopts version 27.
+// Gaps must survive a restart even before the cluster adopts log version 27.
 func TestGapsNeedVersion4(t *testing.T) {
 	m := smallMachine(t)
 	m.Succeed("cluster-2", fsm.Secret{4})

@@ -1,17 +1,16 @@
-// Package snapshot turns a saved machine into bytes and back.
+// Package snapshot encodes and decodes the state of the state machine.
 //
-// A snapshot is a stream of blocks, each with its length and a checksum that
-// continues the one of the block before, and ends with a block that counts the
-// records. FORMAT.md describes every byte. These invariants hold:
+// A snapshot is a stream of blocks. Each has a length and a checksum that continues the
+// checksum of the previous block. The last block counts the records. FORMAT.md describes every
+// byte. These invariants hold:
 //
-//   - Writing and reading hold one block at a time, never the whole state in
-//     one buffer. A block is larger than [BlockBytes] only where it is a single
-//     message with a large payload.
-//   - A snapshot that was cut short, lengthened or altered anywhere is refused.
-//   - Reading makes a new machine and verifies its hash. The caller swaps it in
-//     when, and only when, there was no error.
-//   - A length in the input makes the reader allocate no more than twice what
-//     it has really read, plus one block.
+//   - Writing and reading hold one block at a time, never the whole state. A block is larger
+//     than [BlockBytes] only if it is a single message with a large payload.
+//   - A snapshot that was truncated, extended or altered anywhere is rejected.
+//   - Reading builds a new state machine and verifies its hash. The caller uses it only if
+//     there was no error.
+//   - Whatever length the input claims, the reader allocates at most twice what it has actually
+//     read, plus one block.
 //
-// DESIGN.md says why it is so and what was rejected.
+// DESIGN.md gives the reasons and the rejected alternatives.
 package snapshot

@@ -6,22 +6,21 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// DamagedError says that the bytes are not a whole, unaltered snapshot. Nothing
-// of such a snapshot can be used.
+// DamagedError reports that the bytes are not a complete, unaltered snapshot. No part of such a
+// snapshot can be used.
 type DamagedError struct {
-	Offset int64  // where the block that shows it begins
-	What   string // for people
+	Offset int64  // the start of the block in which the damage was found
+	What   string // a description for users
 }
 
 func (e *DamagedError) Error() string {
 	return fmt.Sprintf("the snapshot is damaged at byte %d: %s; use another snapshot", e.Offset, e.What)
 }
 
-// VersionError says that the snapshot is whole as far as can be told, but was
-// written by a later version.
+// VersionError reports that a snapshot seems intact, but was written by a later release.
 type VersionError struct {
-	Version uint32      // of the format
-	Rules   fsm.Version // of the machine, 0 where the format is unknown already
+	Version uint32      // the format version
+	Rules   fsm.Version // the log version, or 0 if the format version is already unknown
 }
 
 func (e *VersionError) Error() string {

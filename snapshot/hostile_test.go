@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// forge makes a snapshot of blocks with right checksums.
+// forge builds a snapshot from arbitrary blocks, with valid checksums.
 type forge struct {
 	data []byte
 	sum  uint32
@@ -36,7 +36,7 @@ func (f *forge) block(kind byte, payload []byte) *forge {
 	return f
 }
 
-// emptyMachine has had a queue and a channel, which are gone.
+// emptyMachine returns a state machine whose only queue and channel have been deleted.
 func emptyMachine() *fsm.Machine {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{Commands: []fsm.Command{
@@ -66,13 +66,13 @@ func emptyForge() (*forge, counts) {
 	return f.block(blockRecords, spools), n
 }
 
-// queue is a record that fits an empty machine.
+// queue is a record that is valid in an empty state machine.
 var queue = fsm.QueueRecord{
 	Number: 1, Spool: fsm.DefaultSpool, Name: "q", State: fsm.QueueActive, NextMessage: 2,
 	Settings: fsm.Settings{DedupWindowSeconds: 60, RetentionSeconds: 60},
 }
 
-// channel is one, too. The forge's header says that there was a change.
+// channel is such a record too, because the forged header has a revision.
 var channel = fsm.ChannelRecord{DocumentRecord: fsm.DocumentRecord{Name: "in", Version: 1, Document: "{}"}}
 
 // withQueue forges a queue with one defect.
@@ -222,7 +222,7 @@ func TestUnknownVersion(t *testing.T) {
 	}
 }
 
-// TestExchangedBlocksAreRefused takes whole blocks from their places.
+// TestExchangedBlocksAreRefused rearranges whole blocks.
 func TestExchangedBlocksAreRefused(t *testing.T) {
 	f := newForge(Version)
 	at := []int{len(f.data)}
@@ -259,7 +259,7 @@ func joined(block func(int) []byte, order []int) (data []byte) {
 	return data
 }
 
-// allocated is how many bytes f allocates.
+// allocated returns the number of bytes that f allocates.
 func allocated(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -268,7 +268,7 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// TestHostileLengths claims much and sends little.
+// TestHostileLengths declares large lengths and supplies few bytes.
 func TestHostileLengths(t *testing.T) {
 	withLength := func(n uint32, follow int) []byte {
 		data := newForge(Version).data
@@ -337,8 +337,8 @@ func (w *largestWrite) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// FuzzRead expects no panic, and of what Read accepts that it can be written
-// and read again.
+// FuzzRead checks that Read never panics, and that each accepted state can be written and read
+// again.
 func FuzzRead(f *testing.F) {
 	empty, n := emptyForge()
 	f.Add(empty.block(blockEnd, appendEnd(nil, n, Version)).data)
@@ -356,8 +356,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzRecords fuzzes behind the checksums, which random bytes seldom pass. What
-// is decoded has no other encoding.
+// FuzzRecords skips the checksums, which random bytes rarely pass. It checks that each decoded
+// record has only one encoding.
 func FuzzRecords(f *testing.F) {
 	message := fsm.MessageRecord{Number: 1, State: fsm.StatePending, DueMs: 5, Moves: 1, Retries: 2, LeaseMaxRetries: 3, Payload: "p"}
 	message.Origin = &fsm.Origin{Queue: "o", FailedAtMs: 300, Retries: 4, Failure: fsm.FailedByLease}
@@ -416,7 +416,7 @@ func recode(records []byte) (again []byte, ok bool) {
 	return again, d.err == nil
 }
 
-// FuzzEnds does the same for the header and the end.
+// FuzzEnds does the same for the header block and the end block.
 func FuzzEnds(f *testing.F) {
 	f.Add(emptyHeader(), appendEnd(nil, counts{1, 2, 3, 4, 5, 6, 7, 8, 9}, Version))
 	f.Fuzz(func(t *testing.T, header, end []byte) {

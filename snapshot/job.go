@@ -2,10 +2,10 @@ package snapshot
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// maxJobBytes is more than the record of a job takes.
+// maxJobBytes is an upper bound for the encoding of a job.
 const maxJobBytes = 2*fsm.MaxNameBytes + 200
 
-// appendJobs adds the jobs of a queue, nothing where there are none.
+// appendJobs appends the jobs of a queue. It appends nothing if there are none.
 func appendJobs(dst []byte, jobs []fsm.Job) []byte {
 	if len(jobs) > 0 {
 		dst = appendUvarints(dst, uint64(len(jobs)))

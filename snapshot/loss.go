@@ -49,7 +49,7 @@ func (all Losses) Messages() (n uint64) {
 	return n
 }
 
-// Drop discards the messages from a state on which a new cluster is to start.
+// Drop discards the messages from a state that a new cluster will start with.
 func (all Losses) Drop(m *fsm.Machine) {
 	for _, l := range all {
 		for i := range l.Count {

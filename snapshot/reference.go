@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// referring is added to the version of a snapshot that refers to payloads in other files. It
-// is of use only where these are.
+// referring is added to the version of a snapshot that refers to payloads in other files. Such
+// a snapshot can be used only together with those files.
 const referring = 1 << 16
 
 // Places finds the files that a snapshot refers to.
@@ -22,15 +22,15 @@ type Places interface {
 
 var errRefers = errors.New("this is a node's local snapshot, which refers to payload files in its data directory: take a backup instead")
 
-// numbered are the files that a snapshot refers to, by the numbers that they have in it.
+// numbered assigns numbers to the files that a snapshot refers to.
 type numbered struct {
-	places  Places // nil: it has to refer to none
+	places  Places // nil if the snapshot must not refer to any file
 	numbers map[fsm.Place]uint64
 	files   []fsm.Place
 }
 
-// append adds a payload's length and checksum and, unless n is nil, where it is. A file's first
-// number comes with its name.
+// append appends a payload's length and checksum and, unless n is nil, its location. The first
+// use of a file's number is followed by the file's name.
 func (n *numbered) append(dst []byte, p *fsm.Placed) []byte {
 	dst = binary.LittleEndian.AppendUint32(appendUvarints(dst, uint64(p.Bytes)), p.Sum)
 	if n == nil {
@@ -51,7 +51,7 @@ func (n *numbered) append(dst []byte, p *fsm.Placed) []byte {
 // refers reports whether the snapshot refers to payload files.
 func (d *decoder) refers() bool { return d.files != nil && d.files.places != nil }
 
-// placed is what append wrote. It is valid until the next call.
+// placed decodes what append wrote. The result is valid until the next call.
 func (d *decoder) placed() *fsm.Placed {
 	p := &d.lastPlaced
 	*p = fsm.Placed{In: fsm.Nowhere, Bytes: d.uint32()}
@@ -86,25 +86,26 @@ func (d *decoder) placed() *fsm.Placed {
 	return p
 }
 
-// Refers reports whether a snapshot refers to other files, as far as its beginning can be read.
+// Refers reports whether a snapshot refers to other files. It returns false if the preamble
+// cannot be read.
 func Refers(r io.Reader) bool {
 	in := &blockReader{r: bufio.NewReaderSize(r, preambleBytes)}
 	return errors.Is(in.preamble(), errRefers)
 }
 
-// Inline copies a snapshot, with the payloads in it that it refers to.
+// Inline copies a snapshot, and replaces each reference with the payload itself.
 func Inline(w io.Writer, r io.Reader, places Places) error {
 	var from fsm.PlaceReader
 	return inline(w, r, places, from.Read)
 }
 
-// Outline copies a snapshot. Of the payloads that it refers to, the copy has only the lengths
-// and checksums. The cluster must have adopted [fsm.PayloadRepair].
+// Outline copies a snapshot, and replaces each reference with the payload's length and
+// checksum. The cluster must have adopted [fsm.PayloadRepair].
 func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
 
-// OutlineBytes is how many bytes [Outline] writes.
+// OutlineBytes returns the number of bytes that [Outline] writes.
 func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)
@@ -124,7 +125,7 @@ func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *f
 	return rewrite(w, r, nil, to, place)
 }
 
-// InlineBytes is how many bytes [Inline] writes. It reads no payloads.
+// InlineBytes returns the number of bytes that [Inline] writes. It reads no payloads.
 func InlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	zeros := ""
@@ -157,14 +158,15 @@ func inline(w io.Writer, r io.Reader, places Places, read func(*fsm.Placed) (str
 // rewriter copies the records of a snapshot, and lets change decide where each payload is.
 type rewriter struct {
 	out    *blockWriter
-	files  *numbered // that the copy refers to, or nil
+	files  *numbered // the files that the copy refers to, or nil
 	change func(queue uint64, m *fsm.MessageRecord) error
 
 	queue   uint64
 	message fsm.MessageRecord
 }
 
-// rewrite copies a snapshot that may refer to from as one that refers to to. Either may be nil.
+// rewrite copies a snapshot. The original may refer to the files in from, and the copy refers
+// to those in to. Either may be nil.
 func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm.MessageRecord) error) error {
 	in, header, err := begin(r, from)
 	if err != nil {

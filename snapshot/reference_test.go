@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// shelf is memory that stands for files. It implements [snapshot.Places].
+// shelf holds payload files in memory. It implements [snapshot.Places].
 type shelf map[string]fsm.Place
 
 func (s shelf) Name(of fsm.Place) string {
@@ -58,7 +58,7 @@ func shelved(m *fsm.Machine) shelf {
 	return s
 }
 
-// waitingMachine also has messages in several runs, large ones among them.
+// waitingMachine extends deliveryMachine with several runs of messages, some of them large.
 func waitingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: deliveryMachine(t), nowMs: startMs + 9_000}
 	f.index = f.m.AppliedIndex()
@@ -85,8 +85,8 @@ func readReferring(data []byte, s shelf) (*fsm.Machine, error) {
 	return snapshot.ReadWithin(bytes.NewReader(data), s, func(*fsm.Machine) {})
 }
 
-// TestReferring writes a machine without the payloads that are in files, reads it, and makes
-// of it what the machine is when it is written whole.
+// TestReferring writes a snapshot that refers to payload files. Reading it, or inlining its
+// payloads, must give the original state.
 func TestReferring(t *testing.T) {
 	m := waitingMachine(t)
 	whole := write(t, m)
@@ -111,7 +111,7 @@ func TestReferring(t *testing.T) {
 	}
 }
 
-// TestReferringNeedsItsFiles: nothing is made of it elsewhere, or without one of them.
+// A snapshot with references cannot be read if any of its files is missing.
 func TestReferringNeedsItsFiles(t *testing.T) {
 	m := waitingMachine(t)
 	files := shelved(m)

@@ -10,14 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Write writes the machine that img holds. Without an error, everything has
-// been handed to w; flushing it to disk is the caller's.
+// Write writes the state in img to w. The caller is responsible for any fsync.
 func Write(w io.Writer, img *fsm.Image) error {
 	return write(w, img, nil, nil)
 }
 
-// Salvage is asked for a payload that cannot be read from its place. It returns another copy, or
-// [ErrLeaveOut], or an error that ends the snapshot.
+// Salvage is called for a payload that cannot be read from its file. It returns another copy,
+// or [ErrLeaveOut], or an error that ends the snapshot.
 type Salvage func(s fsm.Stored, unread error) (string, error)
 
 // ErrLeaveOut makes [WriteSalvaging] write a message without its payload. That needs version 4.
@@ -28,8 +27,9 @@ func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
 	return write(w, img, nil, salvage)
 }
 
-// WriteReferring is [Write] without the payloads that are in a place already. The machine
-// must have adopted rules: earlier programs can't read it.
+// WriteReferring is like [Write], but writes references for the payloads that are already in
+// files. The state machine must have adopted a log version, because the first release cannot
+// read the result.
 func WriteReferring(w io.Writer, img *fsm.Image, places Places) error {
 	return write(w, img, &numbered{places: places, numbers: make(map[fsm.Place]uint64)}, nil)
 }
@@ -141,15 +141,15 @@ func writeDocuments(out *blockWriter, img *fsm.Image, n *counts) {
 	}
 }
 
-// Read makes a new machine of what [Write] wrote, to the end of r. The error is
-// a [*DamagedError], a [*VersionError] or one of r.
+// Read reads r to its end, and builds a new state machine from what [Write] wrote. The error is
+// a [*DamagedError], a [*VersionError] or an error from r.
 func Read(r io.Reader) (*fsm.Machine, error) {
 	return ReadWithin(r, nil, func(*fsm.Machine) {})
 }
 
-// ReadWithin is [Read] for a state that may be larger than the memory: after each block it
-// has relieve move payloads of the machine so far out of it. Places are where a snapshot may
-// refer to; with nil it may not.
+// ReadWithin is like [Read], for a state that may not fit in memory. After each block it calls
+// relieve, which may spill payloads of the partial state to disk. The snapshot may refer to
+// payload files only if places is not nil.
 func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Machine, error) {
 	m, _, err := Load(r, places, func(m *fsm.Machine) error {
 		relieve(m)
@@ -158,7 +158,7 @@ func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Ma
 	return m, err
 }
 
-// Load is [ReadWithin] that also returns the summary, and stops at an error of relieve.
+// Load is like [ReadWithin], but also returns the summary, and stops if relieve fails.
 func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Machine, Summary, error) {
 	in, header, err := begin(r, places)
 	if err != nil {
@@ -187,7 +187,7 @@ func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Ma
 	}
 }
 
-// begin reads what comes before the records.
+// begin reads the preamble and the header.
 func begin(r io.Reader, places Places) (*blockReader, fsm.HeaderRecord, error) {
 	in := &blockReader{r: bufio.NewReaderSize(r, 64<<10), places: places}
 	if err := in.preamble(); err != nil {
@@ -197,7 +197,7 @@ func begin(r io.Reader, places Places) (*blockReader, fsm.HeaderRecord, error) {
 	return in, header, err
 }
 
-// header reads the block that comes first.
+// header reads the first block.
 func (b *blockReader) header() (h fsm.HeaderRecord, err error) {
 	kind, payload, err := b.next()
 	if err != nil {
@@ -217,7 +217,7 @@ func (b *blockReader) header() (h fsm.HeaderRecord, err error) {
 	return h, nil
 }
 
-// counts reads the payload of the block that comes last.
+// counts decodes the payload of the last block.
 func (b *blockReader) counts(payload []byte) (counts, error) {
 	d := decoder{b: payload, version: b.version}
 	n := d.counts()
@@ -245,7 +245,8 @@ func finish(in *blockReader, to *restore, payload []byte) (*fsm.Machine, error) 
 	return m, nil
 }
 
-// restore hands records to a builder in the order that the format asks for.
+// restore passes records to a builder, and checks that they are in the order that the format
+// requires.
 type restore struct {
 	to   *fsm.Builder
 	n    counts
@@ -255,8 +256,7 @@ type restore struct {
 	files   numbered
 }
 
-// records takes a block of them. Every record ends in the block that it began
-// in.
+// records decodes a block of records. No record spans two blocks.
 func (r *restore) records(payload []byte) error {
 	d := decoder{b: payload, version: r.version, files: &r.files}
 	for len(d.b) > 0 {
@@ -272,8 +272,8 @@ func (r *restore) records(payload []byte) error {
 	return nil
 }
 
-// follows reports whether a record of the kind may come after one of the kind
-// last, which is 0 at the beginning.
+// follows reports whether a record of the given kind may come after one of the kind last, which
+// is 0 before the first record.
 func follows(kind, last byte) bool {
 	switch kind {
 	case recordSpool:

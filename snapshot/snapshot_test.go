@@ -24,7 +24,7 @@ var unreleased = []string{"v5.snapshot"}
 
 const startMs = 1_700_000_000_000
 
-// feeder applies commands to a machine, a batch for each call.
+// feeder applies commands to a state machine, one batch per call.
 type feeder struct {
 	t     testing.TB
 	m     *fsm.Machine
@@ -38,7 +38,7 @@ func newFeeder(t testing.TB) *feeder {
 	return f
 }
 
-// apply expects every command to change something.
+// apply requires every command to change the state.
 func (f *feeder) apply(cs ...fsm.Command) []fsm.Result {
 	f.t.Helper()
 	f.index++
@@ -80,7 +80,7 @@ func (f *feeder) settle(op fsm.Op, lease fsm.Token) {
 	f.apply(fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: lease})
 }
 
-// smallMachine has something of everything that a snapshot can hold.
+// smallMachine returns a state machine with an example of everything that version 1 can hold.
 func smallMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{
@@ -113,7 +113,7 @@ func smallMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// channelMachine also has channels and connectors, with something of every claim.
+// channelMachine extends smallMachine with channels, connectors and claims in every state.
 func channelMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: smallMachine(t), nowMs: startMs + 1_000}
 	f.index = f.m.AppliedIndex()
@@ -140,7 +140,7 @@ func channelMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// adoptingMachine has also adopted a version, and what came with it.
+// adoptingMachine extends channelMachine with an adopted log version and its features.
 func adoptingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 2_000}
 	f.index = f.m.AppliedIndex()
@@ -215,7 +215,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestImageStays writes an image after the machine went on.
+// TestImageStays writes an image after the state machine has applied further commands.
 func TestImageStays(t *testing.T) {
 	f := newFeeder(t)
 	f.create("q", fsm.DefaultSettings())
@@ -242,7 +242,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// golden returns what is in a file, and expects the same of data.
+// golden returns the contents of a golden file, and requires data to equal them.
 func golden(t *testing.T, path string, data []byte) []byte {
 	t.Helper()
 	if *update && slices.Contains(unreleased, filepath.Base(path)) {
@@ -271,7 +271,7 @@ func checkGolden(t *testing.T, path string, m *fsm.Machine) {
 	}
 }
 
-// TestTheLowestVersionIsWritten, so that earlier programs can read it.
+// A snapshot has the lowest possible version, so that earlier releases can read it.
 func TestTheLowestVersionIsWritten(t *testing.T) {
 	for want, m := range map[uint32]*fsm.Machine{1: smallMachine(t), 2: channelMachine(t), 3: adoptingMachine(t), 4: deliveryMachine(t), 5: birthMachine(t)} {
 		if got := binary.LittleEndian.Uint32(write(t, m)[8:]); got != want {
@@ -280,7 +280,7 @@ func TestTheLowestVersionIsWritten(t *testing.T) {
 	}
 }
 
-// TestAPIKeysAreSaved after the connectors.
+// API keys are saved after the connectors.
 func TestAPIKeysAreSaved(t *testing.T) {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 9_000}
 	f.index = f.m.AppliedIndex()
@@ -297,7 +297,7 @@ func TestAPIKeysAreSaved(t *testing.T) {
 	}
 }
 
-// refuse expects Read to call the bytes damaged.
+// refuse requires Read to report the bytes as damaged.
 func refuse(t *testing.T, data []byte, what string) {
 	t.Helper()
 	m, err := snapshot.Read(bytes.NewReader(data))
@@ -336,7 +336,7 @@ func TestTrailingBytesAreRefused(t *testing.T) {
 
 var errDisk = errors.New("disk gone")
 
-// brittleWriter takes so many bytes.
+// brittleWriter fails after accepting that many bytes.
 type brittleWriter int
 
 func (w *brittleWriter) Write(b []byte) (int, error) {

@@ -22,10 +22,10 @@ const (
 // this node, and closes all others. Set the exported fields, then call [Acceptor.Start].
 type Acceptor struct {
 	Self        member.ID
-	Credentials Credentials // nil: connections are not encrypted
+	Credentials Credentials // nil if connections are not encrypted
 	Log         *slog.Logger
 
-	Cluster        func() string                            // "" while the node accepts no connections
+	Cluster        func() string                            // returns "" while the node accepts no connections
 	AcceptsVersion func(Preamble) bool                      // checks the preamble's version
 	OnAdmitted     func(Preamble, net.Addr)                 // is called for every admitted connection
 	AcceptsRaft    func(from member.ID, started int64) bool // reports whether that process may use Raft; it may block
@@ -33,13 +33,13 @@ type Acceptor struct {
 
 	ln         net.Listener
 	raft       chan incoming
-	handshakes chan struct{} // a semaphore
+	handshakes chan struct{} // a semaphore that enforces MaxHandshakes
 	stop       chan struct{}
 	done       sync.WaitGroup
 	warned     atomic.Int64 // when warn last warned, in Unix nanoseconds
 
 	mu    sync.Mutex
-	conns map[net.Conn]struct{} // in their handshake or preamble
+	conns map[net.Conn]struct{} // connections that are still in their handshake or preamble
 }
 
 // incoming is a Raft connection that another member has opened.
@@ -56,7 +56,7 @@ func (a *Acceptor) Start(ln net.Listener) {
 	a.done.Go(a.accept)
 }
 
-// Addr is the address of the peer port.
+// Addr returns the address of the peer port.
 func (a *Acceptor) Addr() net.Addr { return a.ln.Addr() }
 
 func (a *Acceptor) accept() {

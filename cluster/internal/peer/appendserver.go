@@ -28,9 +28,10 @@ func (l appendListener) Accept() (net.Conn, error) {
 	return &unsortedConn{Conn: conn, inbox: l.inbox}, nil
 }
 
-// unsortedConn is an incoming Raft connection whose first byte says who serves it. Accept cannot
-// wait for that byte, so the library's first Read does. If it starts an append stream, that
-// Read serves the stream and the library sees a connection that ended without a request.
+// unsortedConn is an incoming Raft connection whose first byte determines how it is served.
+// Accept cannot wait for that byte, so the library's first Read does. If the byte starts an
+// append stream, that Read serves the stream, and the library sees a connection that ended
+// without a request.
 type unsortedConn struct {
 	net.Conn
 	inbox  *inbox
@@ -50,14 +51,14 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// mergedAppend is consecutive requests that go to Raft as one.
+// mergedAppend holds consecutive requests that go to Raft as one.
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
-	requests uint64 // without the commit notices
+	requests uint64 // the number of requests, not counting commit notices
 	bytes    int
-	arrived  time.Time // of the last request
+	arrived  time.Time // when the last request arrived
 
-	notice *raft.AppendEntriesRequest // came before the entries, and need not wait for their fsync
+	notice *raft.AppendEntriesRequest // a commit notice that preceded the entries, and need not wait for their fsync
 }
 
 // extend adds next if it continues m and fits.
@@ -102,7 +103,7 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 			if earlier.extend(next) {
 				next = earlier
 			} else {
-				waiting <- earlier // There is room, because only this goroutine sends.
+				waiting <- earlier // The channel has space, because only this goroutine sends.
 			}
 		default:
 		}

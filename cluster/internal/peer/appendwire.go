@@ -21,15 +21,16 @@ import (
 //
 // A commit notice gets a response only if it is rejected, and does not count as a request in it.
 
-// appendStreamMark is none of the request types with which the library starts a connection.
+// appendStreamMark is the first byte of an append stream. It differs from all request types
+// with which the library starts a connection.
 const appendStreamMark = 0x80
 
 const (
 	appendBufferBytes = 64 << 10
-	maxStreamEntries  = 1024 // in one request
+	maxStreamEntries  = 1024 // the most entries in one request
 )
 
-// writeAppend leaves any error to w.Flush.
+// writeAppend encodes a request. Any error is reported by w.Flush.
 func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest, notice bool) {
 	writeNumbers(w, bit(notice), uint64(a.ProtocolVersion))
 	writeString(w, a.ID)
@@ -121,12 +122,12 @@ func (s *streamReader) request() (a *raft.AppendEntriesRequest, notice bool, err
 	return a, notice, s.err
 }
 
-// appendResponse answers the oldest requests that have no response yet.
+// appendResponse is the response to the oldest requests that have none yet.
 type appendResponse struct {
 	requests uint64
 	success  bool
 	term     uint64
-	held     time.Duration // how long the follower had the last of them
+	held     time.Duration // how long the follower took to respond to the last of them
 }
 
 func (r appendResponse) write(w *bufio.Writer) error {

@@ -11,9 +11,9 @@ const (
 	maxBufferBytes = 2 << 20
 )
 
-var buffers [bits.UintSize]sync.Pool // of *[]byte, by the logarithm of the capacity
+var buffers [bits.UintSize]sync.Pool // pools of *[]byte, indexed by the logarithm of the capacity
 
-// Buffer returns an empty slice with room for n bytes.
+// Buffer returns an empty slice with a capacity of at least n bytes.
 func Buffer(n int) []byte {
 	if n < minBufferBytes || n > maxBufferBytes {
 		return make([]byte, 0, n)

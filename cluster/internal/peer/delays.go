@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// delayPeriod is how long a round trip counts at least. It counts for twice as long at most.
+// delayPeriod is the length of a sampling period. A round trip counts for one to two periods.
 const delayPeriod = 2 * time.Second
 
 // delays estimates the network's round trip to each follower that has a pipeline. It takes the
@@ -17,7 +17,7 @@ type delays struct {
 }
 
 type shortestDelay struct {
-	current, previous time.Duration // period
+	current, previous time.Duration // the shortest round trips of the last two periods
 	since             time.Time
 }
 
@@ -45,8 +45,8 @@ func (d *delays) forget(p *pipeline) {
 	delete(d.of, p)
 }
 
-// RoundTrip is the network's share of a commit: the round trip to the nearer half of the
-// followers. It is 0 if no follower has a pipeline.
+// RoundTrip returns the network's share of a commit, which is the round trip to the nearer half
+// of the followers. It returns 0 if no follower has a pipeline.
 func (t *Transport) RoundTrip() time.Duration {
 	all := make([]time.Duration, 0, 8)
 	t.delays.mu.Lock()

@@ -16,10 +16,10 @@ type Dialer struct {
 	Self        member.ID
 	Started     int64 // see [Preamble]
 	Network     Network
-	Credentials Credentials // nil: connections are not encrypted
+	Credentials Credentials // nil if connections are not encrypted
 
 	Cluster    func() string
-	Version    func(Kind) uint8                           // for the preamble
+	Version    func(Kind) uint8                           // the version to put in the preamble
 	Advertised func() string                              // this node's address, for the preamble
 	Lookup     func(node, instance string) (string, bool) // a member's last known address
 }

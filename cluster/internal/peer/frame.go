@@ -12,7 +12,7 @@ import (
 // unknown type, so a new type may be sent only to a peer that [Link.Supports] it.
 type FrameType uint8
 
-// The frame types. The dialer sends requests, and the acceptor responds.
+// These are the frame types. The dialer sends requests, and the acceptor responds.
 const (
 	FramePropose       FrameType = 1 // forwarded commands; the response is one or more FrameResults
 	FrameResults       FrameType = 2
@@ -35,11 +35,12 @@ const (
 
 	// LastFrameType is the highest type that this version knows.
 	LastFrameType = FramePayloads
-	// lastOriginalFrameType is the highest type of the first release, whose nodes report none.
+	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report
+	// the types that they support.
 	lastOriginalFrameType = FrameAdminAnswer
 )
 
-// ChunkBytes is about the size into which a long response is cut.
+// ChunkBytes is the approximate size of the parts of a long response.
 const ChunkBytes = 1 << 20
 
 const (
@@ -53,7 +54,7 @@ var ErrBadFrame = errors.New("a peer sent a malformed frame")
 // Frame is one request or response on a link.
 type Frame struct {
 	Type    FrameType
-	ID      uint64 // of the request
+	ID      uint64 // the id of the request
 	Payload []byte
 }
 

@@ -33,7 +33,7 @@ type frameWriter struct {
 	out []byte // the unwritten part of buf
 }
 
-// writer says who is writing.
+// writer identifies the function that is currently writing.
 type writer int
 
 const (
@@ -161,7 +161,7 @@ func (w *frameWriter) more() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.by == writtenByPut: // it wakes run if it leaves something
+	case w.by == writtenByPut: // put wakes run if it leaves anything unwritten.
 		return false
 	case len(w.out) > 0:
 		return true
@@ -181,5 +181,5 @@ func (w *frameWriter) write() error {
 	if w.raw == nil {
 		return nil
 	}
-	return w.conn.SetWriteDeadline(time.Time{}) // the deadline would also fail later non-blocking writes
+	return w.conn.SetWriteDeadline(time.Time{}) // The deadline would also fail later non-blocking writes.
 }

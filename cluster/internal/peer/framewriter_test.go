@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// socketPair is two ends of a connection: of TCP, over which frames are written at
-// once, or of a pipe, over which they are not.
+// socketPair returns both ends of a TCP connection, which supports non-blocking writes, or of a
+// pipe, which does not.
 func socketPair(t *testing.T, tcp bool) (a, b net.Conn) {
 	t.Helper()
 	if !tcp {
@@ -33,9 +33,8 @@ func socketPair(t *testing.T, tcp bool) (a, b net.Conn) {
 	return a, b
 }
 
-// TestFrameWriterKeepsOrder has many bring frames, more than a connection takes
-// at once while nobody reads. None waits, and none is lost, doubled or out of
-// its order.
+// Several goroutines queue more frames than the connection can take without a reader. None of
+// them blocks, and no frame is lost, repeated or reordered.
 func TestFrameWriterKeepsOrder(t *testing.T) {
 	const callers, frames, size = 4, 200, 32 << 10
 	for name, tcp := range map[string]bool{"tcp": true, "pipe": false} {
@@ -78,7 +77,7 @@ func TestFrameWriterKeepsOrder(t *testing.T) {
 	}
 }
 
-// TestFrameWriterTellsWhatItHasNotWritten: no byte of those frames has left.
+// No byte of the frames that close returns has been sent.
 func TestFrameWriterTellsWhatItHasNotWritten(t *testing.T) {
 	from, to := socketPair(t, true)
 	defer from.Close()
@@ -109,8 +108,7 @@ func TestFrameWriterTellsWhatItHasNotWritten(t *testing.T) {
 	}
 }
 
-// TestFrameWriterEndsOverABrokenConnection, though it is noticed by somebody who
-// brings a frame.
+// The writer ends on a broken connection, even if put is the first to get the error.
 func TestFrameWriterEndsOverABrokenConnection(t *testing.T) {
 	from, to := socketPair(t, true)
 	to.Close()

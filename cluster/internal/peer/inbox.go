@@ -19,7 +19,7 @@ import (
 type inbox struct {
 	config     *TransportConfig
 	heartbeats chan raft.RPC
-	requests   chan raft.RPC // what Raft consumes
+	requests   chan raft.RPC // the channel that Raft reads
 
 	// turn is a lock. It is held from adapting a request to this node's snapshot until Raft has
 	// taken the request, and while another snapshot is installed.
@@ -115,7 +115,7 @@ func (i *inbox) heartbeat(rpc raft.RPC) {
 	rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term, LastLog: r.LastIndex(), Success: true}, nil)
 	select { // Raft still has to learn that the leader is alive.
 	case i.heartbeats <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
-	default: // An earlier heartbeat is waiting to tell it.
+	default: // An earlier heartbeat is already queued for Raft.
 	}
 }
 

@@ -107,7 +107,7 @@ func (f *follower) sendSnapshot(index uint64) (installed bool, err error) {
 	return r.Response.(*raft.InstallSnapshotResponse).Success && body.Len() == 0, r.Error
 }
 
-// TestASnapshotOfEntriesInTheLogChangesNothing: installing it would undo a later configuration.
+// Installing a snapshot whose entries are already in the log would undo a later configuration.
 func TestASnapshotOfEntriesInTheLogChangesNothing(t *testing.T) {
 	f, entries := newFollower(t), appendAfter(0, 5)
 	entries.Entries[4].Type, entries.Entries[4].Data = raft.LogConfiguration, membersNamed("a/1", "b/1", "c/1")

@@ -28,13 +28,13 @@ type Link struct {
 	w    *frameWriter
 	done chan struct{}
 
-	lastFrame atomic.Int64 // when it arrived, in Unix nanoseconds
+	lastFrame atomic.Int64 // when the last frame arrived, in Unix nanoseconds
 	roundTrip atomic.Int64 // see [Link.RoundTrip]
 	process   atomic.Pointer[Process]
 
 	mu      sync.Mutex
 	closed  bool
-	nextID  uint64 // It starts at random, so that an id names a request among those of all links.
+	nextID  uint64 // starts at a random value, so that ids are unique across links
 	pending map[uint64]ResponseFunc
 }
 
@@ -86,7 +86,7 @@ func (l *Link) Request(typ FrameType, payload []byte, respond ResponseFunc) (id 
 	return id
 }
 
-// timed makes a request a sample of the round trip.
+// timed wraps respond so that the request also measures the round trip.
 func (l *Link) timed(respond ResponseFunc) ResponseFunc {
 	start := time.Now()
 	return func(f Frame, err error) bool {
@@ -97,7 +97,8 @@ func (l *Link) timed(respond ResponseFunc) ResponseFunc {
 	}
 }
 
-// RoundTrip is the shortest time that a ping has taken on this link, or 0 before the first.
+// RoundTrip returns the shortest time that a ping has taken on this link, or 0 before the
+// first.
 func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
 // SetProcess records what the peer has reported over this link.
@@ -116,7 +117,7 @@ func (l *Link) Supports(typ FrameType) bool {
 	return typ <= max(lastOriginalFrameType, l.Process().LastFrame)
 }
 
-// Cancel is [Link.Abandon] for a long poll, which the peer is told to end too.
+// Cancel is like [Link.Abandon] for a long poll, and also asks the peer to end it.
 func (l *Link) Cancel(id uint64) {
 	l.Abandon(id)
 	l.w.put(Frame{Type: FrameForget, ID: id})
@@ -172,7 +173,7 @@ func (l *Link) Close() {
 	}
 }
 
-// Done is closed when the link is.
+// Done returns a channel that is closed when the link closes.
 func (l *Link) Done() <-chan struct{} { return l.done }
 
 // Alive reports whether the link is still open.
@@ -185,5 +186,5 @@ func (l *Link) Alive() bool {
 	}
 }
 
-// Silence is the time since the last frame arrived.
+// Silence returns the time since the last frame arrived.
 func (l *Link) Silence() time.Duration { return time.Since(time.Unix(0, l.lastFrame.Load())) }

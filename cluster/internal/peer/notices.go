@@ -53,11 +53,11 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the last indexes that one follower was notified of.
+// noticesTo holds the last indexes in the commit notices to one follower.
 type noticesTo struct {
-	pipeline *pipeline // the latest
-	latest   uint64    // on that pipeline
-	earlier  uint64    // on those before it
+	pipeline *pipeline // the follower's latest pipeline
+	latest   uint64    // the last index sent on that pipeline
+	earlier  uint64    // the last index sent on earlier pipelines
 }
 
 type notice struct{ term, index uint64 }
@@ -101,7 +101,8 @@ func (n *notices) publish() {
 	n.furthest.Store(&furthest)
 }
 
-// Noticed is the last entry that a commit notice of the term may have made a follower apply, or 0.
+// Noticed returns the last entry that a commit notice of the term may have made a follower
+// apply, or 0.
 func (t *Transport) Noticed(term uint64) uint64 {
 	if n := t.notices.furthest.Load(); n != nil && n.term == term {
 		return n.index

@@ -52,7 +52,7 @@ func awaitedAfter(prev uint64) *raft.AppendEntriesRequest {
 	return a
 }
 
-// accept answers the next request that reaches the follower's Raft, and returns it.
+// accept responds to the next request that reaches the follower's Raft, and returns it.
 func (s *testStream) accept() *raft.AppendEntriesRequest {
 	rpc := <-s.inbox.requests
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
@@ -133,7 +133,8 @@ func TestANoticeDoesNotWaitForLaterEntries(t *testing.T) {
 	}
 }
 
-// TestARejectionRetractsLaterNotices keeps what the follower may have applied before it.
+// A rejection retracts later notices, but not earlier ones, which the follower may have
+// applied.
 func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s := newNoticeStream(t, threeVoters, nil)
 	s.mustSend(t, appendAfter(6, 1))
@@ -171,7 +172,7 @@ func TestALostConnectionRetractsNoNotice(t *testing.T) {
 	}
 }
 
-// TestAFollowerKeepsReadingAfterARejection has a leader that writes on before it reads.
+// The leader keeps writing before it reads the rejection.
 func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	leader, follower := net.Pipe()
 	defer leader.Close()
@@ -185,7 +186,7 @@ func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	for prev := uint64(10); prev < 100; prev += 10 { // They cannot be merged, so nothing holds them all.
+	for prev := uint64(10); prev < 100; prev += 10 { // These requests cannot be merged, so the follower must read and discard them.
 		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
 			t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ func TestFrames(t *testing.T) {
 	if _, err := ReadFrame(bytes.NewReader(head)); !errors.Is(err, ErrBadFrame) {
 		t.Errorf("a frame of 4 GiB: %v", err)
 	}
-	// A length that is only claimed costs no more than a chunk.
+	// A false length allocates no more than one chunk.
 	binary.BigEndian.PutUint32(head, maxFrameBytes)
 	if n := testing.AllocsPerRun(1, func() {
 		if _, err := ReadFrame(bytes.NewReader(head)); !errors.Is(err, io.EOF) {
@@ -75,8 +75,8 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// TestAnswersToMembersWaitForTheFlush: what a node that led says about its log has
-// to hold after a power cut. What it asks may go ahead.
+// A former leader's responses describe its log, so they must wait for its fsync to remain true
+// after a power failure. Its requests need not wait.
 func TestAnswersToMembersWaitForTheFlush(t *testing.T) {
 	var happened []string
 	layer := &streamLayer{open: make(map[*raftConn]struct{}), awaitFsync: func() { happened = append(happened, "flushed") }}
@@ -94,7 +94,7 @@ func TestAnswersToMembersWaitForTheFlush(t *testing.T) {
 	}
 }
 
-// writes is a connection that tells of writes.
+// writes is a connection that reports each write.
 type writes struct {
 	net.Conn
 	tell func()

@@ -27,10 +27,10 @@ type pipeline struct {
 	answered chan raft.AppendFuture
 	closed   chan struct{}
 	close    sync.Once
-	rejected bool // by the follower; the lock of [notices] guards it
+	rejected bool // whether the follower rejected a request; guarded by the lock of [notices]
 
 	mu      sync.Mutex
-	pending []*sentAppend // the oldest first
+	pending []*sentAppend // requests without a response, oldest first
 }
 
 // sentAppend is a request on a pipeline. Raft sees it only after the response has arrived.
@@ -38,7 +38,7 @@ type sentAppend struct {
 	request  raft.AppendEntriesRequest
 	response raft.AppendEntriesResponse
 	start    time.Time
-	timeout  time.Duration // from when all earlier requests are answered
+	timeout  time.Duration // starts once all earlier requests have their responses
 }
 
 func (s *sentAppend) Error() error                          { return nil }
@@ -180,8 +180,9 @@ func (p *pipeline) retractNotices() {
 	}
 }
 
-// pop removes the n oldest requests and returns the last, with the entries that it is the latest
-// to acknowledge. It returns nil if there are not that many.
+// pop removes the n oldest requests and returns the last of them. If that has no entries, it
+// gets those of the latest removed request that has any, because Raft takes the follower's
+// position from them. pop returns nil if fewer than n requests are pending.
 func (p *pipeline) pop(n uint64) *sentAppend {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,8 +211,9 @@ func (p *pipeline) Close() error {
 	return p.conn.Close()
 }
 
-// endConsumer leaves a rejection for Raft's consumer. That has usually ended already. But a disk
-// failure ends the sending goroutine before it stops the consumer, and Raft could never shut down.
+// endConsumer queues a rejection, which stops Raft's consumer goroutine. That goroutine has
+// usually ended already. But after a disk failure, Raft's sending goroutine exits without
+// stopping it, and Raft could then never shut down.
 func (p *pipeline) endConsumer() {
 	for {
 		select {

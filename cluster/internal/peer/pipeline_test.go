@@ -101,7 +101,8 @@ func (s *testStream) mustSend(t *testing.T, a *raft.AppendEntriesRequest) {
 	}
 }
 
-// respond answers the next request, and returns it with what the leader then learns.
+// respond responds to the next request, and returns the request with the result that the leader
+// sees.
 func (s *testStream) respond(success bool) (*raft.AppendEntriesRequest, raft.AppendFuture) {
 	rpc := <-s.inbox.requests
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: success}, nil)

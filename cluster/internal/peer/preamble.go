@@ -14,13 +14,13 @@ const ProtocolVersion = 1
 
 const (
 	preambleMagic = "SPLR"
-	maxNameLen    = 255 // of each name in a preamble
+	maxNameLen    = 255 // the longest name in a preamble
 )
 
 // Kind says what a connection is used for.
 type Kind uint8
 
-// The kinds of connections.
+// These are the kinds of connections.
 const (
 	KindRaft Kind = 1
 	KindLink Kind = 2
@@ -32,14 +32,14 @@ type Preamble struct {
 	Kind     Kind
 	Cluster  string
 	From, To member.ID
-	Address  string // the caller's peer port; without a host, the host it calls from
+	Address  string // the caller's peer port; an empty host means the connection's source address
 	Started  int64  // identifies the caller's process, and grows with every start
 }
 
 // Admission is the acceptor's one-byte response to a preamble.
 type Admission uint8
 
-// The responses to a preamble.
+// These are the responses to a preamble.
 const (
 	Admitted     Admission = 0
 	WrongNode    Admission = 1 // another node has this address now

@@ -12,15 +12,16 @@ import (
 
 var errSnapshotRejected = errors.New("the snapshot could replace the only copy of acknowledged changes")
 
-// SnapshotState is what has become of the leader's latest snapshot at this node.
+// SnapshotState describes this node's progress with the leader's latest snapshot.
 type SnapshotState struct {
 	Installing bool
-	Err        error // of the last attempt, unless the log has advanced since
+	Err        error // the error of the last attempt, unless the log has advanced since
 
-	lastIndex uint64 // at the end of that attempt
+	lastIndex uint64 // the last log index at the end of that attempt
 }
 
-// SnapshotState tells why this node may not be advancing.
+// SnapshotState returns the state of the latest snapshot, which may explain why this node does
+// not advance.
 func (t *Transport) SnapshotState() SnapshotState {
 	s := *t.inbox.snapshot.Load()
 	if s.Err != nil && s.lastIndex != t.inbox.lastIndex() {
@@ -36,8 +37,8 @@ func (i *inbox) lastIndex() uint64 {
 	return 0
 }
 
-// receiveSnapshot installs a snapshot, unless this node has its last entry already. No other request
-// reaches Raft meanwhile, so that what was decided stays true.
+// receiveSnapshot installs a snapshot, unless this node already has its last entry. No other
+// request reaches Raft meanwhile, so the result of that check stays valid.
 func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	if !i.takeTurn() {
 		return
@@ -70,7 +71,7 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	rpc.Respond(result.Response, result.Error)
 }
 
-// ask gives Raft a request and waits for the response. The caller has the turn.
+// ask gives Raft a request and waits for the response. The caller holds i.turn.
 func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	if rpc.RespChan = responses; !i.handOver(rpc) {

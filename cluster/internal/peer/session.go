@@ -56,7 +56,7 @@ func (s *Session) Respond(id uint64, typ FrameType, payload []byte) { s.w.put(Fr
 // Flushed reports whether all responses have been written.
 func (s *Session) Flushed() bool { return s.w.idle() }
 
-// RemoteAddr is the address that the peer calls from.
+// RemoteAddr returns the peer's source address.
 func (s *Session) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
 // Close makes Serve return.

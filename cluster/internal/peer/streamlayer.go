@@ -38,7 +38,7 @@ type raftConn struct {
 	peer     member.ID
 	incoming bool
 
-	deadline time.Time    // of this node's current request
+	deadline time.Time    // the deadline of this node's current request
 	progress atomic.Int64 // when the request in flight last made progress, in Unix nanoseconds; 0 if there is none
 }
 
@@ -105,7 +105,8 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if conn, err = s.track(conn, member.ID(to), false); err != nil {
 		return nil, err
 	}
-	// A paused process can answer after its clone was accepted, too late for [Transport.Disconnect].
+	// A paused process can respond after its clone was accepted, which is too late for
+	// [Transport.Disconnect] to close the connection.
 	if now, err := s.locate(member.ID(to)); err != nil || now != address {
 		conn.Close()
 		return nil, errDisplaced
@@ -119,7 +120,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// A clone may have been accepted since the check, too early for [Transport.Disconnect].
+			// A clone may have been accepted since the check, before [Transport.Disconnect]
+			// could see this connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err
 			}

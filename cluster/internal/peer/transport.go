@@ -107,7 +107,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 	}
 }
 
-// fitting is how many of the entries go into one request.
+// fitting returns how many of the entries fit into one request.
 func fitting(entries []*raft.Log) (n int) {
 	for size := 0; n < len(entries); n++ {
 		if size += len(entries[n].Data); size > MaxAppendBytes && n > 0 {
@@ -164,9 +164,10 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
 }
 
-// pastBrokenConnections repeats a request that fails before its timeout, until it has had a new
-// connection. The library keeps broken connections in its pool, and Raft sends the requests of an
-// election only once, so each of them would cost an election timeout.
+// pastBrokenConnections repeats a request that fails before its timeout, until it has been
+// tried on a new connection. The library keeps broken connections in its pool, and Raft sends
+// the requests of an election only once, so each broken connection would cost an election
+// timeout.
 func (t *Transport) pastBrokenConnections(request func() error) error {
 	begun, err := time.Now(), request()
 	for repeats := 0; err != nil && repeats < maxPooled && time.Since(begun) < t.config.Timeout; repeats++ {

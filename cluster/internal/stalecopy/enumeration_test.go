@@ -11,11 +11,11 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// condition is what has become of one member.
+// condition is the initial situation of one member.
 type condition struct {
 	name     string
 	running  bool   // The original never stopped.
-	original phase  // Otherwise, whether it is started.
+	original phase  // If the original stopped, whether it is started again.
 	lagging  bool   // It was down, intact, while the entries were acknowledged.
 	copyAt   uint64 // A copy taken at this index is started too; 0 means none.
 	inPlace  bool   // The copy replaces the original at its address.
@@ -191,8 +191,8 @@ func (e *explorer) safe(w world) bool {
 	return safe
 }
 
-// checkEnd checks a state in which everything has been started and nothing changes any more,
-// and then plays the operator.
+// checkEnd checks a final state, in which every process has started and nothing changes any
+// more. It then simulates an operator.
 func (e *explorer) checkEnd(w world) {
 	intact := 0
 	for m := range members {

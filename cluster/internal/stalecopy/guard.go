@@ -31,7 +31,7 @@ type Guard struct {
 // peer is the state kept in memory for another member.
 type peer struct {
 	chosen  bool    // Some process is accepted as this member.
-	start   int64   // That process.
+	start   int64   // The start that identifies that process.
 	address string  // Its peer address, if known.
 	reply   Verdict // Its latest verdict on this node, or 0.
 	told    int64   // The last process of this member that was told it is stale.
@@ -74,8 +74,8 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	return verdict
 }
 
-// Response judges a process that this node dialed, and takes in that process's verdict on
-// this node. If retire is true, this node must stop. It uses the probe as Request does.
+// Response judges a process that this node dialed, and records that process's verdict on this
+// node. If retire is true, this node must stop. It uses the probe as Request does.
 func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time, probe Probe) (verdict Verdict, retire bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -84,7 +84,7 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	}
 	g.choose(r, address)
 	p := g.peers[r.Member]
-	if reply == Accept && !p.vouched { // Once per member, or a crash loop would extend it forever.
+	if reply == Accept && !p.vouched { // Each member extends the grace period only once. Otherwise a crash loop would extend it forever.
 		p.vouched, g.graceEnd = true, now.Add(g.grace) // Other members may be starting at the same moment.
 	}
 	p.reply = reply
@@ -138,14 +138,15 @@ func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	}
 }
 
-// caughtUp reports whether a stale process joined a working quorum while this node was away,
-// and has had this node's objection. To keep rejecting it would only shut this node out.
+// caughtUp reports whether a stale process joined a working quorum while this node was down,
+// and has already received this node's objection. Rejecting it any longer would only exclude
+// this node from the cluster.
 func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
 
-// Bypassed reports whether a process is stale and yet part of a working quorum that would take
-// this node in. That quorum may lack entries that this node has applied. Call it before
+// Bypassed reports whether a process is stale, and yet part of a working quorum that would
+// accept this node. That quorum may lack entries that this node has applied. Call it before
 // [Guard.Response], which may accept the process.
 func (g *Guard) Bypassed(r Report, reply Verdict) bool {
 	g.mu.Lock()

@@ -21,7 +21,7 @@ type Verdict uint8
 
 const (
 	Accept    Verdict = iota + 1
-	Wait              // Another process may have the better claim. Ask again.
+	Wait              // Another process may take precedence. The caller should ask again.
 	Stale             // Its directory lacks entries or a start that the member had.
 	Duplicate         // Another process is running as this member.
 )
@@ -35,7 +35,7 @@ type Report struct {
 	Start     int64   // Identifies the process. It is 0 for the first release, which cannot be checked.
 	Starts    []int64 // The recent starts that its directory remembers, oldest first.
 	Standing  Standing
-	HasLeader bool   // It knows a leader now.
+	HasLeader bool   // Whether it currently knows a leader.
 	Base      uint64 // The last log index when it started.
 	Last      uint64 // The last log index now.
 	Applied   uint64
@@ -58,7 +58,7 @@ func (r Report) lacks(known Record) bool {
 	case len(r.Starts) == 0, r.Start == known.Start:
 		return false
 	case r.latestStart() == known.Start:
-		// It could not save its start, so the record may hold this very process's progress.
+		// The process could not save its start, so the record may hold its own progress.
 		return r.Last < known.Applied
 	}
 	missedStart := known.Start >= r.Starts[0] && !slices.Contains(r.Starts, known.Start)

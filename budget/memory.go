@@ -13,7 +13,7 @@ import (
 // because the garbage collector and requests in progress need the rest.
 const (
 	fullPercent     = 70
-	againPercent    = 65 // a full process stops being full below this level
+	resumePercent   = 65 // a full process stops being full below this level
 	criticalPercent = 85
 	stepPercent     = 5 // this much may always be added between two collections
 )
@@ -97,7 +97,7 @@ func (m *Memory) Critical() bool { return m != nil && IsCritical(m.heap.Load(), 
 // IsFull is [Memory.Full] for another process. If that process was full, it must fall below a
 // lower level to stop being full.
 func IsFull(used, limit int64, was bool) bool {
-	return used > limit/100*fullPercent || was && used >= limit/100*againPercent
+	return used > limit/100*fullPercent || was && used >= limit/100*resumePercent
 }
 
 // IsCritical reports whether used leaves almost nothing of limit.
@@ -117,7 +117,7 @@ func (m *Memory) Changed() <-chan struct{} {
 // run before they fill the limit, so Add forces a collection once enough have been added.
 func (m *Memory) Add(bytes int64) {
 	if m != nil && m.added.Add(bytes) >= m.allowance.Load() {
-		ring(m.due)
+		notify(m.due)
 	}
 }
 
@@ -177,14 +177,14 @@ func (m *Memory) run() {
 // afterCollection signals each garbage collection, by attaching a cleanup to an unreachable
 // object.
 func (m *Memory) afterCollection() {
-	type unheld struct{ _ [4]*byte }
-	runtime.AddCleanup(new(unheld), func(m *Memory) {
-		ring(m.collected)
+	type unreachable struct{ _ [4]*byte }
+	runtime.AddCleanup(new(unreachable), func(m *Memory) {
+		notify(m.collected)
 		m.afterCollection()
 	}, m)
 }
 
-func ring(ch chan struct{}) {
+func notify(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
 	default:

@@ -7,7 +7,7 @@ import (
 )
 
 // A full process must fall below a lower level to stop being full.
-func TestFullUntilThereIsRoomAgain(t *testing.T) {
+func TestFullUntilBelowTheLowerLevel(t *testing.T) {
 	used := int64(0)
 	m := New(1000, func() int64 { return used })
 	for _, step := range []struct {
@@ -46,7 +46,7 @@ func TestNoLimit(t *testing.T) {
 }
 
 // Once enough has been added, a collection is forced instead of awaited.
-func TestAddHasItLookedAt(t *testing.T) {
+func TestAddForcesACollection(t *testing.T) {
 	m := New(1000, func() int64 { return 600 })
 	m.Add(99)
 	if len(m.due) != 0 {
@@ -64,7 +64,7 @@ func TestAddHasItLookedAt(t *testing.T) {
 }
 
 // Unreachable memory does not count as live.
-func TestLiveIsWhatIsKept(t *testing.T) {
+func TestLiveExcludesGarbage(t *testing.T) {
 	const size = 64 << 20
 	look := func() int64 {
 		runtime.GC()
@@ -80,7 +80,7 @@ func TestLiveIsWhatIsKept(t *testing.T) {
 	}
 }
 
-func TestWhoseWordCounts(t *testing.T) {
+func TestWhichLimitApplies(t *testing.T) {
 	const none, gib = math.MaxInt64, 1 << 30
 	for _, test := range []struct {
 		asked          Size

@@ -13,12 +13,12 @@ type Pool struct {
 
 	mu      sync.Mutex
 	taken   int64
-	waiting []*taker // in order of arrival
+	waiting []*request // in order of arrival
 }
 
-type taker struct {
-	bytes int64
-	has   chan struct{} // closed when the bytes are granted
+type request struct {
+	bytes   int64
+	granted chan struct{} // closed when the bytes are granted
 }
 
 // NewPool returns a pool of the given size in bytes, or nil if the size is 0.
@@ -35,7 +35,7 @@ func (p *Pool) fits(bytes int64) bool { return p.taken+min(bytes, p.size/2) <= p
 
 // Take waits until the pool has the bytes, and takes them. If the timeout ends first, it takes
 // nothing and returns false.
-func (p *Pool) Take(bytes int64, patience time.Duration) bool {
+func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
 	if p == nil {
 		return true
 	}
@@ -45,13 +45,13 @@ func (p *Pool) Take(bytes int64, patience time.Duration) bool {
 		p.mu.Unlock()
 		return true
 	}
-	t := &taker{bytes, make(chan struct{})}
+	t := &request{bytes, make(chan struct{})}
 	p.waiting = append(p.waiting, t)
 	p.mu.Unlock()
-	late := time.NewTimer(patience)
+	late := time.NewTimer(timeout)
 	defer late.Stop()
 	select {
-	case <-t.has:
+	case <-t.granted:
 		return true
 	case <-late.C:
 	}
@@ -82,7 +82,7 @@ func (p *Pool) Add(bytes int64) {
 func (p *Pool) serve() {
 	for len(p.waiting) > 0 && p.fits(p.waiting[0].bytes) {
 		p.taken += p.waiting[0].bytes
-		close(p.waiting[0].has)
+		close(p.waiting[0].granted)
 		p.waiting = slices.Delete(p.waiting, 0, 1)
 	}
 }

@@ -15,9 +15,9 @@ func TestPoolServesInOrder(t *testing.T) {
 			t.Fatal("an empty pool gives nothing")
 		}
 		got := make(chan int64, 3)
-		take := func(bytes int64, patience time.Duration) {
+		take := func(bytes int64, timeout time.Duration) {
 			go func() {
-				if p.Take(bytes, patience) {
+				if p.Take(bytes, timeout) {
 					got <- bytes
 				} else {
 					got <- -bytes
@@ -58,7 +58,7 @@ func TestPoolLetsTheLargestPass(t *testing.T) {
 }
 
 // A nil pool grants every request.
-func TestPoolWithoutEnd(t *testing.T) {
+func TestANilPoolIsUnlimited(t *testing.T) {
 	p := NewPool(0)
 	p.Add(1)
 	if p != nil || !p.Take(1<<60, 0) {

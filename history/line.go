@@ -95,7 +95,7 @@ type reading struct {
 }
 
 // note takes the readings of all queues or all spools, and records a limited number of changes.
-func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], most int) {
+func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], limit int) {
 	type change struct {
 		*line
 		to Level
@@ -121,7 +121,7 @@ func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], most int)
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.last().atMs, b.last().atMs) })
-	for _, c := range changes[:min(len(changes), most)] {
+	for _, c := range changes[:min(len(changes), limit)] {
 		c.points = append(c.points, point{atMs, c.to})
 	}
 	maps.DeleteFunc(ls, func(_ K, l *line) bool { return l.seenMs != atMs })

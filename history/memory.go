@@ -28,8 +28,8 @@ func (p Period) Step() time.Duration { return resolutions[p].step }
 // These limit the changes that are recorded per step, which keeps both periods together within
 // about 8 MB.
 const (
-	mostQueues = 200
-	mostSpools = 50
+	maxQueueChanges = 200
+	maxSpoolChanges = 50
 )
 
 // Memory holds the history of all queues and spools. It is safe for concurrent use.
@@ -132,8 +132,8 @@ func (m *Memory) Note(nowMs int64, queues []Queue) {
 		}
 		fromMs := nowMs - resolutions[p].length.Milliseconds()
 		past.timesMs = append(slices.DeleteFunc(past.timesMs, func(ms int64) bool { return ms < fromMs }), nowMs)
-		past.queues.note(nowMs, past.timesMs[0], each, mostQueues)
-		past.spools.note(nowMs, past.timesMs[0], maps.All(spools), mostSpools)
+		past.queues.note(nowMs, past.timesMs[0], each, maxQueueChanges)
+		past.spools.note(nowMs, past.timesMs[0], maps.All(spools), maxSpoolChanges)
 	}
 }
 

@@ -122,7 +122,7 @@ func TestLength(t *testing.T) {
 // spool's sum is always right.
 func TestManyQueues(t *testing.T) {
 	m := New()
-	const busy, steps = 10 * mostQueues, 60
+	const busy, steps = 10 * maxQueueChanges, 60
 	queues := make([]Queue, busy)
 	for step := range uint64(steps) {
 		for i := range queues {
@@ -133,12 +133,12 @@ func TestManyQueues(t *testing.T) {
 	kept := 0
 	for number, l := range m.periods[Hour].queues {
 		kept += len(l.points)
-		if late := (steps - 1) - (l.last().Total - 1); late >= busy/mostQueues {
+		if late := (steps - 1) - (l.last().Total - 1); late >= busy/maxQueueChanges {
 			t.Errorf("queue %d is %d steps late", number, late)
 		}
 	}
-	if most := busy + steps*mostQueues; kept > most {
-		t.Errorf("%d points are kept, more than %d", kept, most)
+	if limit := busy + steps*maxQueueChanges; kept > limit {
+		t.Errorf("%d points are kept, more than %d", kept, limit)
 	}
 	for i, l := range m.Past(Hour, "a", 1, nil).Spool {
 		if want := uint64(busy * (1 + i)); l.Total != want {

@@ -78,7 +78,7 @@ func TestFrameWriterKeepsOrder(t *testing.T) {
 }
 
 // No byte of the frames that close returns has been sent.
-func TestFrameWriterTellsWhatItHasNotWritten(t *testing.T) {
+func TestFrameWriterReturnsUnwrittenFrames(t *testing.T) {
 	from, to := socketPair(t, true)
 	defer from.Close()
 	w := newFrameWriter(from)

@@ -77,7 +77,7 @@ func TestFrames(t *testing.T) {
 
 // A former leader's responses describe its log, so they must wait for its fsync to remain true
 // after a power failure. Its requests need not wait.
-func TestAnswersToMembersWaitForTheFlush(t *testing.T) {
+func TestRaftResponsesWaitForTheFsync(t *testing.T) {
 	var happened []string
 	layer := &streamLayer{open: make(map[*raftConn]struct{}), awaitFsync: func() { happened = append(happened, "flushed") }}
 	for _, answers := range []bool{true, false} {

@@ -123,12 +123,15 @@ var moments = []func(*generator){
 		if !g.oneIn(3) {
 			g.write("await %s it 1s", g.pick("write", "fsync"))
 		}
+		if g.oneIn(3) { // The leader never gets the response, and repeats its request.
+			g.write("reset it")
+		}
 	},
 	func(g *generator) { // A deposed leader learns that its last entries do not count.
 		g.write("await write leader 2s; isolate it; wait %v; heal; await truncate it 3s", 2*time.Second+g.span(3*time.Second))
 	},
 	func(g *generator) { // A node restarts with a write in its page cache, and the others need it for a quorum.
-		g.write("slow-disk follower 4s; await write others 2s; kill it; start it; await ack any 1s")
+		g.write("slow-disk all 4s; slow-disk leader 1ms; await write follower 2s; kill it; start it; await ack any 2s")
 	},
 	func(g *generator) { g.write("await compact any 5s"); g.planned += 3 * time.Second },
 }

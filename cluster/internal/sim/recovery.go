@@ -176,7 +176,7 @@ func (r *run) watchHealth(tick func()) {
 		if leader == nil {
 			continue
 		}
-		var stuck []cluster.Status
+		stuck := map[*process]cluster.Status{}
 		leaderApplied := leader.Status().AppliedIndex
 		for _, p := range r.processes() {
 			s, still := p.Status(), stills[p]
@@ -185,7 +185,7 @@ func (r *run) watchHealth(tick func()) {
 			} else if still.leader != leader || still.applied != s.AppliedIndex {
 				stills[p] = standstill{leader, s.AppliedIndex, time.Now()}
 			} else if time.Since(still.since) > stuckTime {
-				stuck = append(stuck, s)
+				stuck[p] = s
 			}
 		}
 		if len(stuck) > 0 {
@@ -194,15 +194,23 @@ func (r *run) watchHealth(tick func()) {
 	}
 }
 
-func (r *run) checkHealth(leader *process, stuck []cluster.Status) {
+// checkHealth requires the leader not to count a stuck node as healthy. The leader's survey takes
+// time, so a node is still stuck only if it has applied nothing in the meantime.
+func (r *run) checkHealth(leader *process, candidates map[*process]cluster.Status) {
 	o, mayBeHealthy := leader.Overview(context.Background()), 0
+	var stuck []cluster.Status
+	for p, before := range candidates {
+		if p.alive() && p.Status().AppliedIndex == before.AppliedIndex {
+			stuck = append(stuck, before)
+		}
+	}
 	for _, m := range o.Members {
 		isStuck := slices.ContainsFunc(stuck, func(s cluster.Status) bool { return s.InstanceID == m.Instance })
 		if m.Role == cluster.RoleLeader || m.Role == cluster.RoleVoter && m.Reachable && !isStuck {
 			mayBeHealthy++
 		}
 	}
-	if o.SeenBy == leader.machine.name && o.Leader == o.SeenBy && o.Well > mayBeHealthy {
+	if len(stuck) > 0 && o.SeenBy == leader.machine.name && o.Leader == o.SeenBy && o.Well > mayBeHealthy {
 		r.violate(ruleHealth, "%s has been stuck for %v, but the leader counts %d of %d voters as healthy", stuck[0].NodeID, stuckTime, o.Well, o.Voters)
 	}
 }

@@ -39,20 +39,6 @@ func (h digest) flag(set bool) digest {
 	return h.word(0)
 }
 
-func (h digest) settings(s *Settings) digest {
-	if b := s.RetryBackoff; b != (Backoff{}) || s.DeadLetterQueue != "" || s.UnlimitedRetries {
-		h = h.word(uint64(b.InitialSeconds)).word(uint64(b.MaxSeconds)).text(s.DeadLetterQueue).flag(s.UnlimitedRetries)
-	}
-	if s.DeadLetterExpired {
-		h = h.word(2)
-	}
-	if s.Paused { // others keep the digest that the first release has of them
-		h = h.word(1)
-	}
-	return h.word(uint64(s.LeaseTimeoutSeconds)).word(uint64(s.MaxRetries)).word(uint64(s.DedupWindowSeconds)).
-		word(uint64(s.RetentionSeconds)).word(s.RecvRateLimit.IntervalMicros).word(s.RecvRateLimit.Burst)
-}
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksummer makes the checksums of payloads, by pieces in a room of its own: to

@@ -9,9 +9,7 @@ import "github.com/spoolraft/spoolraft/fsm"
 const maxGapBytes = 20
 
 func appendQueueV4(dst []byte, q *fsm.QueueRecord) []byte {
-	s := &q.Settings
-	dst = appendUvarints(dst, uint64(s.RetryBackoff.InitialSeconds), uint64(s.RetryBackoff.MaxSeconds))
-	dst = appendBool(appendString(dst, s.DeadLetterQueue), s.UnlimitedRetries)
+	dst = fsm.AppendSettings(dst, q.Settings, settingsV4)
 	dst = appendUvarints(dst, q.Totals.DeadLettered, q.Changes, uint64(q.LastReceiveMs), uint64(len(q.Gaps)))
 	for _, gap := range q.Gaps {
 		dst = appendUvarints(dst, gap.From, gap.To)
@@ -25,9 +23,7 @@ func appendQueueV4(dst []byte, q *fsm.QueueRecord) []byte {
 }
 
 func (d *decoder) queueV4(q *fsm.QueueRecord) {
-	s := &q.Settings
-	s.RetryBackoff = fsm.Backoff{InitialSeconds: d.uint32(), MaxSeconds: d.uint32()}
-	s.DeadLetterQueue, s.UnlimitedRetries = d.string(fsm.MaxNameBytes), d.bool()
+	d.settings(&q.Settings, settingsV4)
 	q.Totals.DeadLettered, q.Changes, q.LastReceiveMs = d.uvarint(), d.uvarint(), d.int63()
 	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
 		q.Gaps = append(q.Gaps, fsm.Gap{From: d.uvarint(), To: d.uvarint()})

@@ -25,6 +25,13 @@ const (
 	recordReceipt = 10 // from version 4 on
 )
 
+// The log versions whose queue settings each format version added. Pausing is part of a queue's state.
+const (
+	settingsV1 fsm.Version = 0
+	settingsV4 fsm.Version = 27
+	settingsV5 fsm.Version = 28
+)
+
 // counts are what the end block carries.
 type counts struct {
 	spools, queues, messages, claims   uint64
@@ -74,14 +81,9 @@ func appendHeader(dst []byte, h fsm.HeaderRecord, version uint32) []byte {
 		dst = appendUvarints(dst, h.Revision)
 	}
 	if version >= 3 {
-		dst = appendSettings(append(dst, byte(h.Rules)), &h.Defaults)
+		dst = fsm.AppendSettings(append(dst, byte(h.Rules)), h.Defaults, settingsV1)
 	}
 	return dst
-}
-
-func appendSettings(dst []byte, s *fsm.Settings) []byte {
-	return appendUvarints(dst, uint64(s.LeaseTimeoutSeconds), uint64(s.MaxRetries), uint64(s.DedupWindowSeconds),
-		uint64(s.RetentionSeconds), s.RecvRateLimit.IntervalMicros, s.RecvRateLimit.Burst)
 }
 
 func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
@@ -111,7 +113,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	if q.Settings.Paused {
 		state += paused
 	}
-	dst = appendSettings(append(dst, state), &q.Settings)
+	dst = fsm.AppendSettings(append(dst, state), q.Settings, settingsV1)
 	dst = appendUvarints(dst, q.NextMessage, uint64(q.RateMicros))
 	t := q.Totals
 	dst = appendUvarints(dst, t.Added, t.Acked, t.Nacked, t.Released, t.Failed, t.Discarded, t.Expired)
@@ -120,7 +122,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendQueueV4(dst, &q)
 	}
 	if version >= 5 {
-		dst = appendUvarints(appendBool(dst, q.Settings.DeadLetterExpired), t.FailedByExpiry)
+		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV5), t.FailedByExpiry)
 	}
 	return dst
 }
@@ -332,18 +334,17 @@ func (d *decoder) header() fsm.HeaderRecord {
 		h.Revision = d.uvarint()
 	}
 	if d.version >= 3 {
-		h.Rules, h.Defaults = fsm.Version(d.byte()), d.settings()
+		h.Rules = fsm.Version(d.byte())
+		d.settings(&h.Defaults, settingsV1)
 	}
 	return h
 }
 
-func (d *decoder) settings() fsm.Settings {
-	return fsm.Settings{
-		LeaseTimeoutSeconds: d.uint32(),
-		MaxRetries:          d.uint32(),
-		DedupWindowSeconds:  d.uint32(),
-		RetentionSeconds:    d.uint32(),
-		RecvRateLimit:       fsm.RateLimit{IntervalMicros: d.uvarint(), Burst: d.uvarint()},
+// settings reads the queue settings that a log version introduced.
+func (d *decoder) settings(s *fsm.Settings, v fsm.Version) {
+	var err error
+	if d.b, err = fsm.DecodeSettings(d.b, s, v); err != nil {
+		d.fail()
 	}
 }
 
@@ -368,18 +369,17 @@ func (d *decoder) queue() fsm.QueueRecord {
 		Name:        d.string(fsm.MaxNameBytes),
 		CreatedAtMs: d.int63(),
 		State:       fsm.QueueState(d.byte()),
-		Settings:    d.settings(),
-		NextMessage: d.uvarint(),
-		RateMicros:  d.int63(),
-		Totals: fsm.Totals{
-			Added:     d.uvarint(),
-			Acked:     d.uvarint(),
-			Nacked:    d.uvarint(),
-			Released:  d.uvarint(),
-			Failed:    d.uvarint(),
-			Discarded: d.uvarint(),
-			Expired:   d.uvarint(),
-		},
+	}
+	d.settings(&q.Settings, settingsV1)
+	q.NextMessage, q.RateMicros = d.uvarint(), d.int63()
+	q.Totals = fsm.Totals{
+		Added:     d.uvarint(),
+		Acked:     d.uvarint(),
+		Nacked:    d.uvarint(),
+		Released:  d.uvarint(),
+		Failed:    d.uvarint(),
+		Discarded: d.uvarint(),
+		Expired:   d.uvarint(),
 	}
 	if q.State > paused {
 		q.State -= paused
@@ -393,7 +393,8 @@ func (d *decoder) queue() fsm.QueueRecord {
 		d.queueV4(&q)
 	}
 	if d.version >= 5 {
-		q.Settings.DeadLetterExpired, q.Totals.FailedByExpiry = d.bool(), d.uvarint()
+		d.settings(&q.Settings, settingsV5)
+		q.Totals.FailedByExpiry = d.uvarint()
 	}
 	return q
 }

@@ -188,51 +188,37 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	return l
 }
 
-// part is what a command may carry, by its name in the API.
-type part[F fsm.Field | fsm.CapField] struct {
-	field F
-	name  string
-	value any
-}
-
-// carried are the members that are set, nil where none is.
-func carried[F fsm.Field | fsm.CapField](set F, all []part[F]) (found map[string]any) {
-	for _, m := range all {
-		if set&m.field == 0 {
-			continue
-		}
-		if found == nil {
-			found = make(map[string]any)
-		}
-		found[m.name] = m.value
-	}
-	return found
-}
-
+// capsOf returns the quotas in set, by their names in the API.
 func capsOf(c *fsm.Command, set fsm.CapField) map[string]any {
-	return carried(set, []part[fsm.CapField]{
-		{fsm.FieldMaxMessages, "maxMessages", c.Caps.MaxMessages},
-		{fsm.FieldMaxDataBytes, "maxDataBytes", c.Caps.MaxDataBytes},
-		{fsm.FieldMaxDedupKeys, "maxDedupKeys", c.Caps.MaxDedupKeys},
-		{fsm.FieldMaxQueues, "maxQueues", c.Caps.MaxQueues},
-		{fsm.FieldMaxRetention, "maxRetentionSeconds", c.Caps.MaxRetentionSeconds},
-		{fsm.FieldSuspended, "suspended", c.Suspended},
-	})
+	caps := map[string]any{}
+	add := func(field fsm.CapField, name string, value any) {
+		if set&field != 0 {
+			caps[name] = value
+		}
+	}
+	add(fsm.FieldMaxMessages, "maxMessages", c.Caps.MaxMessages)
+	add(fsm.FieldMaxDataBytes, "maxDataBytes", c.Caps.MaxDataBytes)
+	add(fsm.FieldMaxDedupKeys, "maxDedupKeys", c.Caps.MaxDedupKeys)
+	add(fsm.FieldMaxQueues, "maxQueues", c.Caps.MaxQueues)
+	add(fsm.FieldMaxRetention, "maxRetentionSeconds", c.Caps.MaxRetentionSeconds)
+	add(fsm.FieldSuspended, "suspended", c.Suspended)
+	return caps
 }
 
+// settingsOf returns the settings that a patch carries, by their names in the API.
 func settingsOf(p fsm.Patch) map[string]any {
-	return carried(p.Set, []part[fsm.Field]{
-		{fsm.FieldLeaseTimeout, "leaseTimeoutSeconds", p.To.LeaseTimeoutSeconds},
-		{fsm.FieldMaxRetries, "maxRetries", p.To.MaxRetries},
-		{fsm.FieldDedupWindow, "dedupWindowSeconds", p.To.DedupWindowSeconds},
-		{fsm.FieldRetention, "retentionSeconds", p.To.RetentionSeconds},
-		{fsm.FieldRecvRateLimit, "recvRateLimit", map[string]uint64{"intervalMicros": p.To.RecvRateLimit.IntervalMicros, "burst": p.To.RecvRateLimit.Burst}},
-		{fsm.FieldPaused, "paused", p.To.Paused},
-		{fsm.FieldRetryBackoff, "retryBackoff", map[string]uint32{"initialSeconds": p.To.RetryBackoff.InitialSeconds, "maxSeconds": p.To.RetryBackoff.MaxSeconds}},
-		{fsm.FieldDeadLetterQueue, "deadLetterQueue", p.To.DeadLetterQueue},
-		{fsm.FieldUnlimitedRetries, "unlimitedRetries", p.To.UnlimitedRetries},
-		{fsm.FieldDeadLetterExpired, "deadLetterExpired", p.To.DeadLetterExpired},
-	})
+	settings := map[string]any{}
+	for s := range p.Set.Settings() {
+		switch v := s.Value(&p.To).(type) {
+		case fsm.RateLimit:
+			settings[s.Name] = map[string]uint64{"intervalMicros": v.IntervalMicros, "burst": v.Burst}
+		case fsm.Backoff:
+			settings[s.Name] = map[string]uint32{"initialSeconds": v.InitialSeconds, "maxSeconds": v.MaxSeconds}
+		default:
+			settings[s.Name] = v
+		}
+	}
+	return settings
 }
 
 func messageID(queue, message uint64) string { return fmt.Sprintf("%d-%d", queue, message) }

@@ -156,7 +156,7 @@ func details(c commandLine) (d []string) {
 		}
 	}
 	for _, v := range []map[string]any{c.Settings, c.Caps} {
-		if text, err := json.Marshal(v); err == nil && v != nil {
+		if text, err := json.Marshal(v); err == nil && len(v) > 0 {
 			d = append(d, string(text))
 		}
 	}

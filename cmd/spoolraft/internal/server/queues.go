@@ -114,26 +114,11 @@ func (d *declaring) declareOne(ctx context.Context, q declaredQueue, logger *slo
 	return nil
 }
 
-// differences names the settings that a file gives and a queue has otherwise.
-func differences(file fsm.Patch, now fsm.Settings) (names []string) {
-	for _, s := range []struct {
-		field fsm.Field
-		name  string
-		same  bool
-	}{
-		{fsm.FieldLeaseTimeout, "leaseTimeoutSeconds", file.To.LeaseTimeoutSeconds == now.LeaseTimeoutSeconds},
-		{fsm.FieldMaxRetries, "maxRetries", file.To.MaxRetries == now.MaxRetries},
-		{fsm.FieldDedupWindow, "dedupWindowSeconds", file.To.DedupWindowSeconds == now.DedupWindowSeconds},
-		{fsm.FieldRetention, "retentionSeconds", file.To.RetentionSeconds == now.RetentionSeconds},
-		{fsm.FieldRecvRateLimit, "recvRateLimit", file.To.RecvRateLimit == now.RecvRateLimit},
-		{fsm.FieldPaused, "paused", file.To.Paused == now.Paused},
-		{fsm.FieldRetryBackoff, "retryBackoff", file.To.RetryBackoff == now.RetryBackoff},
-		{fsm.FieldDeadLetterQueue, "deadLetterQueue", file.To.DeadLetterQueue == now.DeadLetterQueue},
-		{fsm.FieldUnlimitedRetries, "unlimitedRetries", file.To.UnlimitedRetries == now.UnlimitedRetries},
-		{fsm.FieldDeadLetterExpired, "deadLetterExpired", file.To.DeadLetterExpired == now.DeadLetterExpired},
-	} {
-		if file.Set&s.field != 0 && !s.same {
-			names = append(names, s.name)
+// differences returns the names of the settings in which a queue differs from its file.
+func differences(file fsm.Patch, current fsm.Settings) (names []string) {
+	for s := range file.Set.Settings() {
+		if s.Value(&file.To) != s.Value(&current) {
+			names = append(names, s.Name)
 		}
 	}
 	return names

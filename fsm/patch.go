@@ -1,0 +1,124 @@
+package fsm
+
+import "encoding/binary"
+
+// Patch changes the settings named in Set and leaves the others.
+type Patch struct {
+	Set Field
+	To  Settings
+}
+
+// FullPatch returns the patch that gives a new queue the settings s. It leaves out unused
+// settings that came after [BaseVersion], so that older nodes can read it.
+func FullPatch(s Settings) Patch {
+	p := Patch{Set: baseFields, To: s}
+	for _, setting := range settingTable {
+		if !setting.IsZero(&s) {
+			p.Set |= setting.Field
+		}
+	}
+	return p
+}
+
+// Valid reports whether every setting that the patch carries is within its bounds.
+func (p Patch) Valid() bool {
+	for setting := range p.Set.Settings() {
+		valid := true
+		switch v := setting.Value(&p.To).(type) {
+		case uint32:
+			valid = v >= setting.Min && v <= setting.Max
+		case string:
+			valid = v == "" || ValidName(v)
+		case RateLimit:
+			valid = v.valid()
+		case Backoff:
+			valid = v.valid()
+		}
+		if !valid {
+			return false
+		}
+	}
+	return p.Set&^knownFields == 0
+}
+
+// needs returns the lowest version that accepts every setting of the patch.
+func (p Patch) needs() (v Version) {
+	for setting := range p.Set.Settings() {
+		v = max(v, setting.Since)
+		if setting.firstMax > 0 && setting.Value(&p.To).(uint32) > setting.firstMax {
+			v = max(v, WideSettings)
+		}
+	}
+	return v
+}
+
+func (p Patch) apply(s Settings) Settings {
+	if p.Set&FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue == "" {
+		s.DeadLetterExpired = false
+	}
+	for setting := range p.Set.Settings() {
+		setting.copy(&s, &p.To)
+	}
+	return s
+}
+
+func appendPatch(dst []byte, p Patch) []byte {
+	return p.To.append(binary.AppendUvarint(dst, uint64(p.Set)), p.Set)
+}
+
+func (d *decoder) patch() Patch {
+	set := d.uvarint()
+	if set > uint64(knownFields) {
+		d.later("a queue setting")
+	}
+	p := Patch{Set: Field(set)}
+	d.settings(&p.To, p.Set)
+	return p
+}
+
+// AppendSettings appends the values of the settings that version v introduced, as the log
+// encodes them. Version 0 selects those of the first release.
+func AppendSettings(dst []byte, s Settings, v Version) []byte { return s.append(dst, introducedBy(v)) }
+
+// DecodeSettings reads what [AppendSettings] wrote into s, and returns the rest of data. The
+// error is [ErrMalformed].
+func DecodeSettings(data []byte, s *Settings, v Version) (rest []byte, err error) {
+	d := decoder{b: data}
+	d.settings(s, introducedBy(v))
+	return d.b, d.err
+}
+
+func (s *Settings) append(dst []byte, set Field) []byte {
+	for setting := range set.Settings() {
+		switch v := setting.Pointer(s).(type) {
+		case *uint32:
+			dst = binary.AppendUvarint(dst, uint64(*v))
+		case *bool:
+			dst = appendBool(dst, *v)
+		case *string:
+			dst = appendString(dst, *v)
+		case *RateLimit:
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, v.IntervalMicros), v.Burst)
+		case *Backoff:
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(v.InitialSeconds)), uint64(v.MaxSeconds))
+		}
+	}
+	return dst
+}
+
+func (d *decoder) settings(s *Settings, set Field) {
+	for setting := range set.Settings() {
+		switch v := setting.Pointer(s).(type) {
+		case *uint32:
+			*v = d.uint32()
+		case *bool:
+			*v = d.bool()
+		case *string:
+			*v = d.name("")
+		case *RateLimit:
+			*v = RateLimit{IntervalMicros: d.uvarint(), Burst: d.uvarint()}
+		case *Backoff:
+			*v = Backoff{InitialSeconds: d.uint32(), MaxSeconds: d.uint32()}
+		}
+	}
+}

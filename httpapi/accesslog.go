@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strconv"
 	"time"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // statusClientGone stands in the access log for an answer that nobody was
@@ -48,7 +50,7 @@ func (s *Server) logAccess(c *call, d time.Duration) {
 		attrs = append(attrs, slog.String("key", c.key.label))
 	}
 	if c.messageID.Message != 0 {
-		attrs = append(attrs, slog.String("messageId", formatID(c.messageID)))
+		attrs = append(attrs, slog.String("messageId", format.ID(c.messageID)))
 	}
 	if c.items != 0 {
 		attrs = append(attrs, slog.Int("items", c.items))

@@ -10,6 +10,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
@@ -19,23 +20,6 @@ const (
 	typeJSON           = "application/json"
 	typePayload        = "application/octet-stream"
 )
-
-// timeLayout is RFC 3339 with milliseconds.
-const timeLayout = "2006-01-02T15:04:05.000Z"
-
-func formatTime(ms int64) string {
-	return time.UnixMilli(ms).UTC().Format(timeLayout)
-}
-
-func formatID(id fsm.MessageID) string {
-	var buf [41]byte
-	return string(appendID(buf[:0], id))
-}
-
-func appendID(b []byte, id fsm.MessageID) []byte {
-	b = append(strconv.AppendUint(b, id.Queue, 10), '-')
-	return strconv.AppendUint(b, id.Message, 10)
-}
 
 // set sets a header of the answer. The name must be in canonical form.
 func (c *call) set(name, value string) {
@@ -52,13 +36,13 @@ func (c *call) set(name, value string) {
 // setTime sets a header, unless the time is 0: it does not apply then.
 func (c *call) setTime(name string, ms int64) {
 	if ms != 0 {
-		c.set(name, formatTime(ms))
+		c.set(name, format.Time(ms))
 	}
 }
 
 func (c *call) setMessageID(id fsm.MessageID) {
 	c.messageID = id
-	c.set(headerMessageID, formatID(id))
+	c.set(headerMessageID, format.ID(id))
 }
 
 // answer ends the call with a status and no body.

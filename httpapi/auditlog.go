@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // audited reports whether the request is an administrative change, a backup, the start or stop
@@ -50,7 +52,7 @@ func (s *Server) logAudit(c *call) {
 	about("member", c.node)
 	about("document", c.document)
 	if c.messageID.Message != 0 {
-		about("messageId", formatID(c.messageID))
+		about("messageId", format.ID(c.messageID))
 	}
 	if j := c.job; j != nil {
 		about("action", actionNames[j.Action])

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
 func statuses(items []gotItem) (all []int) {
@@ -208,7 +209,7 @@ func TestBatchOfBadItems(t *testing.T) {
 
 // TestBatchAsAWhole refuses what cannot be taken apart.
 func TestBatchAsAWhole(t *testing.T) {
-	many := make([]sentItem, maxBatchItems+1)
+	many := make([]sentItem, batch.MaxItems+1)
 	for _, call := range []struct {
 		what, target string
 		h            header

@@ -7,28 +7,38 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
 func sendBatch(c *call) *problem {
 	if c.query.handle && !c.needSealer() {
 		return problemNoState
 	}
-	encoding := c.requestEncoding()
-	items, p := encoding.decodeSends(c.payload, c.s.maxPayloadBytes)
-	if p != nil {
-		return p
+	encoding := batch.ForContentType(c.r.Header["Content-Type"])
+	items, err := encoding.DecodeSends(c.payload)
+	if err != nil {
+		return problemOfInput(err)
 	}
-	c.keyed = slices.ContainsFunc(items, func(item sendItem) bool { return item.keyed })
-	c.noteIgnoredKey()
+	keyed, trace := false, c.sendersTrace()
+	for i := range items {
+		if item := &items[i]; item.Err == nil {
+			if p := c.checkSize(&item.Send); p != nil {
+				item.Err = p
+				continue
+			}
+			item.Trace, keyed = cmp.Or(item.Trace, trace), keyed || item.Keyed
+		}
+	}
+	c.noteIgnoredKey(keyed)
 	b := c.planSends(items)
-	c.carryOut(b, encoding, func(r *fsm.Result) itemAnswer {
+	c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		switch {
 		case r.Code == fsm.CodeDuplicate:
-			return itemAnswer{status: http.StatusOK, id: r.ID}
+			return batch.Result{Status: http.StatusOK, ID: r.ID}
 		case c.query.handle:
-			return itemAnswer{status: http.StatusCreated, id: r.ID, handle: c.sealer.Seal(tokenOf(fsm.Handle, r))}
+			return batch.Result{Status: http.StatusCreated, ID: r.ID, Handle: c.sealer.Seal(tokenOf(fsm.Handle, r))}
 		default:
-			return itemAnswer{status: http.StatusCreated, id: r.ID}
+			return batch.Result{Status: http.StatusCreated, ID: r.ID}
 		}
 	})
 	return nil
@@ -36,19 +46,17 @@ func sendBatch(c *call) *problem {
 
 // planSends makes the commands of a send-batch. The items of a group form one command, at the
 // place of the first, so that the cluster cannot reject one of them and store its successor.
-func (c *call) planSends(items []sendItem) *batch {
-	b, trace := newBatch(len(items)), c.sendersTrace()
-	fill := func(command *fsm.Command, item *sendItem) {
+func (c *call) planSends(items []batch.Send) *batchPlan {
+	b := newBatchPlan(len(items))
+	fill := func(command *fsm.Command, item *batch.Send) {
 		command.Op, command.Spool, command.Queue = fsm.OpSend, c.spool, c.queue
-		command.DelaySeconds, command.Payload, command.Envelope = item.delaySeconds, item.payload, item.envelope
-		command.Keyed, command.Key = item.keyed, item.key
-		command.Trace = cmp.Or(item.trace, trace)
+		item.Fill(command)
 	}
 	groups := groupItems(items)
 	for i := range items {
-		switch item, members := &items[i], groups[items[i].group]; {
-		case item.fault != nil:
-			b.refuse(i, item.fault)
+		switch item, members := &items[i], groups[items[i].Group]; {
+		case item.Err != nil:
+			b.reject(i, problemOfInput(item.Err))
 		case len(members) <= 1:
 			fill(b.add(i), item)
 		case members[0] == i:
@@ -68,23 +76,23 @@ func (c *call) planSends(items []sendItem) *batch {
 
 // groupItems returns the places of each group's items, up to its first invalid one. It marks
 // the items after that as rejected.
-func groupItems(items []sendItem) (groups map[string][]int) {
+func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
 	for i := range items {
 		item := &items[i]
-		if item.group == "" {
+		if item.Group == "" {
 			continue
 		}
 		if groups == nil {
 			groups, broken = make(map[string][]int), make(map[string]bool)
 		}
 		switch {
-		case broken[item.group]:
-			item.fault = cmp.Or(item.fault, problemPredecessorFailed)
-		case item.fault != nil:
-			broken[item.group] = true
+		case broken[item.Group]:
+			item.Err = cmp.Or[error](item.Err, problemPredecessorFailed)
+		case item.Err != nil:
+			broken[item.Group] = true
 		default:
-			groups[item.group] = append(groups[item.group], i)
+			groups[item.Group] = append(groups[item.Group], i)
 		}
 	}
 	return groups
@@ -94,32 +102,32 @@ func settleBatch(c *call) *problem {
 	if !c.needSealer() {
 		return problemNoState
 	}
-	encoding := c.requestEncoding()
-	items, p := encoding.decodeSettles(c.payload)
-	if p != nil {
-		return p
+	encoding := batch.ForContentType(c.r.Header["Content-Type"])
+	items, err := encoding.DecodeSettlements(c.payload)
+	if err != nil {
+		return problemOfInput(err)
 	}
-	b := newBatch(len(items))
+	b := newBatchPlan(len(items))
 	for i := range items {
 		item := &items[i]
-		if item.fault != nil {
-			b.refuse(i, item.fault)
+		if item.Err != nil {
+			b.reject(i, problemOfInput(item.Err))
 			continue
 		}
-		token, err := c.sealer.Open(fsm.Lease, item.lease)
+		token, err := c.sealer.Open(fsm.Lease, item.Lease)
 		if err != nil {
-			b.refuse(i, problemInvalidToken)
+			b.reject(i, problemInvalidToken)
 			continue
 		}
 		command := b.add(i)
-		command.Op, command.Spool, command.Token, command.DelaySeconds = item.op, c.spool, token, item.delaySeconds
-		command.HasDelay, command.Reason = item.hasDelay && item.op == fsm.OpNack, item.reason
-		command.HasLease, command.LeaseSeconds = item.leaseSeconds > 0, item.leaseSeconds
-		command.Repeatable = c.query.repeatable && item.op != fsm.OpRenew
+		command.Op, command.Spool, command.Token, command.DelaySeconds = item.Op, c.spool, token, item.DelaySeconds
+		command.HasDelay, command.Reason = item.HasDelay && item.Op == fsm.OpNack, item.Reason
+		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
+		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
 	}
 	// Only a renewal has a time in its result.
-	c.carryOut(b, encoding, func(r *fsm.Result) itemAnswer {
-		return itemAnswer{status: http.StatusNoContent, leaseExpiresAtMs: r.LeaseExpiresAtMs}
+	c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
+		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}
 	})
 	return nil
 }
@@ -137,19 +145,19 @@ func receiveBatch(c *call) *problem {
 		}
 		return c.s.broker.ReceiveMany(ctx, c.spool, c.queue, count, uint32(c.s.maxDeliveredBytes))
 	}, func(r *fsm.Result) error {
-		encoding := c.answerEncoding()
-		deliveries := make([]delivery, len(r.Deliveries))
+		encoding := batch.ForAccept(c.r.Header["Accept"])
+		deliveries := make([]batch.Delivery, len(r.Deliveries))
 		for i := range r.Deliveries {
 			d := &r.Deliveries[i]
-			deliveries[i] = delivery{d, c.sealer.Seal(leaseOf(d))}
+			deliveries[i] = batch.Delivery{Delivery: d, Lease: c.sealer.Seal(leaseOf(d))}
 			c.linkTo(d.Trace)
 		}
 		c.items = len(deliveries)
-		if i := slices.IndexFunc(deliveries, func(d delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
+		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs) // the deadlines differ only in a replay
 		}
 		c.setRetryBackoff(r)
-		if err := c.answerEncoded(encoding, encoding.encodeDeliveries(deliveries)); err != nil {
+		if err := c.answerEncoded(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {
 			return err
 		}
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(len(deliveries)))

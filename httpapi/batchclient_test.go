@@ -10,6 +10,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // The other side of both encodings, as a client would write it, so that every
@@ -61,7 +64,7 @@ type gotItem struct {
 	Attributes map[string]string `json:"attributes"`
 	Group      string            `json:"group"`
 	Reason     string            `json:"reason"`
-	MovedFrom  *originJSON       `json:"movedFrom"`
+	MovedFrom  *format.Origin    `json:"movedFrom"`
 }
 
 // client speaks one encoding.
@@ -75,8 +78,8 @@ type client struct {
 }
 
 var clients = []client{
-	{"json", header{"Content-Type", "application/json"}, header{"Accept", "application/json, " + typeBinaryBatch}, jsonSends, jsonSettles, readJSONItems},
-	{"binary", header{"Content-Type", typeBinaryBatch}, header{"Accept", "text/html, " + typeBinaryBatch + ";q=0.9;metadata=1"}, binarySends, binarySettles, readBinaryItems},
+	{"json", header{"Content-Type", "application/json"}, header{"Accept", "application/json, " + batch.BinaryType}, jsonSends, jsonSettles, readJSONItems},
+	{"binary", header{"Content-Type", batch.BinaryType}, header{"Accept", "text/html, " + batch.BinaryType + ";q=0.9;metadata=1"}, binarySends, binarySettles, readBinaryItems},
 }
 
 func eachEncoding(t *testing.T, test func(*testing.T, client)) {
@@ -104,7 +107,7 @@ func (c client) receive(t testing.TB, s *Server, query string) []gotItem {
 func (c client) items(t testing.TB, w *httptest.ResponseRecorder) []gotItem {
 	t.Helper()
 	wantStatus(t, w, 200)
-	if got, want := w.Header().Get("Content-Type"), (map[string]string{"json": typeJSON, "binary": typeBinaryBatch})[c.name]; got != want {
+	if got, want := w.Header().Get("Content-Type"), (map[string]string{"json": typeJSON, "binary": batch.BinaryType})[c.name]; got != want {
 		t.Fatalf("content type %q, want %q", got, want)
 	}
 	return c.read(t, w)
@@ -281,7 +284,7 @@ func readBinaryItems(t testing.TB, w *httptest.ResponseRecorder) (items []gotIte
 	id := func() string { return fmt.Sprintf("%d-%d", number(), number()) }
 	instant := func() string {
 		if ms := int64(number()); ms != 0 {
-			return time.UnixMilli(ms).UTC().Format(timeLayout)
+			return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 		}
 		return ""
 	}

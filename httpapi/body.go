@@ -7,9 +7,10 @@ import (
 	"os"
 	"strings"
 	"time"
-	"unsafe"
 
 	"github.com/labstack/echo/v4"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
@@ -89,7 +90,7 @@ func (c *call) readBody() *problem {
 		return problemShortBody
 	}
 	c.bodyRead = true
-	c.payload = asString(buf)
+	c.payload = input.AsString(buf)
 	return nil
 }
 
@@ -100,9 +101,6 @@ func problemLongBody(most int64, what string) *problem {
 	}
 	return problemTooLarge(what, most)
 }
-
-// asString makes a string of bytes that are never written to again.
-func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // readExactly reads n bytes. Up to firstReadBytes it takes one allocation of
 // the exact size; beyond, the memory grows in proportion to what has arrived.

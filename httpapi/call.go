@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
@@ -44,11 +45,8 @@ type call struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	delaySeconds uint32
+	send         input.Send // from the headers; a settlement uses only its delay, and a search only its key
 	hasDelay     bool
-	keyed        bool
-	dedupKey     fsm.Fingerprint
-	envelope     fsm.Envelope
 	reason       string
 	receiveKey   fsm.Fingerprint // zero: none
 	job          *fsm.JobOrder   // for the audit log

@@ -1,6 +1,9 @@
 package httpapi
 
-import "github.com/spoolraft/spoolraft/channel"
+import (
+	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+)
 
 // kafkaJSON is how the topics of a channel are. Counts are the node's own, since it
 // loaded the channel; the rest is the brokers'.
@@ -25,7 +28,7 @@ func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 		DeletedRecordsTotal: s.DeletedRecords, LastError: s.LastError,
 	}
 	if s.LastError != "" {
-		out.LastErrorAt = formatTime(s.LastErrorAt.UnixMilli())
+		out.LastErrorAt = format.Time(s.LastErrorAt.UnixMilli())
 	}
 	return out
 }

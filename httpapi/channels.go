@@ -16,6 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // Channels is what the calls about channels need of a node, beside its Broker.
@@ -93,9 +95,9 @@ func (c *call) readDocumentName() *problem {
 // checkDocument returns a configuration as it is stored: valid, and without the
 // spaces of its writer, with the version that nodes need for it.
 func (c *call) checkDocument() (text string, since fsm.Version, p *problem) {
-	body := strings.TrimPrefix(c.payload, byteOrderMark)
+	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
-		return "", 0, problemNotJSON(body)
+		return "", 0, problemOfInput(input.NotJSON(body))
 	}
 	var err error
 	if c.op.about == fsm.ConnectorDocument {
@@ -116,7 +118,7 @@ func (c *call) checkDocument() (text string, since fsm.Version, p *problem) {
 	}
 	var b bytes.Buffer
 	if json.Compact(&b, []byte(body)) != nil {
-		return "", 0, problemNotJSON(body)
+		return "", 0, problemOfInput(input.NotJSON(body))
 	}
 	return b.String(), since, nil
 }
@@ -166,7 +168,7 @@ func listDocuments(c *call) *problem {
 }
 
 func (c *call) documentOf(d *fsm.DocumentInfo) documentJSON {
-	out := documentJSON{Name: d.Name, Version: d.Version, ChangedAt: formatTime(d.ChangedAtMs), Config: json.RawMessage(d.Document)}
+	out := documentJSON{Name: d.Name, Version: d.Version, ChangedAt: format.Time(d.ChangedAtMs), Config: json.RawMessage(d.Document)}
 	if c.op.about == fsm.ChannelDocument {
 		out.State = host.StateLoading
 		if s, ok := c.s.channels.Status(d.Name); ok {
@@ -181,7 +183,7 @@ func channelStatus(c *call) *problem {
 	if !ok {
 		return problemOfDocument(fsm.CodeDocumentNotFound, c.op.about, 0)
 	}
-	out := channelStatusJSON{Name: c.document, State: s.State, Reason: s.Reason, Detail: s.Detail, Warning: s.Warning, Since: formatTime(s.Since.UnixMilli()), Store: s.Store}
+	out := channelStatusJSON{Name: c.document, State: s.State, Reason: s.Reason, Detail: s.Detail, Warning: s.Warning, Since: format.Time(s.Since.UnixMilli()), Store: s.Store}
 	if s.Store == channel.BackendRaft {
 		t := &s.Claims.Totals
 		out.Claims = &claimsJSON{s.Claims.Open, s.Claims.Settled, t.Claimed, t.Settled, t.Released, t.Lapsed}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 const (
@@ -65,8 +66,8 @@ func TestRetrySettings(t *testing.T) {
 	s, _ := newDeliveryServer(t, "")
 	before := fields(t, do(s, "GET", testQueue, ""))["settings"].(map[string]any)
 	got := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"retryBackoff":{"initialSeconds":2,"maxSeconds":9},"deadLetterQueue":"dead","unlimitedRetries":true}`)).Settings
-	if got.RetryBackoff != (backoffJSON{2, 9}) || got.DeadLetterQueue != "dead" || !got.UnlimitedRetries {
-		t.Errorf("%+v", got)
+	if !strings.HasSuffix(string(got), `,"recvRateLimit":null,"retryBackoff":{"initialSeconds":2,"maxSeconds":9},"deadLetterQueue":"dead","unlimitedRetries":true}`) {
+		t.Errorf("%s", got)
 	}
 	after := fields(t, do(s, "PATCH", testQueue, `{"retryBackoff":null,"deadLetterQueue":null,"unlimitedRetries":false}`))["settings"]
 	if len(before) != 6 || !reflect.DeepEqual(after, before) {
@@ -87,8 +88,8 @@ func TestExpiredMessagesAreDeadLetteredOnRequest(t *testing.T) {
 	if _, err := ParseSettings(`{"deadLetterExpired":true}`); err == nil {
 		t.Error("a queue file may lack the dead-letter queue")
 	}
-	if got := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"dead","deadLetterExpired":true}`)).Settings; !got.DeadLetterExpired {
-		t.Errorf("%+v", got)
+	if got := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"dead","deadLetterExpired":true}`)).Settings; !strings.Contains(string(got), `"deadLetterExpired":true`) {
+		t.Errorf("%s", got)
 	}
 	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
 	b.advance(time.Minute)
@@ -109,7 +110,7 @@ func TestBackoffAndNackDelay(t *testing.T) {
 	wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, recv(t, s).lease, headerDelay, "0"), 204)
 	wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, recv(t, s).lease, headerDelay, "60"), 204)
 	for _, c := range clients {
-		if m := listedMessages(t, s, testQueue)[0]; m.State != "delayed" || m.VisibleAt != formatTime(b.NowMs()+60_000) {
+		if m := listedMessages(t, s, testQueue)[0]; m.State != "delayed" || m.VisibleAt != format.Time(b.NowMs()+60_000) {
 			t.Fatalf("before %s: %+v", c.name, m)
 		}
 		b.advance(time.Minute)
@@ -132,7 +133,7 @@ func TestLeaseLength(t *testing.T) {
 		}
 		got := c.receive(t, s, "?max=1&leaseSeconds=7")[0]
 		again := c.settleAll(t, s, settledItem{lease: got.Lease, op: "renew", leaseSeconds: 9})[0]
-		if got.LeaseExpiresAt != formatTime(b.NowMs()+7000) || again.LeaseExpiresAt != formatTime(b.NowMs()+9000) {
+		if got.LeaseExpiresAt != format.Time(b.NowMs()+7000) || again.LeaseExpiresAt != format.Time(b.NowMs()+9000) {
 			t.Errorf("%+v, then %+v", got, again)
 		}
 	})
@@ -333,7 +334,7 @@ func TestRedriveAndRecovery(t *testing.T) {
 		wantStatus(t, do(s, "POST", spoolURL+"/fail", "", headerLease, recv(t, s).lease), 204)
 		b.advance(time.Hour)
 		recoverIt()
-		if m := listedMessages(t, s, testQueue)[0]; m.ExpiresAt != formatTime(b.NowMs()+345_600_000) {
+		if m := listedMessages(t, s, testQueue)[0]; m.ExpiresAt != format.Time(b.NowMs()+345_600_000) {
 			t.Errorf("by %s: %+v", name, m)
 		}
 	}

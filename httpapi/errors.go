@@ -9,6 +9,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
@@ -165,10 +167,17 @@ func problemOfDocument(code fsm.Code, kind fsm.DocumentKind, limit uint64) *prob
 // badRequest is a 400 without a kind. The fact is a clause without its full stop.
 func badRequest(format string, args ...any) *problem {
 	return &problem{status: 400, outcome: "bad_request",
-		message: fmt.Sprintf(format, args...) + correctRequest}
+		message: fmt.Sprintf(format, args...) + ". Nothing was changed; correct the request and send it again."}
 }
 
-const correctRequest = ". Nothing was changed; correct the request and send it again."
+// problemOfInput returns the 400 for an error of the input or batch package, or nil for nil. It
+// returns an error that already is a problem unchanged.
+func problemOfInput(err error) *problem {
+	if p, ok := err.(*problem); ok || err == nil {
+		return p
+	}
+	return badRequest("%v", err)
+}
 
 func problemUnknownHeader(name string) *problem {
 	return &problem{status: 400, kind: "unknown_header", details: map[string]any{"header": name},
@@ -186,13 +195,13 @@ func problemKeyLimit(most uint64) *problem {
 		message: fmt.Sprintf("The cluster has reached its limit of %d API keys, so this one was not created. Revoke one that is no longer used.", most)}
 }
 
-func problemKeyTerm(name string) *problem {
+func keyTermError(name string) error {
 	takes := map[string]string{
 		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
 		"scopes": "a list of at least one of " + AllScopes.String(),
 		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxKeySpools),
 	}
-	return badRequest("The field %s must be %s", name, takes[name])
+	return input.Errorf("The field %s must be %s", name, takes[name])
 }
 
 func problemScope(need Scope) *problem {
@@ -237,7 +246,7 @@ func problemJobLimit(limit uint64) *problem {
 }
 
 func problemDedupClaimed(id fsm.MessageID) *problem {
-	text := formatID(id)
+	text := format.ID(id)
 	return &problem{status: 409, kind: "dedup_claimed", details: map[string]any{"id": text},
 		message: "The deduplication key was already used for message " + text + ", so nothing was stored and the lease was not acked. If that is the message you meant to send, ack the lease separately."}
 }
@@ -380,7 +389,7 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 	case fsm.CodePredecessorFailed:
 		return problemPredecessorFailed
 	case fsm.CodeNoDeadLetterQueue:
-		return problemNoDeadLetterQueue
+		return problemOfInput(errNoDeadLetterQueue)
 	case fsm.CodeStaleToken:
 		return problemStaleToken
 	case fsm.CodeInvalidToken:

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // foundJSON is a message that was looked for.
@@ -21,15 +22,15 @@ const queuesPerSearch = 1_000
 
 // findMessages looks for the message of an id, or in every queue for the one of a key.
 func findMessages(c *call) *problem {
-	if (c.query.id != fsm.MessageID{}) == c.keyed {
+	if (c.query.id != fsm.MessageID{}) == c.send.Keyed {
 		return badRequest("The request must have exactly one of the query parameter id, the header %s and the header %s", headerDedupString, headerDedupHash)
 	}
 	if c.query.handle && !c.needSealer() {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	if c.keyed {
-		q = fsm.Query{Kind: fsm.QueryFindKey, Key: c.dedupKey, Limit: queuesPerSearch}
+	if c.send.Keyed {
+		q = fsm.Query{Kind: fsm.QueryFindKey, Key: c.send.Key, Limit: queuesPerSearch}
 	}
 	var found []fsm.Found
 	for more := true; more; more = q.After != "" {
@@ -44,7 +45,7 @@ func findMessages(c *call) *problem {
 }
 
 func (c *call) foundOf(f *fsm.Found) foundJSON {
-	out := foundJSON{Queue: f.Queue, messageJSON: c.messageOf(&f.MessageInfo), DedupUntil: formatOptionalTime(f.KeyFreeAtMs)}
+	out := foundJSON{Queue: f.Queue, messageJSON: c.messageOf(&f.MessageInfo), DedupUntil: format.OptionalTime(f.KeyFreeAtMs)}
 	if f.State == fsm.AnyState {
 		out.State, out.Handle = stateGone, ""
 	}

@@ -19,10 +19,10 @@ func FuzzSettings(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, body string) {
-		patch, p := parseSettings(body)
-		if p != nil {
-			if p.status != 400 || patch != (fsm.Patch{}) {
-				t.Fatalf("%d, %+v", p.status, patch)
+		patch, err := parseSettings(body)
+		if err != nil {
+			if patch != (fsm.Patch{}) {
+				t.Fatalf("%v, %+v", err, patch)
 			}
 			return
 		}
@@ -85,56 +85,6 @@ func FuzzTokens(f *testing.F) {
 		w := do(newTestServer(t, b), "POST", spoolURL+"/ack", "", headerLease, text)
 		if genuine := text == sealed(fsm.Lease); (w.Code == 204) != genuine || (w.Code == 400) == genuine {
 			t.Fatalf("%q: %d", text, w.Code)
-		}
-	})
-}
-
-// FuzzBatches gives both encodings anything. What they take is within its bounds,
-// and in JSON it is what the standard library reads.
-func FuzzBatches(f *testing.F) {
-	items := []sentItem{{payload: "x", key: "k"}, {payload: "\xff", hash: "00112233445566778899aabbccddeeff", delay: 300}, {delay: 1e9}}
-	settles := []settledItem{{lease: "AAAA", op: "ack"}, {lease: "", op: "release", delay: 300}, {op: "none"}}
-	for _, body := range []string{jsonSends(items), binarySends(items), jsonSettles(settles), binarySettles(settles),
-		`{"items":[{"payload":"\ud83d\ude00"},{"payload":[{"]":"}"}]},5,null]}`, "\x01\x01\xe8\x07", "\x01\x02\x03\x05\x01A"} {
-		f.Add(body)
-	}
-	f.Fuzz(func(t *testing.T, body string) {
-		for _, e := range []batchEncoding{jsonBatch{}, binaryBatch{}} {
-			sends, p := e.decodeSends(body, 100)
-			settles, p2 := e.decodeSettles(body)
-			if p == nil && checkItemCount(uint64(len(sends))) != nil || p2 == nil && checkItemCount(uint64(len(settles))) != nil {
-				t.Fatalf("%T: %d sends, %d settles", e, len(sends), len(settles))
-			}
-			if p != nil {
-				sends = nil // whatever was read until then
-			}
-			if p2 != nil {
-				settles = nil
-			}
-			for _, i := range sends {
-				if i.fault == nil && (i.delaySeconds > fsm.MaxDelaySeconds || len(i.payload)+i.envelope.Len() > 100 || !i.keyed && i.key != (fsm.Fingerprint{})) {
-					t.Fatalf("%T: %+v", e, i)
-				}
-			}
-			for _, i := range settles {
-				if i.fault == nil && (i.op == 0 || i.delaySeconds > fsm.MaxDelaySeconds || i.delaySeconds > 0 && i.op != fsm.OpRelease && i.op != fsm.OpNack || i.reason != fsm.CleanReason(i.reason)) {
-					t.Fatalf("%T: %+v", e, i)
-				}
-			}
-		}
-		sends, p := jsonBatch{}.decodeSends(body, 100)
-		if p != nil {
-			return
-		}
-		var doc struct{ Items []json.RawMessage }
-		if err := json.Unmarshal([]byte(strings.TrimPrefix(body, byteOrderMark)), &doc); err != nil || len(doc.Items) != len(sends) {
-			t.Fatalf("%d items, the standard library reads %d, %v", len(sends), len(doc.Items), err)
-		}
-		for i, raw := range doc.Items {
-			var item struct{ Payload string }
-			if sends[i].fault == nil && json.Unmarshal(raw, &item) == nil && item.Payload != "" && item.Payload != sends[i].payload {
-				t.Fatalf("payload %q, the standard library reads %q", sends[i].payload, item.Payload)
-			}
 		}
 	})
 }

@@ -1,11 +1,11 @@
 package httpapi
 
 import (
-	"encoding/hex"
 	"net/http"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // The contract's headers, in the canonical form that net/http keys its maps by.
@@ -34,8 +34,6 @@ const (
 	headerMovedFrom         = "Spooler-Moved-From"
 	headerRetryBackoff      = "Spooler-Retry-Backoff"
 )
-
-const maxDedupStringBytes = 256
 
 // headerSet says which of the contract's headers an operation takes.
 type headerSet uint8
@@ -158,7 +156,7 @@ func (c *call) readTokens(takes headerSet) *problem {
 		return problemNoState
 	}
 	var err error
-	if c.token, err = c.sealer.Open(sort, stripped(values[0])); err != nil {
+	if c.token, err = c.sealer.Open(sort, input.Trim(values[0])); err != nil {
 		return problemInvalidToken
 	}
 	return nil
@@ -183,12 +181,8 @@ func (c *call) readDelay() *problem {
 	if p != nil || !given {
 		return p
 	}
-	n, ok := parseNumber(text, 0, fsm.MaxDelaySeconds)
-	if !ok {
-		return badRequest("The header %s must be a whole number from 0 to %d", headerDelay, fsm.MaxDelaySeconds)
-	}
-	c.hasDelay, c.delaySeconds = true, uint32(n)
-	return nil
+	c.hasDelay = true
+	return problemOfInput(input.Number("header "+headerDelay, text, 0, fsm.MaxDelaySeconds, &c.send.DelaySeconds))
 }
 
 func (c *call) readDedup() *problem {
@@ -203,38 +197,12 @@ func (c *call) readDedup() *problem {
 	case textGiven && digestGiven:
 		return badRequest("The request has both %s and %s, but only one is allowed", headerDedupString, headerDedupHash)
 	case textGiven:
-		if !validDedupString(text) {
-			return badRequest("The header %s must be 1 to %d printable ASCII characters", headerDedupString, maxDedupStringBytes)
-		}
-		c.keyed, c.dedupKey = true, fsm.FingerprintOf(text)
+		return problemOfInput(c.send.SetDedupString("header "+headerDedupString, text))
 	case digestGiven:
-		if c.dedupKey, c.keyed = parseFingerprint(digest); !c.keyed {
-			return badRequest("The header %s must be 32 hexadecimal digits", headerDedupHash)
-		}
+		return problemOfInput(c.send.SetDedupHash("header "+headerDedupHash, digest))
 	}
 	return nil
 }
-
-func parseFingerprint(digits string) (key fsm.Fingerprint, ok bool) {
-	if len(digits) != hex.EncodedLen(len(key)) {
-		return key, false
-	}
-	_, err := hex.Decode(key[:], []byte(digits))
-	return key, err == nil
-}
-
-func validDedupString(s string) bool {
-	for i := range len(s) {
-		if s[i] < ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return s != "" && len(s) <= maxDedupStringBytes
-}
-
-// stripped is a value without the spaces around it. HTTP/1 takes them off a header,
-// HTTP/2 leaves them, and a key has to be the same key however it comes.
-func stripped(value string) string { return strings.Trim(value, " \t") }
 
 // header returns the value of a header that may be given once.
 func (c *call) header(name string) (value string, given bool, p *problem) {
@@ -242,27 +210,8 @@ func (c *call) header(name string) (value string, given bool, p *problem) {
 	case 0:
 		return "", false, nil
 	case 1:
-		return stripped(values[0]), true, nil
+		return input.Trim(values[0]), true, nil
 	default:
 		return "", false, badRequest("The header %s is given more than once", name)
 	}
-}
-
-// maxNumberDigits is more than any number of the contract has.
-const maxNumberDigits = 16
-
-// parseNumber reads plain decimal digits: no sign, no space, no point.
-func parseNumber(s string, least, most uint64) (uint64, bool) {
-	if s == "" || len(s) > maxNumberDigits {
-		return 0, false
-	}
-	var n uint64
-	for i := range len(s) {
-		d := s[i] - '0'
-		if d > 9 {
-			return 0, false
-		}
-		n = n*10 + uint64(d)
-	}
-	return n, n >= least && n <= most
 }

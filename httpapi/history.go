@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // historyJSON is the stats of a spool at several times: each list has a value for each.
@@ -45,7 +46,7 @@ func readHistory(c *call) *problem {
 	}
 	out := historyJSON{IntervalSeconds: int(c.query.period.Step().Seconds()), SampledAt: make([]string, len(a.TimesMs)), Stats: pastStatsOf(a.TimesMs, a.Spool)}
 	for i, ms := range a.TimesMs {
-		out.SampledAt[i] = formatTime(ms)
+		out.SampledAt[i] = format.Time(ms)
 	}
 	out.Queues = pageOf(a.Queues, false, func(q *history.QueuePast) queueHistoryJSON {
 		return queueHistoryJSON{q.Name, q.UID, pastStatsOf(a.TimesMs, q.Levels)}

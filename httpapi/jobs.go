@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 )
 
@@ -36,7 +38,7 @@ var (
 func jobOf(j *fsm.Job) jobJSON {
 	return jobJSON{
 		ID: j.ID, Action: actionNames[j.Action], State: stateNames[j.State], To: j.To, Status: jobStatusNames[j.Status],
-		Expected: j.Expected, Done: j.Done, OpenedAt: formatTime(j.OpenedAtMs), EndedAt: formatOptionalTime(j.EndedAtMs),
+		Expected: j.Expected, Done: j.Done, OpenedAt: format.Time(j.OpenedAtMs), EndedAt: format.OptionalTime(j.EndedAtMs),
 		ToOrigin: j.ToOrigin, PerSecond: j.PerSecond, RestartRetention: j.RestartRetention, Skipped: j.Skipped,
 	}
 }
@@ -45,7 +47,7 @@ var jobMembers = []string{"action", "state", "to", "asOf", "toOrigin", "perSecon
 
 // readJob puts what a body asks for into a command.
 func readJob(body string, to *fsm.Command) *problem {
-	p := readBody(body, jobMembers, func(member int, value string) *problem {
+	err := input.Body(body, jobMembers, func(member int, value string) error {
 		text, _ := jsonscan.Text(value)
 		ok := true
 		switch jobMembers[member] {
@@ -60,14 +62,14 @@ func readJob(body string, to *fsm.Command) *problem {
 		case "asOf":
 			to.AsOf, ok = parsePoint(text)
 		case "toOrigin":
-			return readBool("field toOrigin", value, &to.ToOrigin)
+			return input.Bool("field toOrigin", value, &to.ToOrigin)
 		case "perSecond":
-			return readNumber("field perSecond", value, 1, fsm.MaxJobPerSecond, &to.PerSecond)
+			return input.Number("field perSecond", value, 1, fsm.MaxJobPerSecond, &to.PerSecond)
 		case "restartRetention":
-			return readBool("field restartRetention", value, &to.RestartRetention)
+			return input.Bool("field restartRetention", value, &to.RestartRetention)
 		}
 		if !ok {
-			return badRequest("The field %s must be %s", jobMembers[member], [...]string{
+			return input.Errorf("The field %s must be %s", jobMembers[member], [...]string{
 				"discard, recover or move",
 				"failed, visible or delayed, or be omitted to select all messages",
 				"the name of another queue",
@@ -77,8 +79,8 @@ func readJob(body string, to *fsm.Command) *problem {
 		return nil
 	})
 	switch {
-	case p != nil:
-		return p
+	case err != nil:
+		return problemOfInput(err)
 	case to.Action == 0:
 		return badRequest("The field action is missing: it must be discard, recover or move")
 	case to.Action == fsm.ActionMove && to.ToOrigin == (to.To != ""):
@@ -145,10 +147,15 @@ func parsePoint(s string) (p fsm.Point, ok bool) {
 	}
 	queue, message, at := parts[0], parts[1], parts[2]
 	if len(at) > 1 && at[0] == '0' {
-		digits := binaryScan{text: queue + message}
-		queueLength, messageLength := number(digits.take(2), 8), number(digits.take(2), 8)
-		queue, message = digits.take(queueLength-lengthBias), digits.take(messageLength-lengthBias)
-		p.Changes = number(digits.text, 64)
+		digits := queue + message
+		take := func(n uint64) (taken string) {
+			n = min(n, uint64(len(digits))) // A token that is too short then has no digits for Changes.
+			taken, digits = digits[:n], digits[n:]
+			return taken
+		}
+		queueLength, messageLength := number(take(2), 8), number(take(2), 8)
+		queue, message = take(queueLength-lengthBias), take(messageLength-lengthBias)
+		p.Changes = number(digits, 64)
 	}
 	p.Last, p.AtMs = fsm.MessageID{Queue: number(queue, 64), Message: number(message, 64)}, int64(number(at, 48))
 	return p, ok && p.Last.Queue > 0

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 )
 
@@ -20,9 +22,9 @@ type keyJSON struct {
 }
 
 func (d *keyDocument) json(id string) keyJSON {
-	k := keyJSON{ID: id, Name: d.Name, Scopes: d.Scopes, Spools: d.Spools, CreatedAt: formatTime(d.CreatedAtMs)}
+	k := keyJSON{ID: id, Name: d.Name, Scopes: d.Scopes, Spools: d.Spools, CreatedAt: format.Time(d.CreatedAtMs)}
 	if d.LastUsedAtMs != 0 {
-		k.LastUsedAt = formatTime(d.LastUsedAtMs)
+		k.LastUsedAt = format.Time(d.LastUsedAtMs)
 	}
 	return k
 }
@@ -134,7 +136,7 @@ var keyTerms = []string{"name", "scopes", "spools"}
 
 // parseKeyTerms reads what a key may do.
 func parseKeyTerms(body string) (d keyDocument, p *problem) {
-	p = readBody(body, keyTerms, func(member int, value string) *problem {
+	err := input.Body(body, keyTerms, func(member int, value string) error {
 		ok := true
 		switch keyTerms[member] {
 		case "name":
@@ -147,19 +149,19 @@ func parseKeyTerms(body string) (d keyDocument, p *problem) {
 			ok = ok && len(d.Spools) > 0 && len(d.Spools) <= maxKeySpools && all(d.Spools, fsm.ValidName)
 		}
 		if !ok {
-			return problemKeyTerm(keyTerms[member])
+			return keyTermError(keyTerms[member])
 		}
 		return nil
 	})
-	if p != nil {
-		return d, p
+	if err != nil {
+		return d, problemOfInput(err)
 	}
 	if d.Name == "" {
-		return d, problemKeyTerm("name")
+		return d, problemOfInput(keyTermError("name"))
 	}
 	scopes, ok := scopesOf(d.Scopes)
 	if !ok {
-		return d, problemKeyTerm("scopes")
+		return d, problemOfInput(keyTermError("scopes"))
 	}
 	d.Scopes = strings.Split(scopes.String(), ",")
 	return d, nil

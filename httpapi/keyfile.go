@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // minKeyBytes is the length from which on a key is taken without a warning.
@@ -135,7 +137,7 @@ func parseKeyLine(line string) (l keyLine, err error) {
 	}
 	l.text = words[0]
 	switch {
-	case len(l.text) > maxKeyBytes || !printable(l.text):
+	case len(l.text) > maxKeyBytes || !input.Printable(l.text):
 		return l, fmt.Errorf("a key must be 1 to %d printable ASCII characters without spaces", maxKeyBytes)
 	case option.MatchString(l.text):
 		l.mistake = errors.New("the line begins with an option instead of a key: if the previous line was wrapped, join the two; otherwise put the key first")

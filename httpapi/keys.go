@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // Scope is a set of things that a key may do.
@@ -98,18 +99,8 @@ func all(texts []string, ok func(string) bool) bool {
 }
 
 func checkLabel(label string) error {
-	if label == "" || len(label) > maxLabelBytes || !printable(label) {
+	if label == "" || len(label) > maxLabelBytes || !input.Printable(label) {
 		return fmt.Errorf("name= must be 1 to %d printable ASCII characters without spaces", maxLabelBytes)
 	}
 	return nil
-}
-
-// printable reports whether s is ASCII without spaces and control characters.
-func printable(s string) bool {
-	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // page is the envelope of every listing.
@@ -50,10 +51,10 @@ func statsOf(s *fsm.Stats) statsJSON {
 		Delayed: s.Delayed, Visible: s.Visible, Pending: s.Pending, Failed: s.Failed, Unavailable: s.Unavailable,
 		AddedTotal: t.Added, AckedTotal: t.Acked, NackedTotal: t.Nacked, ReleasedTotal: t.Released,
 		FailedTotal: t.Failed, DiscardedTotal: t.Discarded, ExpiredTotal: t.Expired,
-		OldestCreatedAt: formatOptionalTime(s.OldestMs), SampledAt: formatOptionalTime(s.SampledAtMs), StartedAt: formatOptionalTime(s.StartedAtMs), AsOf: formatPoint(s.AsOf),
+		OldestCreatedAt: format.OptionalTime(s.OldestMs), SampledAt: format.OptionalTime(s.SampledAtMs), StartedAt: format.OptionalTime(s.StartedAtMs), AsOf: formatPoint(s.AsOf),
 		DeadLetteredTotal: t.DeadLettered, Groups: s.Groups, ReadyGroups: s.ReadyGroups, FailedGroups: s.FailedGroups,
-		WaitingReceives: s.WaitingConsumers, LastReceiveAt: formatOptionalTime(s.LastReceiveMs), OldestActiveAt: formatOptionalTime(s.OldestActiveMs),
-		DeliverableSince: formatOptionalTime(s.DeliverableSinceMs), FailedExpiresAt: formatOptionalTime(s.FailedExpiresAtMs),
+		WaitingReceives: s.WaitingConsumers, LastReceiveAt: format.OptionalTime(s.LastReceiveMs), OldestActiveAt: format.OptionalTime(s.OldestActiveMs),
+		DeliverableSince: format.OptionalTime(s.DeliverableSinceMs), FailedExpiresAt: format.OptionalTime(s.FailedExpiresAtMs),
 	}
 }
 
@@ -65,50 +66,19 @@ type spoolStatsJSON struct {
 
 // messageJSON has its fields where they apply.
 type messageJSON struct {
-	ID             string      `json:"id"`
-	State          string      `json:"state"`
-	Retries        uint32      `json:"retries"`
-	CreatedAt      string      `json:"createdAt,omitempty"`
-	VisibleAt      string      `json:"visibleAt,omitempty"`
-	LeaseExpiresAt string      `json:"leaseExpiresAt,omitempty"`
-	ExpiresAt      string      `json:"expiresAt,omitempty"`
-	FailedAt       string      `json:"failedAt,omitempty"`
-	FailedBy       string      `json:"failedBy,omitempty"`
-	Reason         string      `json:"reason,omitempty"`
-	MovedFrom      *originJSON `json:"movedFrom,omitempty"`
-	Handle         string      `json:"handle,omitempty"`
+	ID             string         `json:"id"`
+	State          string         `json:"state"`
+	Retries        uint32         `json:"retries"`
+	CreatedAt      string         `json:"createdAt,omitempty"`
+	VisibleAt      string         `json:"visibleAt,omitempty"`
+	LeaseExpiresAt string         `json:"leaseExpiresAt,omitempty"`
+	ExpiresAt      string         `json:"expiresAt,omitempty"`
+	FailedAt       string         `json:"failedAt,omitempty"`
+	FailedBy       string         `json:"failedBy,omitempty"`
+	Reason         string         `json:"reason,omitempty"`
+	MovedFrom      *format.Origin `json:"movedFrom,omitempty"`
+	Handle         string         `json:"handle,omitempty"`
 }
-
-// originJSON is where a message had failed before it was moved.
-type originJSON struct {
-	Queue     string `json:"queue"`
-	Retries   uint32 `json:"retries"`
-	FailedAt  string `json:"failedAt,omitempty"`
-	FailedBy  string `json:"failedBy,omitempty"`
-	Reason    string `json:"reason,omitempty"`
-	ID        string `json:"id,omitempty"`
-	CreatedAt string `json:"createdAt,omitempty"`
-}
-
-func originOf(o *fsm.Origin) *originJSON {
-	if o == nil {
-		return nil
-	}
-	out := &originJSON{
-		Queue: o.Queue, Retries: o.Retries, FailedAt: formatOptionalTime(o.FailedAtMs), FailedBy: failureNames[o.Failure],
-		Reason: o.Reason, CreatedAt: formatOptionalTime(o.CreatedAtMs),
-	}
-	if o.ID != (fsm.MessageID{}) {
-		out.ID = formatID(o.ID)
-	}
-	if o.Failure == fsm.FailedByExpiry && o.Reason == "" {
-		out.Reason = "expired"
-	}
-	return out
-}
-
-// failureNames are what made messages fail, in answers.
-var failureNames = map[fsm.Failure]string{fsm.FailedByCall: "fail", fsm.FailedByNack: "nack", fsm.FailedByLease: "lease", fsm.FailedByExpiry: "expiry"}
 
 // pageOf makes a page of what a query found. last is the key of an item.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {
@@ -158,34 +128,27 @@ func listMessages(c *call) *problem {
 	if after.Queue != 0 && after.Queue != answer.QueueNumber {
 		return badRequest("The query parameter after is the id of a message of another queue")
 	}
-	last := func(m *fsm.MessageInfo) string { return formatID(m.ID) }
+	last := func(m *fsm.MessageInfo) string { return format.ID(m.ID) }
 	c.answerJSON(http.StatusOK, pageOf(answer.Messages, answer.More, c.messageOf, last))
 	return nil
 }
 
 func (c *call) messageOf(m *fsm.MessageInfo) messageJSON {
 	out := messageJSON{
-		ID:             formatID(m.ID),
+		ID:             format.ID(m.ID),
 		State:          stateNames[m.State],
 		Retries:        m.Retries,
-		CreatedAt:      formatOptionalTime(m.CreatedAtMs),
-		VisibleAt:      formatOptionalTime(m.VisibleAtMs),
-		LeaseExpiresAt: formatOptionalTime(m.LeaseExpiresAtMs),
-		ExpiresAt:      formatOptionalTime(m.ExpiresAtMs),
-		FailedAt:       formatOptionalTime(m.FailedAtMs),
-		FailedBy:       failureNames[m.Failure],
+		CreatedAt:      format.OptionalTime(m.CreatedAtMs),
+		VisibleAt:      format.OptionalTime(m.VisibleAtMs),
+		LeaseExpiresAt: format.OptionalTime(m.LeaseExpiresAtMs),
+		ExpiresAt:      format.OptionalTime(m.ExpiresAtMs),
+		FailedAt:       format.OptionalTime(m.FailedAtMs),
+		FailedBy:       format.Failure(m.Failure),
 		Reason:         m.Reason,
-		MovedFrom:      originOf(m.Origin),
+		MovedFrom:      format.OriginOf(m.Origin),
 	}
 	if c.query.handle {
 		out.Handle = c.sealer.Seal(fsm.Token{Sort: fsm.Handle, Queue: m.ID.Queue, Message: m.ID.Message, Moves: m.Moves})
 	}
 	return out
-}
-
-func formatOptionalTime(ms int64) string {
-	if ms == 0 {
-		return ""
-	}
-	return formatTime(ms)
 }

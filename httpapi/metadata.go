@@ -4,14 +4,13 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/url"
-	"slices"
 	"strings"
 	"unicode/utf16"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 const (
@@ -31,8 +30,10 @@ func (c *call) readEnvelope() *problem {
 	if p != nil {
 		return p
 	}
-	if given && !fsm.ValidGroup(group) {
-		return problemGroup("header " + headerGroup)
+	if given {
+		if err := input.CheckGroup("header "+headerGroup, group); err != nil {
+			return problemOfInput(err)
+		}
 	}
 	const what = "header " + headerAttributes
 	text, given, p := c.header(headerAttributes)
@@ -41,82 +42,24 @@ func (c *call) readEnvelope() *problem {
 		limit, advice = maxPassedAttributes, "the message was not acked, so move the large values into the payload"
 	}
 	var attributes map[string]string
+	var err error
 	switch {
-	case p != nil, !given:
-	case len(text) > limit:
-		p = badRequest("The %s is longer than %d bytes; %s", what, limit, advice)
-	case strings.ContainsFunc(text, func(r rune) bool { return r > '~' }):
-		p = badRequest(`The %s must be ASCII; write other characters as JSON escapes, such as \u00e9`, what)
-	case !json.Valid([]byte(text)):
-		p = problemAttributes(what)
-	default:
-		attributes, p = readAttributes(what, text)
-	}
-	if p != nil {
+	case p != nil:
 		return p
+	case !given:
+	case len(text) > limit:
+		err = input.Errorf("The %s is longer than %d bytes; %s", what, limit, advice)
+	case strings.ContainsFunc(text, func(r rune) bool { return r > '~' }):
+		err = input.Errorf(`The %s must be ASCII; write other characters as JSON escapes, such as \u00e9`, what)
+	case !json.Valid([]byte(text)):
+		err = input.AttributesError(what)
+	default:
+		attributes, err = input.Attributes(what, text)
 	}
-	c.envelope, p = newEnvelope(what, group, attributes)
-	return p
-}
-
-func problemGroup(what string) *problem {
-	return badRequest("The %s must be 1 to %d printable ASCII characters without spaces", what, fsm.MaxGroupBytes)
-}
-
-func problemAttributes(what string) *problem {
-	return badRequest("The %s must be a JSON object whose values are strings of valid Unicode", what)
-}
-
-// readAttributes reads a valid JSON value as attributes. Errors refer to it as what.
-func readAttributes(what, object string) (map[string]string, *problem) {
-	s := jsonscan.New(object)
-	if !s.Open('{') {
-		return nil, problemAttributes(what)
+	if err == nil {
+		err = c.send.SetEnvelope(what, group, attributes)
 	}
-	attributes := make(map[string]string)
-	for s.More() {
-		name, nameOK := jsonscan.Text(s.Value())
-		value, valueOK := jsonscan.Text(s.Value())
-		if !nameOK || !valueOK {
-			return nil, problemAttributes(what)
-		}
-		if p := addAttribute(what, attributes, name, value); p != nil {
-			return nil, p
-		}
-	}
-	return attributes, nil
-}
-
-// addAttribute checks the count as it goes, so that a large body cannot fill the map.
-func addAttribute(what string, attributes map[string]string, name, value string) *problem {
-	if _, repeated := attributes[name]; repeated {
-		return badRequest("The %s has the same attribute name more than once", what)
-	}
-	if len(attributes) == fsm.MaxAttributes {
-		return badRequest("The %s has more than %d attributes", what, fsm.MaxAttributes)
-	}
-	attributes[name] = value
-	return nil
-}
-
-// newEnvelope combines a valid or empty group with attributes, which errors refer to as what.
-func newEnvelope(what, group string, attributes map[string]string) (fsm.Envelope, *problem) {
-	e, err := fsm.NewEnvelope(group, attributes)
-	if err != nil {
-		return e, badRequest("The %s is invalid: %v", what, err)
-	}
-	return e, nil
-}
-
-// checkMessageSize applies the payload limit, which includes the group and attributes.
-func checkMessageSize(payload string, e fsm.Envelope, limit int64) *problem {
-	switch {
-	case int64(len(payload)+e.Len()) <= limit:
-		return nil
-	case e.Len() > 0:
-		return problemTooLarge("payload, together with its attributes and group,", limit)
-	}
-	return problemTooLarge("payload", limit)
+	return problemOfInput(err)
 }
 
 // decodeReason decodes a percent-encoded failure reason. It repairs malformed text, because
@@ -160,36 +103,19 @@ func (c *call) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin) {
 	set(headerGroup, e.Group())
 	set(headerReason, encodeReason(reason))
 	if origin != nil {
-		set(headerMovedFrom, asciiJSON(encodeOrigin(origin)))
+		set(headerMovedFrom, asciiJSON(format.OriginJSON(origin)))
 	}
 	attributes := e.Attributes()
 	if attributes == nil {
 		return
 	}
 	if e.Len() <= maxMetadataHeaders { // a larger one is not worth encoding
-		if text := asciiJSON(appendAttributesJSON(nil, attributes)); len(text) <= min(room, maxAttributesHeader) {
+		if text := asciiJSON(format.AppendAttributes(nil, attributes)); len(text) <= min(room, maxAttributesHeader) {
 			c.set(headerAttributes, text)
 			return
 		}
 	}
 	c.set(headerAttributesOmitted, "true")
-}
-
-// appendAttributesJSON appends attributes as a JSON object, sorted by name.
-func appendAttributesJSON(b []byte, attributes map[string]string) []byte {
-	b = append(b, '{')
-	for i, name := range slices.Sorted(maps.Keys(attributes)) {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = jsonscan.AppendText(append(jsonscan.AppendText(b, name), ':'), attributes[name])
-	}
-	return append(b, '}')
-}
-
-func encodeOrigin(o *fsm.Origin) []byte {
-	text := encodeJSON(originOf(o))
-	return []byte(text[:len(text)-1])
 }
 
 // asciiJSON escapes the characters of compact JSON that are not printable ASCII.
@@ -202,5 +128,5 @@ func asciiJSON(text []byte) string {
 			b = append(b, byte(unit))
 		}
 	}
-	return asString(b)
+	return input.AsString(b)
 }

@@ -11,6 +11,9 @@ import (
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // hostileText would break out of a header, a terminal or a page that did not escape it.
@@ -25,7 +28,7 @@ func manyAttributes(n int) map[string]string {
 }
 
 func attributesHeader(attributes map[string]string) string {
-	return asciiJSON(appendAttributesJSON(nil, attributes))
+	return asciiJSON(format.AppendAttributes(nil, attributes))
 }
 
 // TestMetadataStaysPlainText sends hostile text in every field and reads it back from headers.
@@ -40,7 +43,7 @@ func TestMetadataStaysPlainText(t *testing.T) {
 		t.Helper()
 		wantStatus(t, w, 200)
 		for name, values := range w.Header() {
-			if !validDedupString(values[0][:min(len(values[0]), maxDedupStringBytes)]) || strings.ContainsAny(values[0], "\r\n\x7f") {
+			if !input.ValidKey(values[0][:min(len(values[0]), input.MaxKeyBytes)]) || strings.ContainsAny(values[0], "\r\n\x7f") {
 				t.Errorf("%s: the header %s is not printable ASCII: %q", what, name, values)
 			}
 		}
@@ -66,8 +69,8 @@ func TestMetadataStaysPlainText(t *testing.T) {
 	deadLetter(t, s, b)
 	moved := do(s, "POST", deadQueue+"/recv", "")
 	check("dead letter", moved)
-	var origin originJSON
-	want := originJSON{Queue: "orders", Retries: 1, FailedAt: testNow, FailedBy: "fail", Reason: hostileText, ID: "1-1", CreatedAt: testNow}
+	var origin format.Origin
+	want := format.Origin{Queue: "orders", Retries: 1, FailedAt: testNow, FailedBy: "fail", Reason: hostileText, ID: "1-1", CreatedAt: testNow}
 	if err := json.Unmarshal([]byte(moved.Header().Get(headerMovedFrom)), &origin); err != nil || origin != want {
 		t.Errorf("moved from %+v, %v", origin, err)
 	}
@@ -117,10 +120,6 @@ func TestReasonsAreRepaired(t *testing.T) {
 		if got := b.proposed().Reason; got != want {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
-	}
-	items := must(jsonBatch{}.decodeSettles(`{"items":[{"op":"fail","lease":"x","reason":"a\ud83d"}]}`))
-	if items[0].fault != nil || items[0].reason != "a\ufffd" {
-		t.Errorf("%+v", items[0])
 	}
 }
 
@@ -217,7 +216,7 @@ func TestOlderBinaryClients(t *testing.T) {
 	for accept, kind := range map[string]byte{"": 4, ";traceparent=1": 5, ";traceparent=1;metadata=1": 7} {
 		s, _ := newDeliveryServer(t, "")
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", headerGroup, "g"), 201)
-		w := do(s, "POST", batchReceiveURL+"?max=1", "", "Accept", typeBinaryBatch+accept)
+		w := do(s, "POST", batchReceiveURL+"?max=1", "", "Accept", batch.BinaryType+accept)
 		if got := readBinaryItems(t, w); w.Body.Bytes()[1] != kind || got[0].Payload != "x" {
 			t.Errorf("%q: %x", accept, w.Body)
 		}

@@ -81,18 +81,6 @@ func TestInvalidBatchItems(t *testing.T) {
 			settledItem{lease: lease, op: "nack", leaseSeconds: 1}, settledItem{lease: lease, op: "renew", leaseSeconds: 1<<32 + 1}),
 			"reason", "delaySeconds", "delaySeconds", "leaseSeconds", "leaseSeconds")
 	})
-	for _, item := range []string{
-		"\x10\xff\xff\xff\xff\xff\xff\xff\xff\x7f", "\x10\x02\x01a\x00\x01a\x00", "\x10\x01\x01a\x01\xff", "\x20\x00", "\x20\x05g", "\x40",
-	} {
-		if got := must(binaryBatch{}.decodeSends(string(text([]byte{1, 1, 1}, item)), 100)); got[0].fault == nil {
-			t.Errorf("the send %x was accepted", item)
-		}
-	}
-	for _, item := range []string{"\x06\x04\x00", "\x02\x02\x05x", "\x01\x08", "\x01"} {
-		if got := must(binaryBatch{}.decodeSettles(string(text([]byte{1, 6, 1}, item)))); got[0].fault == nil {
-			t.Errorf("the settlement %x was accepted", item)
-		}
-	}
 }
 
 // TestEmptyValuesNeverWiden: an unset shell variable must not remove a restriction.

@@ -233,6 +233,28 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 	}
 }
 
+func TestSettingTableMatchesDocument(t *testing.T) {
+	schemas := loadContract().model.Components.Schemas
+	request, response := schemas.GetOrZero("SettingsPatch").Schema(), schemas.GetOrZero("Settings").Schema()
+	if request.Properties.Len() != len(settings) || response.Properties.Len() != len(settings)+1 { // effectiveRetentionSeconds
+		t.Errorf("the document has %d settings in requests and %d in responses, but the table has %d", request.Properties.Len(), response.Properties.Len(), len(settings))
+	}
+	for _, s := range settings {
+		property := request.Properties.GetOrZero(s.Name)
+		if property == nil || response.Properties.GetOrZero(s.Name) == nil {
+			t.Errorf("the schemas SettingsPatch and Settings must both have %s", s.Name)
+			continue
+		}
+		if required := slices.Contains(response.Required, s.Name); required != (s.Since == 0) {
+			t.Errorf("%s: required in responses is %v", s.Name, required)
+		}
+		schema := property.Schema()
+		if s.Max > 0 && (schema.Minimum == nil || schema.Maximum == nil || *schema.Minimum != float64(s.Min) || *schema.Maximum != float64(s.Max)) {
+			t.Errorf("%s must have the range %d to %d", s.Name, s.Min, s.Max)
+		}
+	}
+}
+
 func TestDocumentNamesEveryKind(t *testing.T) {
 	for kind := range kindsInCode(t) {
 		if !strings.Contains(openAPIDocument, "`"+kind+"`") {

@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"net/http"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // profilingPath is where Go's tools expect profiles.
@@ -26,7 +28,7 @@ func profile(c *call) *problem {
 		return badRequest("A request for a profile must not have a body")
 	}
 	for _, text := range c.r.URL.Query()["seconds"] {
-		if _, ok := parseNumber(text, 1, maxProfileSeconds); !ok {
+		if _, ok := input.ParseNumber(text, 1, maxProfileSeconds); !ok {
 			return badRequest("The query parameter seconds must be a whole number from 1 to %d", maxProfileSeconds)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // param is a query parameter. Two that share a name differ in what they take.
@@ -154,13 +156,13 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 	case paramWait:
 		return keepNumber(value, 0, maxWaitSeconds, &q.waitSeconds)
 	case paramMax:
-		return keepNumber(value, 1, maxBatchItems, &q.max)
+		return keepNumber(value, 1, batch.MaxItems, &q.max)
 	case paramLimit:
 		return keepNumber(value, 1, maxLimit, &q.limit)
 	case paramLease:
 		return keepNumber(value, 1, fsm.MaxLeaseTimeoutSeconds, &q.leaseSeconds)
 	case paramPerGroup:
-		return keepNumber(value, 1, maxBatchItems, &q.perGroup)
+		return keepNumber(value, 1, batch.MaxItems, &q.perGroup)
 	case paramHandle:
 		return keepBool(value, &q.handle)
 	case paramRepeatable:
@@ -168,8 +170,8 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 	case paramRestartRetention:
 		return keepBool(value, &q.restartRetention)
 	case paramReceiveKey:
-		if q.receiveKey = strings.Trim(value, " "); !validDedupString(q.receiveKey) {
-			return "must be 1 to " + strconv.Itoa(maxDedupStringBytes) + " printable ASCII characters"
+		if q.receiveKey = strings.Trim(value, " "); !input.ValidKey(q.receiveKey) {
+			return "must be 1 to " + strconv.Itoa(input.MaxKeyBytes) + " printable ASCII characters"
 		}
 	case paramConsistency:
 		if value != "stale" {
@@ -183,7 +185,7 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 		q.drain = value == "drain"
 	case paramUID:
 		// Empty would match any queue, which is what uid is there to prevent.
-		if value == "" || len(value) > maxUIDBytes || !printable(value) {
+		if value == "" || len(value) > maxUIDBytes || !input.Printable(value) {
 			return "must be the uid of a queue"
 		}
 		q.uid = value
@@ -194,7 +196,7 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 }
 
 func keepNumber(value string, least, most uint64, to *int) (fault string) {
-	n, ok := parseNumber(value, least, most)
+	n, ok := input.ParseNumber(value, least, most)
 	if !ok {
 		return fmt.Sprintf("must be a whole number from %d to %d", least, most)
 	}
@@ -290,7 +292,7 @@ func parseID(s string) (fsm.MessageID, bool) {
 	return fsm.MessageID{Queue: q, Message: m}, true
 }
 
-// parseIDPart reads a number as formatID writes it.
+// parseIDPart reads a number as [format.ID] writes it.
 func parseIDPart(s string) (uint64, bool) {
 	if s == "" || s[0] < '1' || s[0] > '9' {
 		return 0, false

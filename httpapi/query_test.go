@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"reflect"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -158,19 +157,6 @@ func TestStates(t *testing.T) {
 		state, ok := parseState(name)
 		if !ok || stateNames[state] != name {
 			t.Errorf("%s: %d", name, state)
-		}
-	}
-}
-
-func TestParseNumber(t *testing.T) {
-	for _, n := range []uint64{0, 1, 59, 60, 9_999_999_999} {
-		if got, ok := parseNumber(strconv.FormatUint(n, 10), 0, 9_999_999_999); !ok || got != n {
-			t.Errorf("%d: %d, %v", n, got, ok)
-		}
-	}
-	for _, s := range []string{"", "a", "1a", "10000000000000000", "00000000000000001", "/", ":"} {
-		if _, ok := parseNumber(s, 0, 1<<60); ok {
-			t.Errorf("%q was taken", s)
 		}
 	}
 }

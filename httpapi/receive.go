@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
@@ -123,7 +124,7 @@ func (c *call) deliver(r *fsm.Result) error {
 // client's clock may be another. 0 is never.
 func (c *call) setLeaseEnd(r *fsm.Result) {
 	if r.LeaseExpiresAtMs != 0 {
-		c.set(headerLeaseExpiresAt, formatTime(r.LeaseExpiresAtMs))
+		c.set(headerLeaseExpiresAt, format.Time(r.LeaseExpiresAtMs))
 		c.setLeaseRemaining(r, r.LeaseExpiresAtMs)
 	}
 }

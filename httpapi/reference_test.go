@@ -80,9 +80,9 @@ func TestErrorsPage(t *testing.T) {
 	}
 }
 
-// TestQueueSettingsPage compares the documented defaults with a new queue's, and tries both
+// TestSettingTableMatchesReferencePage compares the documented defaults with a new queue's, and tries both
 // ends of each range.
-func TestQueueSettingsPage(t *testing.T) {
+func TestSettingTableMatchesReferencePage(t *testing.T) {
 	s := newTestServer(t, newLocalBroker())
 	defaults := fields(t, do(s, "PUT", testQueue, ""))["settings"].(map[string]any)
 	bodies := map[string]string{

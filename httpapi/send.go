@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 func send(c *call) *problem {
@@ -17,17 +18,16 @@ func ackAndSend(c *call) *problem {
 
 // append proposes a command that stores the body.
 func (c *call) append(command *fsm.Command) *problem {
-	if p := checkMessageSize(c.payload, c.envelope, c.s.maxPayloadBytes); p != nil {
+	c.send.Payload, c.send.Trace = c.payload, c.sendersTrace()
+	if p := c.checkSize(&c.send); p != nil {
 		return p
 	}
-	c.noteIgnoredKey()
+	c.noteIgnoredKey(c.send.Keyed)
 	if c.query.handle && !c.needSealer() {
 		return problemNoState
 	}
 	command.Spool, command.Queue = c.spool, c.queue
-	command.DelaySeconds = c.delaySeconds
-	command.Keyed, command.Key = c.keyed, c.dedupKey
-	command.Payload, command.Envelope, command.Trace = c.payload, c.envelope, c.sendersTrace()
+	c.send.Fill(command)
 	result, p := c.do(command)
 	// The duplicate of an ack-and-send is a repeated settlement, not a known deduplication key.
 	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
@@ -49,13 +49,25 @@ func (c *call) append(command *fsm.Command) *problem {
 	return nil
 }
 
+// checkSize applies the payload limit, which includes the group and attributes.
+func (c *call) checkSize(s *input.Send) *problem {
+	switch limit := c.s.maxPayloadBytes; {
+	case int64(len(s.Payload)+s.Envelope.Len()) <= limit:
+		return nil
+	case s.Envelope.Len() > 0:
+		return problemTooLarge("payload, together with its attributes and group,", limit)
+	default:
+		return problemTooLarge("payload", limit)
+	}
+}
+
 // ignoredKeyInterval is the minimum time between two warnings about Idempotency-Key.
 const ignoredKeyInterval = time.Minute
 
 // noteIgnoredKey reports a send that seems to rely on Idempotency-Key. Honoring the header
 // could drop messages of existing programs, and rejecting it would break them.
-func (c *call) noteIgnoredKey() {
-	if c.keyed || c.r.Header["Idempotency-Key"] == nil {
+func (c *call) noteIgnoredKey(keyed bool) {
+	if keyed || c.r.Header["Idempotency-Key"] == nil {
 		return
 	}
 	c.s.metrics.ignoredKeys.Inc()

@@ -1,168 +1,148 @@
 package httpapi
 
 import (
-	"errors"
-	"strconv"
-	"strings"
+	"fmt"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 )
 
-// setting is one member of a settings object.
-type setting struct {
-	name        string
-	field       fsm.Field
-	least, most uint64
-	put         func(s *fsm.Settings, n uint64) // nil: it is no number
-}
-
-var settings = []setting{
-	{"leaseTimeoutSeconds", fsm.FieldLeaseTimeout, 0, fsm.MaxLeaseTimeoutSeconds, func(s *fsm.Settings, n uint64) { s.LeaseTimeoutSeconds = uint32(n) }},
-	{"maxRetries", fsm.FieldMaxRetries, 0, fsm.MaxMaxRetries, func(s *fsm.Settings, n uint64) { s.MaxRetries = uint32(n) }},
-	{"dedupWindowSeconds", fsm.FieldDedupWindow, 0, fsm.MaxDedupWindowSeconds, func(s *fsm.Settings, n uint64) { s.DedupWindowSeconds = uint32(n) }},
-	{"retentionSeconds", fsm.FieldRetention, fsm.MinRetentionSeconds, fsm.MaxRetentionSeconds, func(s *fsm.Settings, n uint64) { s.RetentionSeconds = uint32(n) }},
-	{"recvRateLimit", fsm.FieldRecvRateLimit, 0, 0, nil},
-	{"paused", fsm.FieldPaused, 0, 0, nil},
-	{"retryBackoff", fsm.FieldRetryBackoff, 0, 0, nil},
-	{"deadLetterQueue", fsm.FieldDeadLetterQueue, 0, 0, nil},
-	{"unlimitedRetries", fsm.FieldUnlimitedRetries, 0, 0, nil},
-	{"deadLetterExpired", fsm.FieldDeadLetterExpired, 0, 0, nil},
-}
-
-var settingNames = namesOf(settings, func(s *setting) string { return s.name })
-
-// parseSettings reads settings of a queue.
-func parseSettings(body string) (fsm.Patch, *problem) {
-	var patch fsm.Patch
-	p := readBody(body, settingNames, func(member int, value string) *problem {
-		s := &settings[member]
-		patch.Set |= s.field
-		switch s.field {
-		case fsm.FieldRecvRateLimit:
-			return readRate(value, &patch.To.RecvRateLimit)
-		case fsm.FieldPaused:
-			return readBool("setting paused", value, &patch.To.Paused)
-		case fsm.FieldRetryBackoff:
-			return readBackoff(value, &patch.To.RetryBackoff)
-		case fsm.FieldDeadLetterQueue:
-			if patch.To.DeadLetterQueue, _ = jsonscan.Text(value); value != "null" && !fsm.ValidName(patch.To.DeadLetterQueue) {
-				return problemDeadLetterQueue
-			}
-			return nil
-		case fsm.FieldUnlimitedRetries:
-			return readBool("setting unlimitedRetries", value, &patch.To.UnlimitedRetries)
-		case fsm.FieldDeadLetterExpired:
-			return readBool("setting deadLetterExpired", value, &patch.To.DeadLetterExpired)
-		}
-		n, ok := parseNumber(value, s.least, s.most)
-		if !ok {
-			return problemNumber("setting "+s.name, s.least, s.most)
-		}
-		s.put(&patch.To, n)
-		return nil
-	})
-	if p != nil {
-		return fsm.Patch{}, p
-	}
-	return patch, nil
-}
-
 var (
-	problemDeadLetterQueue   = badRequest("The setting deadLetterQueue must be the name of another queue in the spool, or null for none")
-	problemNoDeadLetterQueue = badRequest("The setting deadLetterExpired requires a deadLetterQueue")
+	settings     = slices.Collect(fsm.AllFields.Settings())
+	settingNames = namesOf(settings, func(s *fsm.Setting) string { return s.Name })
 )
+
+// namesOf returns the names in a table of fields.
+func namesOf[T any](table []T, name func(*T) string) []string {
+	names := make([]string, len(table))
+	for i := range table {
+		names[i] = name(&table[i])
+	}
+	return names
+}
+
+var errNoDeadLetterQueue = input.Errorf("The setting deadLetterExpired requires a deadLetterQueue")
+
+func queueSettingError(name string) error {
+	return input.Errorf("The setting %s must be the name of another queue in the spool, or null for none", name)
+}
+
+// ParseSettings parses the body of a request that creates a queue. The error states only what
+// is wrong, without the advice that a response adds.
+func ParseSettings(body string) (fsm.Patch, error) {
+	patch, err := parseSettings(body)
+	if err == nil && patch.To.DeadLetterExpired && patch.To.DeadLetterQueue == "" {
+		err = errNoDeadLetterQueue
+	}
+	return patch, err
+}
 
 // readSettings reads the settings for the request's queue.
 func (c *call) readSettings() (fsm.Patch, *problem) {
-	patch, p := parseSettings(c.payload)
-	if p == nil && patch.To.DeadLetterQueue == c.queue {
-		p = problemDeadLetterQueue
+	patch, err := parseSettings(c.payload)
+	if err == nil && patch.To.DeadLetterQueue == c.queue {
+		err = queueSettingError("deadLetterQueue")
 	}
-	return patch, p
+	return patch, problemOfInput(err)
 }
 
-// ParseSettings reads the body of a call that creates a queue. Its error is the fact
-// alone, for whoever did not send it.
-func ParseSettings(body string) (fsm.Patch, error) {
-	patch, p := parseSettings(body)
-	if p == nil && patch.To.DeadLetterExpired && patch.To.DeadLetterQueue == "" {
-		p = problemNoDeadLetterQueue
-	}
-	if p != nil {
-		return patch, errors.New(strings.TrimSuffix(p.message, correctRequest))
+func parseSettings(body string) (fsm.Patch, error) {
+	var patch fsm.Patch
+	err := input.Body(body, settingNames, func(field int, value string) error {
+		s := &settings[field]
+		patch.Set |= s.Field
+		switch to := s.Pointer(&patch.To).(type) {
+		case *uint32:
+			return input.Number("setting "+s.Name, value, s.Min, s.Max, to)
+		case *bool:
+			return input.Bool("setting "+s.Name, value, to)
+		case *string:
+			if *to, _ = jsonscan.Text(value); value != "null" && !fsm.ValidName(*to) {
+				return queueSettingError(s.Name)
+			}
+		case *fsm.RateLimit:
+			return parseRate(s.Name, value, to)
+		case *fsm.Backoff:
+			return parseBackoff(s.Name, value, to)
+		}
+		return nil
+	})
+	if err != nil {
+		return fsm.Patch{}, err
 	}
 	return patch, nil
 }
 
-var rateMembers = []string{"intervalMicros", "burst"}
+var rateFields = []string{"intervalMicros", "burst"}
 
-// readRate reads null or an object with both members.
-func readRate(value string, rate *fsm.RateLimit) *problem {
+// parseRate parses null or an object with both fields.
+func parseRate(name, value string, rate *fsm.RateLimit) error {
 	if value == "null" {
 		return nil
 	}
 	given := 0
-	p := readMembers("setting recvRateLimit", value, rateMembers, func(member int, value string) *problem {
+	err := input.Object("setting "+name, value, rateFields, func(field int, value string) error {
 		given++
-		to, most := &rate.IntervalMicros, uint64(fsm.MaxRecvIntervalMicros)
-		if rateMembers[member] == "burst" {
-			to, most = &rate.Burst, fsm.MaxRecvBurst
+		to := [...]*uint64{&rate.IntervalMicros, &rate.Burst}[field]
+		limit := [...]uint64{fsm.MaxRecvIntervalMicros, fsm.MaxRecvBurst}[field]
+		var ok bool
+		if *to, ok = input.ParseNumber(value, 0, limit); !ok {
+			return input.RangeError("field "+rateFields[field]+" of "+name, 1, limit)
 		}
-		n, ok := parseNumber(value, 0, most)
-		if !ok {
-			return problemNumber("field "+rateMembers[member]+" of recvRateLimit", 1, most)
-		}
-		*to = n
 		return nil
 	})
-	if p == nil && (given != 2 || (rate.IntervalMicros == 0) != (rate.Burst == 0)) {
-		return badRequest("The setting recvRateLimit must have both intervalMicros and burst, either both at least 1 or both 0 for no limit")
+	if err == nil && (given != 2 || (rate.IntervalMicros == 0) != (rate.Burst == 0)) {
+		return input.Errorf("The setting %s must have both intervalMicros and burst, either both at least 1 or both 0 for no limit", name)
 	}
-	return p
+	return err
 }
 
-var backoffMembers = []string{"initialSeconds", "maxSeconds"}
+var backoffFields = []string{"initialSeconds", "maxSeconds"}
 
-// readBackoff reads null or an object with both fields.
-func readBackoff(value string, b *fsm.Backoff) *problem {
+// parseBackoff parses null or an object with both fields.
+func parseBackoff(name, value string, b *fsm.Backoff) error {
 	if value == "null" {
 		return nil
 	}
-	p := readMembers("setting retryBackoff", value, backoffMembers, func(member int, value string) *problem {
-		to := [...]*uint32{&b.InitialSeconds, &b.MaxSeconds}[member]
-		return readNumber("field "+backoffMembers[member]+" of retryBackoff", value, 1, fsm.MaxDelaySeconds, to)
+	err := input.Object("setting "+name, value, backoffFields, func(field int, value string) error {
+		to := [...]*uint32{&b.InitialSeconds, &b.MaxSeconds}[field]
+		return input.Number("field "+backoffFields[field]+" of "+name, value, 1, fsm.MaxDelaySeconds, to)
 	})
-	if p == nil && (b.InitialSeconds == 0 || b.InitialSeconds > b.MaxSeconds) {
-		return badRequest("The setting retryBackoff must have both initialSeconds and maxSeconds, and initialSeconds must not exceed maxSeconds")
+	if err == nil && (b.InitialSeconds == 0 || b.InitialSeconds > b.MaxSeconds) {
+		return input.Errorf("The setting %s must have both initialSeconds and maxSeconds, and initialSeconds must not exceed maxSeconds", name)
 	}
-	return p
+	return err
 }
 
-func readNumber(what, value string, least, most uint64, to *uint32) *problem {
-	n, ok := parseNumber(value, least, most)
-	if !ok {
-		return problemNumber(what, least, most)
+// encodeSettings returns a queue's settings as a JSON object. It omits unused settings that came
+// after the first release.
+func encodeSettings(q *fsm.QueueInfo) []byte {
+	b := []byte{'{'}
+	for _, s := range settings {
+		unused := s.IsZero(&q.Settings)
+		if unused && s.Since > 0 {
+			continue
+		}
+		b = append(jsonscan.AppendText(b, s.Name), ':')
+		switch v := s.Value(&q.Settings).(type) {
+		case string:
+			b = jsonscan.AppendText(b, v)
+		case fsm.RateLimit:
+			if unused {
+				b = append(b, "null"...)
+			} else {
+				b = fmt.Appendf(b, `{"intervalMicros":%d,"burst":%d}`, v.IntervalMicros, v.Burst)
+			}
+		case fsm.Backoff:
+			b = fmt.Appendf(b, `{"initialSeconds":%d,"maxSeconds":%d}`, v.InitialSeconds, v.MaxSeconds)
+		default:
+			b = fmt.Append(b, v)
+		}
+		if b = append(b, ','); s.Field == fsm.FieldRetention {
+			b = fmt.Appendf(b, `"effectiveRetentionSeconds":%d,`, q.EffectiveRetentionSeconds)
+		}
 	}
-	*to = uint32(n)
-	return nil
-}
-
-func readBool(what, value string, to *bool) *problem {
-	if value != "true" && value != "false" {
-		return badRequest("The %s must be true or false", what)
-	}
-	*to = value == "true"
-	return nil
-}
-
-func problemNumber(what string, least, most uint64) *problem {
-	return badRequest("The %s must be a whole number from %d to %d", what, least, most)
-}
-
-func problemUnknownField(name string) *problem {
-	if len(name) > fsm.MaxNameBytes {
-		return badRequest("The body has an unknown field")
-	}
-	return badRequest("The body has the unknown field %s", strconv.QuoteToASCII(name))
+	return append(b[:len(b)-1], '}')
 }

@@ -127,26 +127,6 @@ func TestSettingsAsProposed(t *testing.T) {
 	}
 }
 
-// TestSettingsBounds: what this package takes, the machine takes.
-func TestSettingsBounds(t *testing.T) {
-	for _, s := range settings {
-		if s.put == nil {
-			continue
-		}
-		for _, n := range []uint64{s.least, s.most} {
-			patch := fsm.Patch{Set: s.field}
-			s.put(&patch.To, n)
-			if !patch.Valid() {
-				t.Errorf("%s %d is taken here and not by the machine", s.name, n)
-			}
-		}
-		patch := fsm.Patch{Set: s.field}
-		if s.put(&patch.To, s.most+1); patch.Valid() {
-			t.Errorf("%s %d is taken by the machine and not here", s.name, s.most+1)
-		}
-	}
-}
-
 func TestPatchOfNothing(t *testing.T) {
 	for _, body := range []string{"", "{}", " { } "} {
 		b := &fakeBroker{}

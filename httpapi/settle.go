@@ -17,7 +17,7 @@ func settle(c *call) *problem {
 	}
 	result, p := c.do(&fsm.Command{
 		Op: c.op.command, Spool: c.spool, Token: c.token, Reason: c.reason,
-		DelaySeconds: c.delaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
+		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention,
 	})

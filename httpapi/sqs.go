@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
@@ -201,7 +202,7 @@ func (c *call) receiveSQS(planned *sqs.PlannedReceive) *problem {
 }
 
 func (c *call) answerSQS() error {
-	return c.answerBody(http.StatusOK, c.sqs.Protocol.ContentType(), asString(c.sqs.Response.End(c.id)))
+	return c.answerBody(http.StatusOK, c.sqs.Protocol.ContentType(), input.AsString(c.sqs.Response.End(c.id)))
 }
 
 // refuseSQS writes a problem in the protocol of the request.
@@ -211,7 +212,7 @@ func (c *call) refuseSQS(p *problem) {
 		e = sqsErrorOf(p)
 	}
 	protocol := c.sqs.Protocol
-	_ = c.answerBody(e.Status, protocol.ContentType(), asString(e.Encode(protocol, c.w.Header(), c.id)))
+	_ = c.answerBody(e.Status, protocol.ContentType(), input.AsString(e.Encode(protocol, c.w.Header(), c.id)))
 }
 
 // problemOfSQS returns nil for nil.

@@ -11,6 +11,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
 // headerTraceparent is the W3C's, which propagators of OpenTelemetry write and read.
@@ -20,7 +22,7 @@ const headerTraceparent = "Traceparent"
 // malformed is none.
 func (c *call) sendersTrace() fsm.TraceContext {
 	if values := c.r.Header[headerTraceparent]; len(values) == 1 {
-		return fsm.ParseTraceContext(stripped(values[0]))
+		return fsm.ParseTraceContext(input.Trim(values[0]))
 	}
 	return fsm.TraceContext{}
 }
@@ -83,7 +85,7 @@ func (c *call) endSpan() {
 		c.span.SetAttributes(attribute.String("spoolraft.queue", c.queue))
 	}
 	if c.messageID.Message != 0 {
-		c.span.SetAttributes(attribute.String("spoolraft.message.id", formatID(c.messageID)))
+		c.span.SetAttributes(attribute.String("spoolraft.message.id", format.ID(c.messageID)))
 	}
 	c.describeMessaging()
 	if c.status >= http.StatusInternalServerError {
@@ -114,7 +116,7 @@ func (c *call) describeMessaging() {
 		c.span.SetAttributes(semconv.MessagingDestinationName(c.queue))
 	}
 	if c.messageID.Message != 0 {
-		c.span.SetAttributes(semconv.MessagingMessageID(formatID(c.messageID)))
+		c.span.SetAttributes(semconv.MessagingMessageID(format.ID(c.messageID)))
 	}
 	if c.items != 0 {
 		c.span.SetAttributes(semconv.MessagingBatchMessageCount(c.items))

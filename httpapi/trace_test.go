@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
 // tracedBroker keeps the traces that calls come with.
@@ -100,7 +101,7 @@ func TestSendersTraces(t *testing.T) {
 		c.h = append(slices.Clone(sent), "Traceparent", trace(3))
 		c.send(t, s, "", sentItem{payload: "own", trace: trace(4)}, sentItem{payload: "the call's"}, sentItem{payload: "malformed", trace: "4711"})
 		if c.name == "binary" {
-			c.accept = header{"Accept", typeBinaryBatch + "; traceparent=1"}
+			c.accept = header{"Accept", batch.BinaryType + "; traceparent=1"}
 		}
 		before := len(spans.Ended())
 		got := ""

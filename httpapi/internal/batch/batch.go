@@ -1,0 +1,134 @@
+// Package batch decodes the bodies of batch requests and encodes their responses, as JSON or in
+// the binary encoding. docs/reference/http-batches.md specifies both.
+//
+// These invariants hold:
+//
+//   - Both encodings accept the same options, within the same bounds.
+//   - A body that cannot be split into items fails as a whole. An invalid item carries its own
+//     error and does not affect the others.
+//   - Decoding allocates in proportion to the body, whatever counts and lengths the body claims.
+//   - Decoded items may share the body's memory.
+//
+// Errors are sentences for the client, as in package input.
+package batch
+
+import (
+	"encoding/json"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+)
+
+// MaxItems is the maximum number of items in a batch.
+const MaxItems = fsm.MaxReceiveCount
+
+// The media types of the encodings.
+const (
+	JSONType   = "application/json"
+	BinaryType = "application/vnd.spoolraft.batch"
+)
+
+// Encoding is one of the two encodings of a batch.
+type Encoding interface {
+	MediaType() string
+	DecodeSends(body string) ([]Send, error)
+	DecodeSettlements(body string) ([]Settlement, error)
+	EncodeResults(results []Result) []byte
+	EncodeDeliveries(deliveries []Delivery) []byte
+}
+
+// Send is one item of a send-batch. If Err is set, only Group has a meaning.
+type Send struct {
+	input.Send
+	Group string // also set for an invalid item, which holds back the rest of its group
+	Err   error
+}
+
+// Settlement is one item of a settle-batch. If Err is set, the other fields have no meaning.
+type Settlement struct {
+	Op           fsm.Op
+	Lease        string
+	DelaySeconds uint32
+	LeaseSeconds uint32 // 0 for the queue's lease timeout
+	Reason       string
+	HasDelay     bool
+	hasReason    bool
+	Err          error
+}
+
+// Result is the response to one item.
+type Result struct {
+	Status           int
+	ID               fsm.MessageID // of a stored message
+	Handle           string
+	LeaseExpiresAtMs int64    // of a renewed lease
+	Failure          *Failure // nil if the item succeeded
+}
+
+// Failure explains why an item failed, with the fields of an error response.
+type Failure struct {
+	Kind              string
+	Message           string
+	Details           any
+	RetryAfterSeconds int64
+}
+
+// Delivery is a received message with its sealed lease.
+type Delivery struct {
+	*fsm.Delivery
+	Lease string
+}
+
+// These are the names by which errors refer to an item's fields, in either encoding.
+const (
+	itemAttributes   = "field attributes of the item"
+	itemGroup        = "field group of the item"
+	itemDelay        = "field delaySeconds of the item"
+	itemDedupString  = "field dedupString of the item"
+	itemLeaseSeconds = "field leaseSeconds of the item"
+)
+
+var (
+	errItemCount = input.Errorf("The batch must have 1 to %d items", MaxItems)
+	errTwoKeys   = input.Errorf("The item has both dedupString and dedupHash, but only one is allowed")
+)
+
+// settleOps are the operations of a settlement. The index is the number in the binary encoding.
+var settleOps = [...]struct {
+	name string
+	op   fsm.Op
+}{
+	1: {"ack", fsm.OpAck},
+	2: {"nack", fsm.OpNack},
+	3: {"release", fsm.OpRelease},
+	4: {"fail", fsm.OpFail},
+	5: {"discard", fsm.OpDiscard},
+	6: {"renew", fsm.OpRenew},
+}
+
+// check rejects options that the item's operation does not accept.
+func (item *Settlement) check() error {
+	switch op := item.Op; {
+	case op == 0:
+		return input.Errorf("The field op of the item must be ack, nack, release, fail, discard or renew")
+	case item.HasDelay && op != fsm.OpRelease && op != fsm.OpNack:
+		return input.Errorf("The field delaySeconds of the item requires the operation release or nack")
+	case item.hasReason && op != fsm.OpNack && op != fsm.OpFail:
+		return input.Errorf("The field reason of the item requires the operation nack or fail")
+	case item.LeaseSeconds > 0 && op != fsm.OpRenew:
+		return input.Errorf("The field leaseSeconds of the item requires the operation renew")
+	}
+	return nil
+}
+
+// detailsJSON returns nil if the failure has no details.
+func (f *Failure) detailsJSON() []byte {
+	if f.Details == nil {
+		return nil
+	}
+	b, err := json.Marshal(f.Details)
+	if err != nil {
+		panic(err) // Details are maps of strings and numbers.
+	}
+	return b
+}

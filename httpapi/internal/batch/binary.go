@@ -1,0 +1,366 @@
+package batch
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+)
+
+// binaryEncoding is the encoding for programs: a version, what the items are, how
+// many, and each item after its length. docs/reference/http-batches.md specifies it.
+type binaryEncoding struct {
+	traced   bool // deliveries tell of their senders' traces, which earlier clients don't know
+	metadata bool // deliveries have all their metadata, which includes traces
+}
+
+func (binaryEncoding) MediaType() string { return BinaryType }
+
+const batchVersion = 1
+
+// What the items of a batch are.
+const (
+	kindSends       = 1
+	kindSettlements = 2
+	kindResults     = 3
+	kindDeliveries  = 4
+	kindTraced      = 5 // deliveries with the traceparents of their senders
+	kindOptions     = 6 // settlements with options
+	kindMetadata    = 7 // deliveries with metadata
+)
+
+// Parts of an item to send.
+const (
+	sendDelay = 1 << iota
+	sendKey
+	sendFingerprint
+	sendTrace
+	sendAttributes
+	sendGroup
+
+	allSendFlags = 1<<iota - 1
+)
+
+// Parts of a settlement with options.
+const (
+	settleDelay = 1 << iota
+	settleReason
+	settleLeaseSeconds
+
+	allSettleFlags = 1<<iota - 1
+)
+
+// Parts of a delivery with metadata.
+const (
+	deliveryTrace = 1 << iota
+	deliveryAttributes
+	deliveryGroup
+	deliveryReason
+	deliveryMovedFrom
+)
+
+// Parts of an answer.
+const (
+	resultID = 1 << iota
+	resultHandle
+	resultLeaseExpiresAt
+	resultFailure
+)
+
+// scanner reads a text front to back, without copying it. After the first
+// failure it is at its end and bad.
+type scanner struct {
+	text   string
+	failed bool
+}
+
+func (s *scanner) fail() { s.text, s.failed = "", true }
+
+func (s *scanner) byte() byte {
+	if s.text == "" {
+		s.fail()
+		return 0
+	}
+	c := s.text[0]
+	s.text = s.text[1:]
+	return c
+}
+
+// uvarint takes the shortest encoding only, so that equal batches have equal bytes.
+func (s *scanner) uvarint() (v uint64) {
+	for i := range min(len(s.text), binary.MaxVarintLen64) {
+		c := s.text[i]
+		v |= uint64(c&0x7f) << (7 * i)
+		if c < 0x80 {
+			if c == 0 && i > 0 || i == binary.MaxVarintLen64-1 && c > 1 {
+				break
+			}
+			s.text = s.text[i+1:]
+			return v
+		}
+	}
+	s.fail()
+	return 0
+}
+
+func (s *scanner) take(n uint64) string {
+	if n > uint64(len(s.text)) {
+		s.fail()
+		return ""
+	}
+	taken := s.text[:n]
+	s.text = s.text[n:]
+	return taken
+}
+
+func (s *scanner) sized() string { return s.take(s.uvarint()) }
+
+var (
+	errItemTruncated = input.Errorf("The item is shorter than its flags and lengths indicate")
+	errItemFlags     = input.Errorf("The item has a flag that this server does not support")
+)
+
+// scanItems gives every item of a batch to yield.
+func scanItems(body string, kind byte, start func(items int), yield func(i int, item scanner)) error {
+	s := scanner{text: body}
+	if version := s.byte(); !s.failed && version != batchVersion {
+		return input.Errorf("The batch has version %d, but this server supports only version %d", version, batchVersion)
+	}
+	if got := s.byte(); !s.failed && got != kind {
+		return input.Errorf("The batch has items of kind %d, but this request requires kind %d", got, kind)
+	}
+	n := s.uvarint()
+	if !s.failed && (n < 1 || n > MaxItems) {
+		return errItemCount
+	}
+	// An item has a length at least, so that a count is no more than the body bears.
+	if s.failed || n > uint64(len(s.text)) {
+		return errBatchTruncated
+	}
+	start(int(n))
+	for i := range int(n) {
+		item := s.sized()
+		if s.failed {
+			return errBatchTruncated
+		}
+		yield(i, scanner{text: item})
+	}
+	if s.text != "" {
+		return input.Errorf("The batch has data after its last item")
+	}
+	return nil
+}
+
+var errBatchTruncated = input.Errorf("The batch ends before its last item, or a number in it is malformed")
+
+func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
+	err = scanItems(body, kindSends, func(n int) { items = make([]Send, n) }, func(i int, s scanner) {
+		items[i].Err = items[i].readBinary(s)
+	})
+	return items, err
+}
+
+// readBinary returns the item's first problem, but reads on as far as the group.
+func (item *Send) readBinary(s scanner) (err error) {
+	flags := s.byte()
+	if flags&^allSendFlags != 0 {
+		err = errItemFlags
+	}
+	if flags&sendDelay != 0 {
+		err = cmp.Or(err, s.delay(&item.DelaySeconds))
+	}
+	if flags&sendKey != 0 {
+		if flags&sendFingerprint != 0 {
+			err = cmp.Or(err, errTwoKeys)
+		}
+		if key := s.sized(); !s.failed {
+			err = cmp.Or(err, item.SetDedupString(itemDedupString, key))
+		}
+	}
+	if flags&sendFingerprint != 0 {
+		item.Keyed = true
+		copy(item.Key[:], s.take(uint64(len(item.Key))))
+	}
+	if flags&sendTrace != 0 {
+		item.Trace = fsm.ParseTraceContext(s.sized())
+	}
+	var attributes map[string]string
+	if flags&sendAttributes != 0 {
+		attributes = make(map[string]string)
+		for n := s.uvarint(); n > 0 && !s.failed; n-- {
+			if name, value := s.sized(), s.sized(); err == nil && !s.failed {
+				err = input.AddAttribute(itemAttributes, attributes, name, value)
+			}
+		}
+	}
+	if flags&sendGroup != 0 {
+		if item.Group = s.sized(); !s.failed {
+			err = cmp.Or(err, input.CheckGroup(itemGroup, item.Group))
+		}
+	}
+	if s.failed || err != nil {
+		return cmp.Or(err, errItemTruncated)
+	}
+	item.Payload = s.text
+	return item.SetEnvelope(itemAttributes, item.Group, attributes)
+}
+
+func (s *scanner) delay(to *uint32) error {
+	n := s.uvarint()
+	if n > fsm.MaxDelaySeconds {
+		return input.RangeError(itemDelay, 0, fsm.MaxDelaySeconds)
+	}
+	*to = uint32(n)
+	return nil
+}
+
+func (binaryEncoding) DecodeSettlements(body string) (items []Settlement, err error) {
+	kind := byte(kindSettlements)
+	if len(body) > 1 && body[1] == kindOptions {
+		kind = kindOptions
+	}
+	err = scanItems(body, kind, func(n int) { items = make([]Settlement, n) }, func(i int, s scanner) {
+		items[i].Err = items[i].readBinary(s, kind)
+	})
+	return items, err
+}
+
+func (item *Settlement) readBinary(s scanner, kind byte) error {
+	if number := s.byte(); int(number) < len(settleOps) {
+		item.Op = settleOps[number].op
+	}
+	var flags byte
+	if kind == kindOptions {
+		flags = s.byte()
+	} else if item.Op == fsm.OpRelease {
+		flags = settleDelay
+	}
+	if flags&^allSettleFlags != 0 {
+		return errItemFlags
+	}
+	if item.HasDelay = flags&settleDelay != 0; item.HasDelay {
+		if err := s.delay(&item.DelaySeconds); err != nil {
+			return err
+		}
+	}
+	if item.hasReason = flags&settleReason != 0; item.hasReason {
+		item.Reason = fsm.CleanReason(s.sized())
+	}
+	if flags&settleLeaseSeconds != 0 {
+		n := s.uvarint()
+		if !s.failed && (n < 1 || n > fsm.MaxLeaseTimeoutSeconds) {
+			return input.RangeError(itemLeaseSeconds, 1, fsm.MaxLeaseTimeoutSeconds)
+		}
+		item.LeaseSeconds = uint32(n)
+	}
+	if s.failed {
+		return errItemTruncated
+	}
+	item.Lease = s.text
+	return item.check()
+}
+
+func appendBatchHead(b []byte, kind byte, items int) []byte {
+	return binary.AppendUvarint(append(b, batchVersion, kind), uint64(items))
+}
+
+func appendBatchText(b []byte, text string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
+}
+
+func (binaryEncoding) EncodeResults(results []Result) []byte {
+	b := appendBatchHead(make([]byte, 0, 16+16*len(results)), kindResults, len(results))
+	var item []byte
+	for i := range results {
+		item = results[i].appendBinary(item[:0])
+		b = append(binary.AppendUvarint(b, uint64(len(item))), item...)
+	}
+	return b
+}
+
+func (r *Result) appendBinary(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(r.Status))
+	at := len(b)
+	b = append(b, 0)
+	if r.ID.Message != 0 {
+		b[at] |= resultID
+		b = binary.AppendUvarint(b, r.ID.Queue)
+		b = binary.AppendUvarint(b, r.ID.Message)
+	}
+	if r.Handle != "" {
+		b[at] |= resultHandle
+		b = appendBatchText(b, r.Handle)
+	}
+	if r.LeaseExpiresAtMs != 0 {
+		b[at] |= resultLeaseExpiresAt
+		b = binary.AppendUvarint(b, uint64(r.LeaseExpiresAtMs))
+	}
+	if f := r.Failure; f != nil {
+		b[at] |= resultFailure
+		b = binary.AppendUvarint(b, uint64(f.RetryAfterSeconds))
+		b = appendBatchText(b, f.Kind)
+		b = appendBatchText(b, f.Message)
+		b = append(b, f.detailsJSON()...)
+	}
+	return b
+}
+
+func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
+	size, kind := 16, byte(kindDeliveries)
+	if e.metadata {
+		kind = kindMetadata
+	} else if e.traced {
+		kind = kindTraced
+	}
+	for i := range deliveries {
+		size += 96 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
+	}
+	b := appendBatchHead(make([]byte, 0, size), kind, len(deliveries))
+	var head []byte
+	for i := range deliveries {
+		d := &deliveries[i]
+		head = binary.AppendUvarint(head[:0], d.ID.Queue)
+		head = binary.AppendUvarint(head, d.ID.Message)
+		head = binary.AppendUvarint(head, uint64(d.Retries))
+		head = binary.AppendUvarint(head, uint64(d.LeaseExpiresAtMs))
+		head = appendBatchText(head, d.Lease)
+		switch kind {
+		case kindMetadata:
+			head = d.appendMetadata(head)
+		case kindTraced:
+			head = appendBatchText(head, d.Trace.String())
+		}
+		b = binary.AppendUvarint(b, uint64(len(head)+len(d.Payload)))
+		b = append(append(b, head...), d.Payload...)
+	}
+	return b
+}
+
+func (d *Delivery) appendMetadata(b []byte) []byte {
+	b = append(binary.AppendUvarint(b, uint64(d.CreatedAtMs)), 0)
+	at := len(b) - 1
+	optional := func(flag byte, text string) {
+		if text != "" {
+			b[at] |= flag
+			b = appendBatchText(b, text)
+		}
+	}
+	optional(deliveryTrace, d.Trace.String())
+	if attributes := d.Envelope.Attributes(); attributes != nil {
+		b[at] |= deliveryAttributes
+		b = binary.AppendUvarint(b, uint64(len(attributes)))
+		for _, name := range slices.Sorted(maps.Keys(attributes)) {
+			b = appendBatchText(appendBatchText(b, name), attributes[name])
+		}
+	}
+	optional(deliveryGroup, d.Envelope.Group())
+	optional(deliveryReason, d.Reason)
+	if d.Origin != nil {
+		optional(deliveryMovedFrom, input.AsString(format.OriginJSON(d.Origin)))
+	}
+	return b
+}

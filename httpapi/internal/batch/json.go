@@ -1,0 +1,304 @@
+package batch
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+)
+
+// jsonEncoding is the encoding for people and scripts: {"items": [...]}.
+type jsonEncoding struct{}
+
+func (jsonEncoding) MediaType() string { return JSONType }
+
+var payloadEncoding = base64.StdEncoding.Strict()
+
+// jsonItems returns the elements of items as they are written.
+func jsonItems(body string) ([]string, error) {
+	body = input.TrimByteOrderMark(body)
+	if err := input.CheckJSON(body); err != nil {
+		return nil, err
+	}
+	s := jsonscan.New(body)
+	if !s.Open('{') {
+		return nil, input.Errorf("The body must be a JSON object with the field items")
+	}
+	var items []string
+	given := false
+	for s.More() {
+		name, _ := jsonscan.Text(s.Value())
+		if name != "items" {
+			return nil, input.UnknownField(name)
+		}
+		if given {
+			return nil, input.Errorf("The field items is given more than once")
+		}
+		given = true
+		if !s.Open('[') {
+			return nil, input.Errorf("The field items must be an array")
+		}
+		for s.More() {
+			if len(items) == MaxItems {
+				return nil, errItemCount
+			}
+			items = append(items, s.Value())
+		}
+	}
+	if len(items) == 0 {
+		return nil, errItemCount
+	}
+	return items, nil
+}
+
+func (jsonEncoding) DecodeSends(body string) ([]Send, error) {
+	texts, err := jsonItems(body)
+	if err != nil {
+		return nil, err
+	}
+	items := make([]Send, len(texts))
+	for i, text := range texts {
+		if err := items[i].readJSON(text); err != nil {
+			items[i] = Send{Group: groupOfJSON(text), Err: err}
+		}
+	}
+	return items, nil
+}
+
+// CheckSend returns the error of one send item in JSON, which may be malformed.
+func CheckSend(item []byte) error {
+	if !json.Valid(item) {
+		return errors.New("the item is not valid JSON")
+	}
+	return new(Send).readJSON(input.AsString(item))
+}
+
+// groupOfJSON returns the group of an item that is invalid, or "" if it names none.
+func groupOfJSON(item string) string {
+	s := jsonscan.New(item)
+	for isObject := s.Open('{'); isObject && s.More(); {
+		name, _ := jsonscan.Text(s.Value())
+		if value := s.Value(); name == "group" {
+			group, _ := jsonscan.Text(value)
+			return group
+		}
+	}
+	return ""
+}
+
+var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group"}
+
+func (item *Send) readJSON(text string) error {
+	payloads := 0
+	var attributes map[string]string
+	err := input.Object("item", text, sendFields, func(field int, value string) error {
+		var ok bool
+		switch name := sendFields[field]; name {
+		case "payload":
+			payloads++
+			if item.Payload, ok = jsonscan.Text(value); !ok {
+				return input.Errorf("The field payload of the item must be a string of valid Unicode; use payloadBase64 for binary data")
+			}
+		case "payloadBase64":
+			payloads++
+			if item.Payload, ok = jsonBase64(value); !ok {
+				return input.Errorf("The field payloadBase64 of the item must be a string in base64, padded and on one line")
+			}
+		case "delaySeconds":
+			return input.Number(itemDelay, value, 0, fsm.MaxDelaySeconds, &item.DelaySeconds)
+		case "attributes":
+			var err error
+			attributes, err = input.Attributes(itemAttributes, value)
+			return err
+		case "group":
+			item.Group, _ = jsonscan.Text(value)
+			return input.CheckGroup(itemGroup, item.Group)
+		case "traceparent":
+			text, _ := jsonscan.Text(value) // what is malformed is none
+			item.Trace = fsm.ParseTraceContext(text)
+		default:
+			if item.Keyed {
+				return errTwoKeys
+			}
+			key, ok := jsonscan.Text(value)
+			if !ok {
+				return input.Errorf("The field %s of the item must be a string", name)
+			}
+			if name == "dedupHash" {
+				return item.SetDedupHash("field dedupHash of the item", key)
+			}
+			return item.SetDedupString(itemDedupString, key)
+		}
+		return nil
+	})
+	if err == nil && payloads != 1 {
+		err = input.Errorf("An item must have exactly one of payload and payloadBase64")
+	}
+	if err == nil {
+		err = item.SetEnvelope(itemAttributes, item.Group, attributes)
+	}
+	return err
+}
+
+func jsonBase64(value string) (string, bool) {
+	text, ok := jsonscan.Text(value)
+	if !ok {
+		return "", false
+	}
+	payload := make([]byte, payloadEncoding.DecodedLen(len(text)))
+	n, err := payloadEncoding.Decode(payload, []byte(text))
+	// The decoder skips line breaks, of which nobody can tell whether they belong.
+	if err != nil || payloadEncoding.EncodedLen(n) != len(text) {
+		return "", false
+	}
+	return input.AsString(payload[:n]), true
+}
+
+func (jsonEncoding) DecodeSettlements(body string) ([]Settlement, error) {
+	texts, err := jsonItems(body)
+	if err != nil {
+		return nil, err
+	}
+	items := make([]Settlement, len(texts))
+	for i, text := range texts {
+		items[i].Err = items[i].readJSON(text)
+	}
+	return items, nil
+}
+
+var settleFields = []string{"lease", "op", "delaySeconds", "reason", "leaseSeconds"}
+
+func (item *Settlement) readJSON(text string) error {
+	err := input.Object("item", text, settleFields, func(field int, value string) error {
+		switch settleFields[field] {
+		case "lease":
+			item.Lease, _ = jsonscan.Text(value) // what is no string is no lease
+		case "op":
+			name, _ := jsonscan.Text(value)
+			for _, o := range settleOps {
+				if o.op != 0 && o.name == name {
+					item.Op = o.op
+				}
+			}
+		case "reason":
+			var reason string // encoding/json repairs malformed text
+			if value[0] != '"' || json.Unmarshal([]byte(value), &reason) != nil {
+				return input.Errorf("The field reason of the item must be a string")
+			}
+			item.hasReason, item.Reason = true, fsm.CleanReason(reason)
+		case "leaseSeconds":
+			return input.Number(itemLeaseSeconds, value, 1, fsm.MaxLeaseTimeoutSeconds, &item.LeaseSeconds)
+		default:
+			item.HasDelay = true
+			return input.Number(itemDelay, value, 0, fsm.MaxDelaySeconds, &item.DelaySeconds)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return item.check()
+}
+
+func (jsonEncoding) EncodeResults(results []Result) []byte {
+	b := make([]byte, 0, 64+64*len(results))
+	b = append(b, `{"items":[`...)
+	for i := range results {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = results[i].appendJSON(b)
+	}
+	return append(b, "]}\n"...)
+}
+
+func (r *Result) appendJSON(b []byte) []byte {
+	b = append(b, `{"status":`...)
+	b = strconv.AppendInt(b, int64(r.Status), 10)
+	if r.ID.Message != 0 {
+		b = append(b, `,"id":"`...)
+		b = append(format.AppendID(b, r.ID), '"')
+	}
+	if r.Handle != "" {
+		b = append(append(append(b, `,"handle":"`...), r.Handle...), '"')
+	}
+	if r.LeaseExpiresAtMs != 0 {
+		b = append(format.AppendTime(append(b, `,"leaseExpiresAt":"`...), r.LeaseExpiresAtMs), '"')
+	}
+	if f := r.Failure; f != nil {
+		b = f.appendJSON(b)
+	}
+	return append(b, '}')
+}
+
+func (f *Failure) appendJSON(b []byte) []byte {
+	if f.Kind != "" {
+		b = append(append(append(b, `,"kind":"`...), f.Kind...), '"')
+	}
+	b = jsonscan.AppendText(append(b, `,"message":`...), f.Message)
+	if f.Details != nil {
+		b = append(append(b, `,"details":`...), f.detailsJSON()...)
+	}
+	if f.RetryAfterSeconds > 0 {
+		b = append(b, `,"retryAfterSeconds":`...)
+		b = strconv.AppendInt(b, f.RetryAfterSeconds, 10)
+	}
+	return b
+}
+
+func (jsonEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
+	size := 64
+	for i := range deliveries {
+		size += 232 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
+	}
+	b := append(make([]byte, 0, size), `{"items":[`...)
+	for i := range deliveries {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = deliveries[i].appendJSON(b)
+	}
+	return append(b, "]}\n"...)
+}
+
+func (d *Delivery) appendJSON(b []byte) []byte {
+	b = append(b, `{"id":"`...)
+	b = format.AppendID(b, d.ID)
+	b = append(append(append(b, `","lease":"`...), d.Lease...), '"')
+	if d.LeaseExpiresAtMs != 0 {
+		b = append(format.AppendTime(append(b, `,"leaseExpiresAt":"`...), d.LeaseExpiresAtMs), '"')
+	}
+	b = append(b, `,"retries":`...)
+	b = strconv.AppendUint(b, uint64(d.Retries), 10)
+	if d.CreatedAtMs != 0 {
+		b = append(format.AppendTime(append(b, `,"createdAt":"`...), d.CreatedAtMs), '"')
+	}
+	if attributes := d.Envelope.Attributes(); attributes != nil {
+		b = format.AppendAttributes(append(b, `,"attributes":`...), attributes)
+	}
+	if group := d.Envelope.Group(); group != "" {
+		b = jsonscan.AppendText(append(b, `,"group":`...), group)
+	}
+	if d.Reason != "" {
+		b = jsonscan.AppendText(append(b, `,"reason":`...), d.Reason)
+	}
+	if d.Origin != nil {
+		b = append(append(b, `,"movedFrom":`...), format.OriginJSON(d.Origin)...)
+	}
+	if d.Trace != (fsm.TraceContext{}) {
+		b = append(append(append(b, `,"traceparent":"`...), d.Trace.String()...), '"')
+	}
+	if utf8.ValidString(d.Payload) {
+		b = jsonscan.AppendText(append(b, `,"payload":`...), d.Payload)
+	} else {
+		b = append(b, `,"payloadBase64":"`...)
+		b = append(payloadEncoding.AppendEncode(b, []byte(d.Payload)), '"')
+	}
+	return append(b, '}')
+}

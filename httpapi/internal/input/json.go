@@ -1,0 +1,78 @@
+package input
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+)
+
+// TrimByteOrderMark removes the UTF-8 byte-order mark with which some editors begin a file.
+func TrimByteOrderMark(body string) string { return strings.TrimPrefix(body, "\ufeff") }
+
+// CheckJSON returns an error if body is not valid JSON.
+func CheckJSON(body string) error {
+	if json.Valid(unsafe.Slice(unsafe.StringData(body), len(body))) {
+		return nil
+	}
+	return NotJSON(body)
+}
+
+// NotJSON is the error for a body that is not valid JSON. It points out UTF-16, which editors
+// do not show.
+func NotJSON(body string) error {
+	if strings.HasPrefix(body, "\xff\xfe") || strings.HasPrefix(body, "\xfe\xff") {
+		return Errorf("The body begins with a UTF-16 byte-order mark, but JSON must be encoded as UTF-8")
+	}
+	return Errorf("The body is not valid JSON")
+}
+
+// Body is [Object] for a request body, which may be malformed. An empty body has no fields.
+func Body(body string, names []string, read func(field int, value string) error) error {
+	body = TrimByteOrderMark(body)
+	if body == "" || strings.TrimSpace(body) == "null" { // Generated clients send null for an omitted body.
+		return nil
+	}
+	if err := CheckJSON(body); err != nil {
+		return err
+	}
+	return Object("body", body, names, read)
+}
+
+// Object calls read for each field of a JSON object, with the field's index in names and its raw
+// value. It rejects unknown and repeated fields. The text must be valid JSON, and there may be at
+// most 64 names.
+func Object(what, text string, names []string, read func(field int, value string) error) error {
+	s := jsonscan.New(text)
+	if !s.Open('{') {
+		return Errorf("The %s must be a JSON object", what)
+	}
+	var seen uint64 // one bit for each name
+	for s.More() {
+		name, _ := jsonscan.Text(s.Value())
+		field := slices.Index(names, name)
+		if field < 0 {
+			return UnknownField(name)
+		}
+		if seen&(1<<field) != 0 {
+			return Errorf("The field %s of the %s is given more than once", name, what)
+		}
+		seen |= 1 << field
+		if err := read(field, s.Value()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// UnknownField is the error for a field that the request does not accept.
+func UnknownField(name string) error {
+	if len(name) > fsm.MaxNameBytes {
+		return Errorf("The body has an unknown field")
+	}
+	return Errorf("The body has the unknown field %s", strconv.QuoteToASCII(name))
+}

@@ -1,0 +1,112 @@
+package input
+
+import (
+	"encoding/hex"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+)
+
+// MaxKeyBytes is the length limit of a deduplication key or a receive key.
+const MaxKeyBytes = 256
+
+// Send is a message to store, with its options. The headers of a single send and both encodings
+// of a batch item fill it in, so that all accept the same values.
+type Send struct {
+	Payload      string
+	DelaySeconds uint32
+	Keyed        bool
+	Key          fsm.Fingerprint // the deduplication key, if Keyed
+	Trace        fsm.TraceContext
+	Envelope     fsm.Envelope // the group and attributes
+}
+
+// Fill copies the message and its options into a command.
+func (s *Send) Fill(c *fsm.Command) {
+	c.Payload, c.DelaySeconds, c.Keyed, c.Key, c.Trace, c.Envelope = s.Payload, s.DelaySeconds, s.Keyed, s.Key, s.Trace, s.Envelope
+}
+
+// SetDedupString sets the deduplication key from its text.
+func (s *Send) SetDedupString(what, text string) error {
+	if text = Trim(text); !ValidKey(text) {
+		return Errorf("The %s must be 1 to %d printable ASCII characters", what, MaxKeyBytes)
+	}
+	s.Keyed, s.Key = true, fsm.FingerprintOf(text)
+	return nil
+}
+
+// SetDedupHash sets the deduplication key from its fingerprint in hexadecimal.
+func (s *Send) SetDedupHash(what, digits string) error {
+	if len(digits) == hex.EncodedLen(len(s.Key)) {
+		if _, err := hex.Decode(s.Key[:], []byte(digits)); err == nil {
+			s.Keyed = true
+			return nil
+		}
+	}
+	return Errorf("The %s must be 32 hexadecimal digits", what)
+}
+
+// SetEnvelope sets the group, which must be valid or empty, and the attributes, which errors
+// refer to as what.
+func (s *Send) SetEnvelope(what, group string, attributes map[string]string) (err error) {
+	if s.Envelope, err = fsm.NewEnvelope(group, attributes); err != nil {
+		return Errorf("The %s is invalid: %v", what, err)
+	}
+	return nil
+}
+
+// ValidKey reports whether s can be a deduplication key or a receive key.
+func ValidKey(s string) bool {
+	for i := range len(s) {
+		if s[i] < ' ' || s[i] > '~' {
+			return false
+		}
+	}
+	return s != "" && len(s) <= MaxKeyBytes
+}
+
+// CheckGroup returns an error if group is not a valid group name.
+func CheckGroup(what, group string) error {
+	if !fsm.ValidGroup(group) {
+		return Errorf("The %s must be 1 to %d printable ASCII characters without spaces", what, fsm.MaxGroupBytes)
+	}
+	return nil
+}
+
+// Attributes parses a JSON value as attributes. The value must be valid JSON.
+func Attributes(what, value string) (map[string]string, error) {
+	s := jsonscan.New(value)
+	if !s.Open('{') {
+		return nil, AttributesError(what)
+	}
+	attributes := make(map[string]string)
+	for s.More() {
+		name, nameOK := jsonscan.Text(s.Value())
+		value, valueOK := jsonscan.Text(s.Value())
+		if !nameOK || !valueOK {
+			return nil, AttributesError(what)
+		}
+		if err := AddAttribute(what, attributes, name, value); err != nil {
+			return nil, err
+		}
+	}
+	return attributes, nil
+}
+
+// AttributesError is the error for attributes that are not a JSON object of strings.
+func AttributesError(what string) error {
+	return Errorf("The %s must be a JSON object whose values are strings of valid Unicode", what)
+}
+
+// AddAttribute adds one attribute. It checks the count each time, so that a large body cannot
+// fill the map.
+func AddAttribute(what string, attributes map[string]string, name, value string) error {
+	if _, repeated := attributes[name]; repeated {
+		return Errorf("The %s has the same attribute name more than once", what)
+	}
+	if len(attributes) == fsm.MaxAttributes {
+		return Errorf("The %s has more than %d attributes", what, fsm.MaxAttributes)
+	}
+	attributes[name] = value
+	return nil
+}

@@ -46,8 +46,8 @@ func (s *Server) logAccess(c *call, d time.Duration) {
 	if c.problem != nil && c.problem.kind != "" {
 		attrs = append(attrs, slog.String("kind", c.problem.kind))
 	}
-	if c.key != nil && c.key.label != "" {
-		attrs = append(attrs, slog.String("key", c.key.label))
+	if c.key != nil && c.key.Label != "" {
+		attrs = append(attrs, slog.String("key", c.key.Label))
 	}
 	if c.messageID.Message != 0 {
 		attrs = append(attrs, slog.String("messageId", format.ID(c.messageID)))

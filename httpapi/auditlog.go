@@ -43,10 +43,8 @@ func (s *Server) logAudit(c *call) {
 			attrs = append(attrs, slog.String(what, name))
 		}
 	}
-	about("key", c.key.label)
-	if c.key.managed != nil {
-		about("keyId", c.key.managed.id)
-	}
+	about("key", c.key.Label)
+	about("keyId", c.key.ID())
 	about("spool", c.spool)
 	about("queue", c.queue)
 	about("member", c.node)

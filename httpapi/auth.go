@@ -1,16 +1,16 @@
 package httpapi
 
 import (
-	"crypto/sha256"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/channel/host"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 )
 
 // anyKey stands for every key where the server takes any.
-var anyKey = &key{scopes: AllScopes}
+var anyKey = &apikey.Key{Scopes: AllScopes}
 
 // authorize checks the call's key and scope.
 func (c *call) authorize(need Scope) *problem {
@@ -21,7 +21,7 @@ func (c *call) authorize(need Scope) *problem {
 	if !ok {
 		return problemUnauthorized
 	}
-	k, p := c.s.findKey(text)
+	k, p := c.s.findKey(apikey.DigestOf(text))
 	if p != nil {
 		return p
 	}
@@ -29,15 +29,13 @@ func (c *call) authorize(need Scope) *problem {
 }
 
 // permit records the call's key, and checks that it has the scopes.
-func (c *call) permit(k *key, need Scope) *problem {
+func (c *call) permit(k *apikey.Key, need Scope) *problem {
 	c.key = k
-	if k.managed != nil {
-		c.s.managed.used(k.managed, c.start)
-	}
-	if k.blocked {
+	c.s.keys.RecordUse(k, c.start)
+	if k.Blocked {
 		return problemBlocked
 	}
-	if missing := need &^ k.scopes; missing != 0 && k.scopes&c.op.orScope == 0 {
+	if missing := need &^ k.Scopes; missing != 0 && k.Scopes&c.op.orScope == 0 {
 		return problemScope(missing)
 	}
 	return nil
@@ -66,42 +64,13 @@ func (c *call) authorizeAgain() *problem {
 	return c.authorizeSpool()
 }
 
-// findKey returns what is known of a key. Where the file and the cluster both have it,
-// it may do what both allow.
-func (s *Server) findKey(text string) (*key, *problem) {
-	return s.findDigest(sha256.Sum256([]byte(text)))
-}
-
-func (s *Server) findDigest(digest keyDigest) (*key, *problem) {
+// findKey returns the permissions of an API key.
+func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
 	if s.anyKey {
 		return anyKey, nil
 	}
-	k := (*s.keys.now.Load())[digest]
-	if k == nil {
-		return s.managed.find(digest)
-	}
-	if kept := s.managed.all()[digest]; kept != nil {
-		if k = k.within(kept); !k.good() {
-			return nil, problemUnauthorized
-		}
-	}
-	return k, nil
-}
-
-// good reports whether there is a key that may do anything.
-func (k *key) good() bool { return k != nil && k.scopes != 0 && (k.spools == nil || len(k.spools) > 0) }
-
-// within returns what is left of a key of the file by what the cluster keeps of it.
-func (k *key) within(kept *key) *key {
-	both := *k
-	both.scopes &= kept.scopes
-	both.managed = kept.managed
-	if both.spools == nil {
-		both.spools = kept.spools
-	} else if kept.spools != nil {
-		both.spools = slices.DeleteFunc(slices.Clone(k.spools), func(s string) bool { return !slices.Contains(kept.spools, s) })
-	}
-	return &both
+	k, err := s.keys.Find(digest)
+	return k, problemOfKeys(err)
 }
 
 // authorizeSpool checks that the key may use the spool of the path. What concerns
@@ -109,7 +78,7 @@ func (k *key) within(kept *key) *key {
 // bound whoever has a key for it.
 func (c *call) authorizeSpool() *problem {
 	caps := c.op.spools && c.op.method != http.MethodGet
-	if c.key.spools == nil || (slices.Contains(c.key.spools, c.spool) && !caps) {
+	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !caps) {
 		return nil
 	}
 	return problemForeignSpool

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
@@ -37,7 +38,7 @@ type call struct {
 	rest  func()     // what remains of a call that is parked
 	sqs   *sqs.Call  // nil: the request is not for the SQS API
 
-	key      *key // that the call was made with, nil: none that is known
+	key      *apikey.Key // that the call was made with, nil: none that is known
 	spool    string
 	queue    string // from the path, or the target of an ack-and-send
 	node     string // of the cluster

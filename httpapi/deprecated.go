@@ -7,12 +7,11 @@ import (
 )
 
 // NewKeys returns the API keys in the file at path. If the file cannot be read, it logs the
-// error and returns a set that accepts no key until [Keys.Reload] succeeds.
+// error and returns a set that accepts no key until its Reload method succeeds.
 //
 // Deprecated: Use [ParseKeys], which returns the error.
 func NewKeys(path string) *Keys {
 	keys := new(Keys)
-	keys.now.Store(&keySet{})
 	text, err := os.ReadFile(path)
 	if err == nil {
 		_, err = keys.Reload(bytes.NewReader(text), true)

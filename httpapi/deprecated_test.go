@@ -1,21 +1,26 @@
 package httpapi
 
 import (
-	"crypto/sha256"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 )
 
 func TestNewKeys(t *testing.T) {
-	path, digest := filepath.Join(t.TempDir(), "keys"), sha256.Sum256([]byte("secret"))
-	if NewKeys(path).has(digest) {
+	path := filepath.Join(t.TempDir(), "keys")
+	accepted := func() bool {
+		_, err := apikey.NewStore(&fakeBroker{}, NewKeys(path), nil).Find(apikey.DigestOf("secret"))
+		return err == nil
+	}
+	if accepted() {
 		t.Error("a missing file accepts a key")
 	}
 	if err := os.WriteFile(path, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if !NewKeys(path).has(digest) {
+	if !accepted() {
 		t.Error("the key in the file is not accepted")
 	}
 }

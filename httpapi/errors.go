@@ -9,8 +9,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
-	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
@@ -195,13 +195,22 @@ func problemKeyLimit(most uint64) *problem {
 		message: fmt.Sprintf("The cluster has reached its limit of %d API keys, so this one was not created. Revoke one that is no longer used.", most)}
 }
 
-func keyTermError(name string) error {
-	takes := map[string]string{
-		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
-		"scopes": "a list of at least one of " + AllScopes.String(),
-		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxKeySpools),
+// problemOfKeys returns the response to an error of the key store, or nil for nil.
+func problemOfKeys(err error) *problem {
+	switch err {
+	case nil:
+		return nil
+	case apikey.ErrUnknown:
+		return problemUnauthorized
+	case apikey.ErrNotStored:
+		return problemKeyNotFound
+	case apikey.ErrBusy:
+		return problemKeyLookups
 	}
-	return input.Errorf("The field %s must be %s", name, takes[name])
+	if write, ok := err.(apikey.WriteError); ok {
+		return problemOfError(write.Err)
+	}
+	return unavailable(err)
 }
 
 func problemScope(need Scope) *problem {

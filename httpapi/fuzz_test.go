@@ -32,26 +32,6 @@ func FuzzSettings(f *testing.F) {
 	})
 }
 
-func FuzzKeys(f *testing.F) {
-	f.Add(testKeys)
-	f.Add("k scopes=,\n")
-	f.Add("k name==\r\n#\n\x00")
-	f.Fuzz(func(t *testing.T, file string) {
-		keys, err := ParseKeys(strings.NewReader(file))
-		if (keys == nil) == (err == nil) {
-			t.Fatalf("%v, %v", keys, err)
-		}
-		if keys == nil {
-			return
-		}
-		for _, k := range *keys.now.Load() {
-			if k.scopes == 0 || k.scopes&^AllScopes != 0 || len(k.label) > maxLabelBytes {
-				t.Fatalf("%+v", k)
-			}
-		}
-	})
-}
-
 // FuzzHeaders sends a send with odd headers.
 func FuzzHeaders(f *testing.F) {
 	f.Add("Spooler-Dedup-String", "k", "Spooler-Delay-Seconds", "5")

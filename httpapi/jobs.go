@@ -183,7 +183,7 @@ func putJob(c *call) *problem {
 		return p
 	}
 	c.job = command.JobOrder
-	if command.Action == fsm.ActionMove && c.key.scopes&ScopeSend == 0 {
+	if command.Action == fsm.ActionMove && c.key.Scopes&ScopeSend == 0 {
 		return problemScope(ScopeSend)
 	}
 	q, p := c.findQueue()

@@ -5,9 +5,8 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
-	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 )
 
 // keyJSON is a key as the API tells of it. The key itself is known to nobody but
@@ -21,7 +20,7 @@ type keyJSON struct {
 	LastUsedAt string   `json:"lastUsedAt,omitempty"`
 }
 
-func (d *keyDocument) json(id string) keyJSON {
+func keyOf(id string, d apikey.Document) keyJSON {
 	k := keyJSON{ID: id, Name: d.Name, Scopes: d.Scopes, Spools: d.Spools, CreatedAt: format.Time(d.CreatedAtMs)}
 	if d.LastUsedAtMs != 0 {
 		k.LastUsedAt = format.Time(d.LastUsedAtMs)
@@ -41,14 +40,14 @@ func showKey(c *call) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, ownKeyJSON{c.key.label, strings.Split(c.key.scopes.String(), ","), c.key.spools})
+	c.answerJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(c.key.Scopes.String(), ","), c.key.Spools})
 	return nil
 }
 
 // readKeyID checks the digest of a key in the path.
 func (c *call) readKeyID() *problem {
 	for _, text := range c.ec.ParamValues() {
-		if _, ok := parseKeyDigest(text); !ok || strings.ToLower(text) != text {
+		if _, ok := apikey.ParseDigest(text); !ok || strings.ToLower(text) != text {
 			return badRequest("The key id in the path must be the SHA-256 digest of the API key, as 64 lowercase hexadecimal digits")
 		}
 		c.document = text
@@ -57,128 +56,86 @@ func (c *call) readKeyID() *problem {
 }
 
 func listKeys(c *call) *problem {
-	answer, p := c.read(everyKey)
+	answer, p := c.read(apikey.ListQuery)
 	if p != nil {
 		return p
 	}
 	out := page[keyJSON]{Items: make([]keyJSON, 0, len(answer.Documents))}
 	for _, d := range answer.Documents {
-		if _, k := keyOfDocument(d); k.good() {
-			out.Items = append(out.Items, k.managed.document.json(d.Name))
+		if document, ok := apikey.Decode(d); ok {
+			out.Items = append(out.Items, keyOf(d.Name, document))
 		}
 	}
 	c.answerJSON(http.StatusOK, out)
 	return nil
 }
 
-// putKey makes a key known, or changes what it may do. Made again it does no more
-// than once, since the caller chose the key.
+// putKey creates a key or changes its permissions.
 func putKey(c *call) *problem {
-	next, p := parseKeyTerms(c.payload)
-	if p != nil {
+	document, err := apikey.ParseRequest(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	command, created, err := c.s.keys.PutCommand(c.document, &document, c.start)
+	if err != nil {
+		return problemOfKeys(err)
+	}
+	if p := c.changeKey(command); p != nil {
 		return p
 	}
-	was, p := c.s.managed.read(c.document)
-	if p != nil {
-		return p
+	status := http.StatusOK
+	if created {
+		status = http.StatusCreated
 	}
-	status := http.StatusCreated
-	next.CreatedAtMs = c.start.UnixMilli()
-	if _, k := keyOfDocument(was); k.good() {
-		status = http.StatusOK
-		next.CreatedAtMs, next.LastUsedAtMs = k.managed.document.CreatedAtMs, k.managed.document.LastUsedAtMs
-	}
-	if p := c.changeKey(&fsm.Command{Op: fsm.OpPutDocument, Payload: encodeJSON(next)}); p != nil {
-		return p
-	}
-	c.answerJSON(status, next.json(c.document))
+	c.answerJSON(status, keyOf(c.document, document))
 	return nil
 }
 
 func deleteKey(c *call) *problem {
-	was, p := c.s.managed.read(c.document)
-	if p != nil {
-		return p
+	command, err := c.s.keys.RevokeCommand(c.document)
+	if err != nil {
+		return problemOfKeys(err)
 	}
-	_, k := keyOfDocument(was)
-	if k == nil || k.managed.revoked {
-		return problemKeyNotFound
-	}
-	if p := c.changeKey(revocation(k.managed)); p != nil {
+	if p := c.changeKey(command); p != nil {
 		return p
 	}
 	c.answer(http.StatusNoContent)
 	return nil
 }
 
-// changeKey proposes a command about the key of the path.
+// changeKey proposes a command that stores a key. It evicts revoked keys while the cluster is at
+// its limit of keys.
 func (c *call) changeKey(command *fsm.Command) *problem {
-	command.Kind, command.Name = fsm.APIKeyDocument, c.document
 	result, p := c.do(command)
 	for result.Code == fsm.CodeDocumentLimit {
-		if room, p := c.s.forgetRevoked(); p != nil {
-			return p
-		} else if !room {
-			break
+		if found, err := c.s.keys.Evict(); err != nil {
+			return problemOfKeys(err)
+		} else if !found {
+			return problemKeyLimit(result.Max)
 		}
 		result, p = c.do(command)
 	}
-	switch result.Code {
-	case fsm.CodeDocumentNotFound:
+	if result.Code == fsm.CodeDocumentNotFound {
 		return problemKeyNotFound
-	case fsm.CodeDocumentLimit:
-		return problemKeyLimit(result.Max)
 	}
 	return p
 }
 
-var keyTerms = []string{"name", "scopes", "spools"}
-
-// parseKeyTerms reads what a key may do.
-func parseKeyTerms(body string) (d keyDocument, p *problem) {
-	err := input.Body(body, keyTerms, func(member int, value string) error {
-		ok := true
-		switch keyTerms[member] {
-		case "name":
-			d.Name, ok = jsonscan.Text(value)
-			ok = ok && checkLabel(d.Name) == nil
-		case "scopes":
-			d.Scopes, ok = jsonTexts(value)
-		case "spools":
-			d.Spools, ok = jsonTexts(value)
-			ok = ok && len(d.Spools) > 0 && len(d.Spools) <= maxKeySpools && all(d.Spools, fsm.ValidName)
-		}
-		if !ok {
-			return keyTermError(keyTerms[member])
-		}
-		return nil
-	})
-	if err != nil {
-		return d, problemOfInput(err)
-	}
-	if d.Name == "" {
-		return d, problemOfInput(keyTermError("name"))
-	}
-	scopes, ok := scopesOf(d.Scopes)
-	if !ok {
-		return d, problemOfInput(keyTermError("scopes"))
-	}
-	d.Scopes = strings.Split(scopes.String(), ",")
-	return d, nil
+type sqsCredentialJSON struct {
+	AccessKeyID     string `json:"accessKeyId"`
+	SecretAccessKey string `json:"secretAccessKey"`
 }
 
-// jsonTexts reads an array of strings.
-func jsonTexts(value string) (texts []string, ok bool) {
-	s := jsonscan.New(value)
-	if !s.Open('[') {
-		return nil, false
+// showSQSCredential returns the AWS credentials of the request's own API key.
+func showSQSCredential(c *call) *problem {
+	if p := c.checkUnscoped(); p != nil {
+		return p
 	}
-	for s.More() {
-		text, ok := jsonscan.Text(s.Value())
-		if !ok {
-			return nil, false
-		}
-		texts = append(texts, text)
+	text, _ := bearer(c.r.Header["Authorization"])
+	id, secret, ok := c.s.keys.IssueCredential(apikey.DigestOf(text))
+	if !ok && !c.s.anyKey { // With AnyKey, every pair is valid.
+		return problemNoSQSKeys
 	}
-	return texts, true
+	c.answerJSON(http.StatusOK, sqsCredentialJSON{id, secret})
+	return nil
 }

@@ -9,12 +9,11 @@ import (
 	"io"
 	"log/slog"
 	"net/http/httptest"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -144,7 +143,7 @@ func TestRevokedKeysAreForgotten(t *testing.T) {
 	}
 	refused()
 	await.Until(t, "it is known to be in a file", func() bool {
-		a, _ := b.Read(t.Context(), everyKey)
+		a, _ := b.Read(t.Context(), apikey.ListQuery)
 		return strings.Contains(a.Documents[0].Document, `"inFile":true`)
 	})
 	fill := func(scopes string) {
@@ -248,20 +247,6 @@ func TestBackupEndsWithItsKey(t *testing.T) {
 	}
 }
 
-// TestMembersOfKeys: nodes of the first release pass over other members, and write the
-// key back without them. A new one is for clusters that have adopted its version, which
-// the command says that writes it: see Since of [fsm.Command].
-func TestMembersOfKeys(t *testing.T) {
-	var members []string
-	for i := range reflect.TypeFor[keyDocument]().NumField() {
-		members = append(members, reflect.TypeFor[keyDocument]().Field(i).Name)
-	}
-	released, since := []string{"Name", "Scopes", "Spools", "CreatedAtMs", "LastUsedAtMs"}, []string{"InFile"}
-	if want := slices.Concat(released, since); !slices.Equal(members, want) {
-		t.Errorf("the members are %v, of which the release knows %v", members, released)
-	}
-}
-
 // TestAKeyOfALaterVersion is none here: what this version does not know may forbid
 // something. Nor is it written back without that.
 func TestAKeyOfALaterVersion(t *testing.T) {
@@ -320,13 +305,9 @@ func TestKeyCallsRefuse(t *testing.T) {
 func TestUnknownKeysWithoutALeader(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNotApplied}, withKeys(t))
 	wantProblem(t, do(s, "GET", testQueue, "", "Authorization", "Bearer nobody"), 503, "")
-	for range maxAsking {
-		s.managed.asking <- struct{}{}
+	if p := problemOfKeys(apikey.ErrBusy); p.status != 503 {
+		t.Errorf("too many lookups get status %d", p.status)
 	}
-	s.managed.broker = &fakeBroker{}
-	wantProblem(t, do(s, "GET", testQueue, "", "Authorization", "Bearer nobody"), 503, "")
-	<-s.managed.asking
-	wantProblem(t, do(s, "GET", testQueue, "", "Authorization", "Bearer nobody"), 401, "unauthenticated")
 }
 
 // TestKeysOfSpools: what concerns other spools, or all, is not for them.

@@ -218,9 +218,9 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		}
 		return
 	}
-	for _, n := range scopeNames {
-		if named := strings.Contains(described.Description, "`"+n.name+"`"); named != (op.scope&n.scope != 0) && op.orScope != n.scope {
-			t.Errorf("%s: scope %s is named: %v", op.name, n.name, named)
+	for _, scope := range []Scope{ScopeSend, ScopeReceive, ScopeRead, ScopeAdmin} {
+		if named := strings.Contains(described.Description, "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope != scope {
+			t.Errorf("%s: scope %s is named: %v", op.name, scope, named)
 		}
 	}
 	for _, status := range []string{"400", "401", "402", "403", "404", "500", "503"} {

@@ -2,13 +2,13 @@ package httpapi
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
@@ -35,7 +35,7 @@ func (c *call) receiveCommand(op fsm.Op) fsm.Command {
 // obtain the leases by using the same receive key.
 func (c *call) scopedReceiveKey() fsm.Fingerprint {
 	apiKey, _ := bearer(c.r.Header["Authorization"])
-	digest := sha256.Sum256([]byte(apiKey))
+	digest := apikey.DigestOf(apiKey)
 	return fsm.FingerprintOf(string(digest[:]) + c.query.receiveKey)
 }
 

@@ -21,6 +21,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/sigv4"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
@@ -76,11 +77,9 @@ type Server struct {
 	leader                          LeaderBroker // nil: responses have no leader header
 	cluster                         Cluster
 	channels                        Channels
-	keys                            *Keys
-	managed                         *managedKeys
+	keys                            *apikey.Store
 	anyKey                          bool
 	sqs                             *sqsAPI // nil: it is off
-	sqsCredentials                  *sqsCredentials
 	maxPayloadBytes                 int64
 	logger                          *slog.Logger
 	accessLog                       bool
@@ -121,7 +120,7 @@ func New(config Config) (*Server, error) {
 		delivery:        deliveryBrokerOf(config.Broker),
 		cluster:         config.Cluster,
 		channels:        config.Channels,
-		keys:            config.Keys,
+		keys:            apikey.NewStore(config.Broker, config.Keys, config.SQSKeys),
 		anyKey:          config.AnyKey,
 		maxPayloadBytes: config.MaxPayloadBytes,
 		logger:          config.Logger,
@@ -136,7 +135,7 @@ func New(config Config) (*Server, error) {
 	switch {
 	case s.broker == nil:
 		return nil, errors.New("a broker is required")
-	case s.keys == nil && !s.anyKey:
+	case config.Keys == nil && !s.anyKey:
 		return nil, errors.New("API keys are required unless AnyKey is set")
 	case s.maxPayloadBytes < 0 || s.maxPayloadBytes > fsm.MaxPayloadBytes:
 		return nil, fmt.Errorf("the maximum payload size must be from 1 to %d bytes", fsm.MaxPayloadBytes)
@@ -168,8 +167,6 @@ func New(config Config) (*Server, error) {
 	_, _ = rand.Read(id[:]) // never fails
 	s.requestPrefix = hex.EncodeToString(id[:]) + "-"
 	s.calls.New = func() any { return new(call) }
-	s.managed = newManagedKeys(s.broker, s.keys)
-	s.sqsCredentials = &sqsCredentials{masters: config.SQSKeys, files: s.keys, managed: s.managed}
 	if config.SQS != nil {
 		if err := s.enableSQS(config.SQS); err != nil {
 			return nil, err

@@ -2,9 +2,9 @@ package httpapi
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"net/http"
 
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/sigv4"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
@@ -37,19 +37,19 @@ func (c *call) identifySQSCaller() (sqsSignature, *problem) {
 	case c.s.anyKey && c.fromBrowser():
 		return signature, problemOfSQS(errFromBrowser)
 	case c.s.anyKey, claim.SessionToken != "":
-		caller.Digest = sha256.Sum256([]byte(cmp.Or(claim.SessionToken, claim.AccessKeyID)))
-		_, p := c.s.findDigest(caller.Digest)
+		caller.Digest = apikey.DigestOf(cmp.Or(claim.SessionToken, claim.AccessKeyID))
+		_, p := c.s.findKey(caller.Digest)
 		return signature, p
 	case err == sigv4.ErrUnsigned:
 		return signature, problemOfSQS(errUnsigned)
 	case err != nil:
 		return signature, problemOfSignature(wire.IncompleteSignature, err)
 	}
-	credential, p := c.s.sqsCredentials.find(claim.AccessKeyID)
-	if p != nil {
-		return signature, p
+	credential, err := c.s.keys.FindCredential(claim.AccessKeyID)
+	if err != nil {
+		return signature, problemOfKeys(err)
 	}
-	caller.Digest, signature.secret = credential.digest, credential.secret
+	caller.Digest, signature.secret = credential.Digest, credential.Secret
 	return signature, problemOfSignature(wire.SignatureDoesNotMatch, claim.Check(c.r, c.start))
 }
 
@@ -78,13 +78,13 @@ func problemOfSignature(kind *wire.Kind, err error) *problem {
 // authorizeSQS checks the scopes of a verified caller's API key.
 func (c *call) authorizeSQS() *problem {
 	caller := &c.sqs.Caller
-	k, p := c.s.findDigest(caller.Digest)
+	k, p := c.s.findKey(caller.Digest)
 	if p != nil {
 		return p
 	}
-	caller.Name, caller.Spools = k.label, k.spools
+	caller.Name, caller.Spools = k.Label, k.Spools
 	need := c.op.scope
-	if need == ScopeRead && k.scopes&(ScopeSend|ScopeReceive) != 0 {
+	if need == ScopeRead && k.Scopes&(ScopeSend|ScopeReceive) != 0 {
 		need = 0 // producers and workers look their queues up before they start
 	}
 	return c.permit(k, need)

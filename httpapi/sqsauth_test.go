@@ -55,7 +55,7 @@ func TestSQSCredentialsFollowTheirSources(t *testing.T) {
 	send("", next)
 
 	for file, code := range map[string]string{"send-key blocked": "AccessDenied", "send-key spools=shop": "AccessDenied", "other-key": "InvalidClientTokenId"} {
-		if _, err := r.keys.Reload(strings.NewReader(file), false); err != nil {
+		if _, err := r.keyFile.Reload(strings.NewReader(file), false); err != nil {
 			t.Fatal(err)
 		}
 		body := `"QueueUrl":"/000000000000/q","MessageBody":"x"`

@@ -54,14 +54,16 @@ func (b *sqsBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, err
 // sqsRig is a server with the queues q and q.fifo.
 type sqsRig struct {
 	*Server
-	t      testing.TB
-	broker *sqsBroker
+	t       testing.TB
+	broker  *sqsBroker
+	keyFile *Keys
 }
 
 func newSQSRig(t testing.TB, change ...func(*Config)) *sqsRig {
 	t.Helper()
 	b := &sqsBroker{currentBroker: currentBroker{newLocalBroker()}}
 	r := &sqsRig{t: t, broker: b}
+	change = append(change, func(c *Config) { r.keyFile = c.Keys })
 	r.Server = newTestServer(t, b, append([]func(*Config){func(c *Config) { c.SQS = &SQSConfig{} }}, change...)...)
 	r.ok("CreateQueue", `"QueueName":"q"`)
 	r.ok("CreateQueue", `"QueueName":"q.fifo","Attributes":{"FifoQueue":"true"}`)

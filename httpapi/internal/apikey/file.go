@@ -1,9 +1,8 @@
-package httpapi
+package apikey
 
 import (
 	"bufio"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -15,43 +14,32 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// minKeyBytes is the length from which on a key is taken without a warning.
+// minKeyBytes is the shortest key that does not cause a warning.
 const minKeyBytes = 16
 
-// Keys are the bearer keys of a file.
-type Keys struct{ now atomic.Pointer[keySet] }
+// hashPrefix marks a digest that stands in for a key.
+const hashPrefix = "sha256:"
 
-func (k *Keys) has(digest keyDigest) bool { return k != nil && (*k.now.Load())[digest] != nil }
+// File holds the keys of a key file. The zero value has none. It is safe for concurrent use.
+type File struct{ current atomic.Pointer[keySet] }
 
-// ParseKeys returns keys that are read as by Reload.
-func ParseKeys(text io.Reader) (*Keys, error) {
-	k := new(Keys)
-	if _, err := k.Reload(text, false); err != nil {
-		return nil, err
-	}
-	return k, nil
-}
-
-// Reload reads keys, one a line:
+// Reload replaces the keys with those in text, which has one on each line:
 //
 //	KEY [blocked] [scopes=send,receive,read,admin] [spools=NAME,...] [name=LABEL]
 //
-// KEY is the key itself, or sha256: and its digest in hexadecimal. A key without
-// scopes has all of them, one without spools may use them all. So text that stands
-// where a key should, but is plainly something else, is an error. Blank lines and
-// everything from a word that starts with # are ignored. Errors name the line and
-// never quote it. After one, the keys are as they were.
+// KEY is the key itself, or sha256: and its digest in hexadecimal. A key without scopes has all
+// scopes, and a key without spools may use all spools. Stray text would therefore become a key
+// with full access, so a first word that does not look like a key is an error. Blank lines are
+// ignored, and a word that starts with # begins a comment. Errors name the line and never quote
+// it. After an error, the keys are unchanged.
 //
-// The first release took some lines as keys that are mistakes now. They stay keys where
-// they were some before, or where it is lenient, which passes over those that nobody has
-// as a key.
+// The first release accepted some lines that are now mistakes. Such a line stays a key if it
+// was one before this call, or if lenient is set. Lenient also skips the lines that cannot be a
+// key, such as separators.
 //
-// The doubt is about a line that is taken and may not be meant, "" where there is none.
-func (k *Keys) Reload(text io.Reader, lenient bool) (doubt string, err error) {
-	keys, before := make(keySet), keySet{}
-	if now := k.now.Load(); now != nil {
-		before = *now
-	}
+// The warning describes the first line that was accepted but may be a mistake, if there is one.
+func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) {
+	keys, before := make(keySet), f.current.Load()
 	lines := bufio.NewScanner(text)
 	number := 0
 	for lines.Scan() {
@@ -59,7 +47,7 @@ func (k *Keys) Reload(text io.Reader, lenient bool) (doubt string, err error) {
 		l, err := parseKeyLine(lines.Text())
 		switch {
 		case err != nil:
-		case l.mistake != nil && !lenient && before[l.digest] == nil:
+		case l.mistake != nil && !lenient && before.find(l.digest) == nil:
 			err = l.mistake
 		case l.key != nil && keys[l.digest] != nil:
 			err = errors.New("this key already appears on an earlier line")
@@ -70,8 +58,8 @@ func (k *Keys) Reload(text io.Reader, lenient bool) (doubt string, err error) {
 		if l.key != nil {
 			keys[l.digest] = l.key
 		}
-		if d := l.doubt(); d != "" && doubt == "" {
-			doubt = fmt.Sprintf("line %d: %s", number, d)
+		if d := l.warning(); d != "" && warning == "" {
+			warning = fmt.Sprintf("line %d: %s", number, d)
 		}
 	}
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
@@ -82,20 +70,20 @@ func (k *Keys) Reload(text io.Reader, lenient bool) (doubt string, err error) {
 	if len(keys) == 0 {
 		return "", errors.New("the file contains no API keys: write one per line")
 	}
-	k.now.Store(&keys)
-	return doubt, nil
+	f.current.Store(&keys)
+	return warning, nil
 }
 
 // keyLine is what a line says.
 type keyLine struct {
 	text    string // that stands for the key
-	digest  keyDigest
-	key     *key  // nil: the line says nothing
+	digest  Digest
+	key     *Key  // nil: the line says nothing
 	mistake error // that the first release did not see
 }
 
-// doubt says why the line may not be meant as it reads, "" where nothing speaks for that.
-func (l *keyLine) doubt() string {
+// warning says why the line may not be meant as it reads, "" where nothing speaks for that.
+func (l *keyLine) warning() string {
 	switch {
 	case l.mistake != nil && l.key == nil:
 		return "the line is ignored, and will be an error once the file changes: " + l.mistake.Error()
@@ -110,13 +98,13 @@ func (l *keyLine) doubt() string {
 // glued matches an option behind something else than a space.
 var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|name)=)`)
 
-// rule matches a line that parts others.
-var rule = regexp.MustCompile(`^[-=*_|:,;]+$`)
+// separator matches a line that parts others.
+var separator = regexp.MustCompile(`^[-=*_|:,;]+$`)
 
-// noKey matches what editors, spreadsheets and other formats leave in the place of a key.
+// notAKey matches what editors, spreadsheets and other formats leave in the place of a key.
 // Whose key looks like that can still write its digest.
-var noKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
-	rule.String(),
+var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
+	separator.String(),
 	"^[][\"'`{}()<>]",                    // quotes, and what JSON, markup and sections begin with
 	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // an item of a list, columns
 	glued.String(),
@@ -142,31 +130,31 @@ func parseKeyLine(line string) (l keyLine, err error) {
 	case option.MatchString(l.text):
 		l.mistake = errors.New("the line begins with an option instead of a key: if the previous line was wrapped, join the two; otherwise put the key first")
 		return l, nil
-	case noKey.MatchString(l.text):
+	case notAKey.MatchString(l.text):
 		l.mistake = errors.New("the first word does not look like a key: write the key without quotes and separate its options with spaces; if it really is the key, write " + hashPrefix + " and its digest instead")
-		if rule.MatchString(l.text) {
+		if separator.MatchString(l.text) {
 			return l, nil
 		}
 	}
-	l.digest = sha256.Sum256([]byte(l.text))
-	if _, ok := parseKeyDigest(l.text); ok { // taken as a key it would be one that everybody knows who may list keys
+	l.digest = DigestOf(l.text)
+	if _, ok := ParseDigest(l.text); ok { // taken as a key it would be one that everybody knows who may list keys
 		l.mistake = fmt.Errorf("64 hexadecimal digits could be either a key or its digest, which is not secret: write %s before a digest; if it really is the key, write %[1]s%x instead", hashPrefix, l.digest)
 	}
 	if n := len(hashPrefix); len(l.text) >= n && strings.EqualFold(l.text[:n], hashPrefix) {
 		var ok bool
-		if l.digest, ok = parseKeyDigest(l.text[n:]); !ok {
+		if l.digest, ok = ParseDigest(l.text[n:]); !ok {
 			return l, cmp.Or(l.mistake, errors.New(hashPrefix+" must be followed by the 64 hexadecimal digits of a key's digest"))
 		}
 	}
 	l.key, err = parseKeyOptions(words[1:])
-	if err == nil && glued.MatchString(l.key.label) {
+	if err == nil && glued.MatchString(l.key.Label) {
 		l.mistake = errors.New("name= is followed by another option: put a space between them")
 	}
 	return l, err
 }
 
-func parseKeyOptions(words []string) (*key, error) {
-	entry := &key{scopes: AllScopes}
+func parseKeyOptions(words []string) (*Key, error) {
+	entry := &Key{Scopes: AllScopes}
 	seen := make(map[string]bool)
 	for i, w := range words {
 		name, value, _ := strings.Cut(w, "=")
@@ -174,30 +162,25 @@ func parseKeyOptions(words []string) (*key, error) {
 			return nil, fmt.Errorf("word %d repeats an earlier option", i+2)
 		}
 		seen[name] = true
-		var err error
 		switch {
 		case w == "blocked":
-			entry.blocked = true
+			entry.Blocked = true
 		case name == "scopes":
-			entry.scopes, err = parseScopes(value)
+			var ok bool
+			if entry.Scopes, ok = scopesOf(strings.Split(value, ",")); !ok {
+				return nil, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes)
+			}
 		case name == "spools":
-			entry.spools, err = parseKeySpools(strings.Split(value, ","))
+			if entry.Spools = strings.Split(value, ","); !validSpools(entry.Spools) {
+				return nil, fmt.Errorf("spools= must be 1 to %d spool names, separated by commas without spaces", maxSpools)
+			}
 		case name == "name":
-			entry.label, err = value, checkLabel(value)
+			if entry.Label = value; !validLabel(value) {
+				return nil, fmt.Errorf("name= must be 1 to %d printable ASCII characters without spaces", maxLabelBytes)
+			}
 		default:
-			err = fmt.Errorf("word %d must be blocked, scopes=LIST, spools=LIST or name=LABEL", i+2)
-		}
-		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("word %d must be blocked, scopes=LIST, spools=LIST or name=LABEL", i+2)
 		}
 	}
 	return entry, nil
-}
-
-func parseScopes(list string) (Scope, error) {
-	scopes, ok := scopesOf(strings.Split(list, ","))
-	if !ok {
-		return 0, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes)
-	}
-	return scopes, nil
 }

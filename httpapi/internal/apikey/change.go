@@ -1,0 +1,97 @@
+package apikey
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// PutCommand returns the command that creates or changes a key, and reports whether the key is
+// new. It fills in the times of d. Repeating the command is harmless, because the client chose the key.
+func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
+	k, err := s.read(id)
+	if err != nil {
+		return nil, false, err
+	}
+	d.CreatedAtMs = now.UnixMilli()
+	if k.usable() {
+		d.CreatedAtMs, d.LastUsedAtMs = k.stored.document.CreatedAtMs, k.stored.document.LastUsedAtMs
+	}
+	return d.put(id, 0), !k.usable(), nil
+}
+
+// RevokeCommand returns the command that revokes a key by removing its scopes.
+func (s *Store) RevokeCommand(id string) (*fsm.Command, error) {
+	k, err := s.read(id)
+	if err != nil {
+		return nil, err
+	}
+	if k == nil || k.stored.revoked {
+		return nil, ErrNotStored
+	}
+	d := k.stored.document
+	d.Scopes = []string{}
+	return d.put(id, 0), nil
+}
+
+// Evict deletes the document of the key that was revoked longest ago and is in no node's file.
+// It reports whether there was one. If so, the caller can try again to store a new key.
+func (s *Store) Evict() (found bool, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	a, err := s.cluster.Read(ctx, ListQuery)
+	if err != nil {
+		return false, err
+	}
+	var oldest fsm.DocumentInfo
+	for _, d := range a.Documents {
+		_, k := keyOf(d)
+		if k != nil && k.stored.revoked && !k.stored.document.InFile && (oldest.Version == 0 || d.Version < oldest.Version) {
+			oldest = d
+		}
+	}
+	if oldest.Version == 0 {
+		return false, nil
+	}
+	// A version conflict is not an error, because the caller's next attempt can evict another key.
+	_, err = s.cluster.Do(ctx, &fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.APIKeyDocument, Name: oldest.Name, Version: oldest.Version})
+	if err != nil {
+		return false, WriteError{err}
+	}
+	return true, nil
+}
+
+// RemoveSpool removes a spool from the stored keys that name it, so that they do not apply to a
+// later spool of that name. It revokes the keys that name no other spool, and reports whether it
+// found any key to change. After an error, some keys may have been changed.
+func (s *Store) RemoveSpool(spool string) (changed bool, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for conflict := true; conflict; {
+		conflict = false
+		a, err := s.cluster.Read(ctx, ListQuery)
+		if err != nil {
+			return changed, err
+		}
+		for _, info := range a.Documents {
+			d, ok := Decode(info)
+			if !ok || !slices.Contains(d.Spools, spool) {
+				continue
+			}
+			if others := slices.DeleteFunc(slices.Clone(d.Spools), func(s string) bool { return s == spool }); len(others) > 0 {
+				d.Spools = others
+			} else {
+				d.Scopes = []string{}
+			}
+			result, err := s.cluster.Do(ctx, d.put(info.Name, info.Version))
+			if err != nil {
+				return changed, WriteError{err}
+			}
+			changed = true
+			conflict = conflict || result.Code == fsm.CodeVersionConflict
+		}
+	}
+	return changed, nil
+}

@@ -1,0 +1,129 @@
+package apikey
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+)
+
+// Document is the form in which the cluster stores a key. Its name is the key's digest in
+// hexadecimal, which is also the key's id in the API.
+type Document struct {
+	Name         string   `json:"name"`
+	Scopes       []string `json:"scopes"`           // empty if the key is revoked
+	Spools       []string `json:"spools,omitempty"` // empty if the key may use all spools
+	CreatedAtMs  int64    `json:"createdAtMs"`
+	LastUsedAtMs int64    `json:"lastUsedAtMs,omitempty"`
+	InFile       bool     `json:"inFile,omitempty"` // A node has this revoked key in its file.
+}
+
+// storedKey is one version of a key's document.
+type storedKey struct {
+	id       string
+	version  uint64
+	document Document
+	revoked  bool
+	usedAtMs atomic.Int64 // the last use that this node has read or recorded
+}
+
+// keyOf returns a nil key if d is not a key's document. A document that this version cannot
+// parse gives a key without scopes, because an unknown field may be a restriction.
+func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
+	digest, ok := ParseDigest(d.Name)
+	if !ok {
+		return digest, nil
+	}
+	stored := &storedKey{id: d.Name, version: d.Version}
+	decoder := json.NewDecoder(strings.NewReader(d.Document))
+	decoder.DisallowUnknownFields()
+	if decoder.Decode(&stored.document) != nil {
+		return digest, &Key{stored: stored}
+	}
+	stored.revoked = len(stored.document.Scopes) == 0
+	stored.usedAtMs.Store(stored.document.LastUsedAtMs)
+	scopes, _ := scopesOf(stored.document.Scopes)
+	return digest, &Key{Scopes: scopes, Spools: stored.document.Spools, Label: stored.document.Name, stored: stored}
+}
+
+// ListQuery reads the documents of all stored keys.
+var ListQuery = fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}
+
+// Decode parses a stored document. It reports false if the key is missing, revoked or unusable.
+func Decode(d fsm.DocumentInfo) (Document, bool) {
+	if _, k := keyOf(d); k.usable() {
+		return k.stored.document, true
+	}
+	return Document{}, false
+}
+
+// put returns the command that stores d. If version is not 0, the stored document must have it.
+func (d Document) put(id string, version uint64) *fsm.Command {
+	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
+	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+}
+
+var requestFields = []string{"name", "scopes", "spools"}
+
+// ParseRequest parses the body of a request that creates or changes a key. Errors are sentences
+// for the client, as in package input.
+func ParseRequest(body string) (d Document, err error) {
+	err = input.Body(body, requestFields, func(field int, value string) error {
+		ok := true
+		switch requestFields[field] {
+		case "name":
+			d.Name, ok = jsonscan.Text(value)
+			ok = ok && validLabel(d.Name)
+		case "scopes":
+			d.Scopes, ok = jsonStrings(value)
+		case "spools":
+			d.Spools, ok = jsonStrings(value)
+			ok = ok && validSpools(d.Spools)
+		}
+		if !ok {
+			return fieldError(requestFields[field])
+		}
+		return nil
+	})
+	if err != nil {
+		return d, err
+	}
+	if d.Name == "" {
+		return d, fieldError("name")
+	}
+	scopes, ok := scopesOf(d.Scopes)
+	if !ok {
+		return d, fieldError("scopes")
+	}
+	d.Scopes = strings.Split(scopes.String(), ",")
+	return d, nil
+}
+
+func fieldError(name string) error {
+	accepted := map[string]string{
+		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
+		"scopes": "a list of at least one of " + AllScopes.String(),
+		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxSpools),
+	}
+	return input.Errorf("The field %s must be %s", name, accepted[name])
+}
+
+// jsonStrings parses an array of strings.
+func jsonStrings(value string) (texts []string, ok bool) {
+	s := jsonscan.New(value)
+	if !s.Open('[') {
+		return nil, false
+	}
+	for s.More() {
+		text, ok := jsonscan.Text(s.Value())
+		if !ok {
+			return nil, false
+		}
+		texts = append(texts, text)
+	}
+	return texts, true
+}

@@ -1,0 +1,126 @@
+package apikey
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+)
+
+// Scope is a set of permissions.
+type Scope uint8
+
+// These are the scopes that a key can have.
+const (
+	Send Scope = 1 << iota
+	Receive
+	Read
+	Admin
+
+	AllScopes = Send | Receive | Read | Admin
+)
+
+// scopeNames is in the order of the bits.
+var scopeNames = []string{"send", "receive", "read", "admin"}
+
+// String returns the names of the scopes in s, joined by commas.
+func (s Scope) String() string {
+	var names []string
+	for i, name := range scopeNames {
+		if s&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ",")
+}
+
+// scopesOf reports false if names is empty or has an unknown scope.
+func scopesOf(names []string) (scopes Scope, ok bool) {
+	for _, name := range names {
+		i := slices.Index(scopeNames, name)
+		if i < 0 {
+			return 0, false
+		}
+		scopes |= 1 << i
+	}
+	return scopes, scopes != 0
+}
+
+// Key holds the permissions of an API key. Keys are shared and must not be changed.
+type Key struct {
+	Blocked bool
+	Scopes  Scope
+	Spools  []string // nil if the key may use all spools
+	Label   string   // the key's name in logs, if it has one
+
+	stored *storedKey // nil if the key is only in a file
+}
+
+// ID returns the name of the key's document in the cluster, or "" if it has none.
+func (k *Key) ID() string {
+	if k.stored == nil {
+		return ""
+	}
+	return k.stored.id
+}
+
+// usable reports whether k exists and has at least one scope and one spool.
+func (k *Key) usable() bool {
+	return k != nil && k.Scopes != 0 && (k.Spools == nil || len(k.Spools) > 0)
+}
+
+// within restricts a key from the file to what its stored version allows.
+func (k *Key) within(stored *Key) *Key {
+	both := *k
+	both.Scopes &= stored.Scopes
+	both.stored = stored.stored
+	if both.Spools == nil {
+		both.Spools = stored.Spools
+	} else if stored.Spools != nil {
+		both.Spools = slices.DeleteFunc(slices.Clone(k.Spools), func(s string) bool { return !slices.Contains(stored.Spools, s) })
+	}
+	return &both
+}
+
+// Digest is the SHA-256 of a key. Keys are looked up by digest, so that the time of a lookup
+// does not reveal how much of a key is correct.
+type Digest [sha256.Size]byte
+
+// DigestOf returns the digest of a key.
+func DigestOf(key string) Digest { return sha256.Sum256([]byte(key)) }
+
+// ParseDigest parses a digest in hexadecimal.
+func ParseDigest(text string) (d Digest, ok bool) {
+	if len(text) != hex.EncodedLen(len(d)) {
+		return d, false
+	}
+	_, err := hex.Decode(d[:], []byte(text))
+	return d, err == nil
+}
+
+type keySet map[Digest]*Key
+
+// find returns nil if the set is nil or lacks the key.
+func (s *keySet) find(digest Digest) *Key {
+	if s == nil {
+		return nil
+	}
+	return (*s)[digest]
+}
+
+const (
+	maxKeyBytes   = 256
+	maxLabelBytes = 64
+	maxSpools     = 100 // in the list of one key
+)
+
+func validLabel(label string) bool {
+	return label != "" && len(label) <= maxLabelBytes && input.Printable(label)
+}
+
+func validSpools(names []string) bool {
+	return len(names) > 0 && len(names) <= maxSpools && !slices.ContainsFunc(names, func(s string) bool { return !fsm.ValidName(s) })
+}

@@ -1,0 +1,177 @@
+package apikey
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Cluster is the replicated state that holds the stored keys.
+type Cluster interface {
+	// Do proposes a command.
+	Do(context.Context, *fsm.Command) (fsm.Result, error)
+	// Read returns a result that reflects every committed change.
+	Read(context.Context, fsm.Query) (fsm.Answer, error)
+	// Documents returns this node's documents, and a channel that is closed when they change.
+	Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
+}
+
+// A method of [Store] returns one of these errors, a [WriteError], or the error of a failed read.
+var (
+	ErrUnknown   = errors.New("the API key is unknown or revoked")
+	ErrNotStored = errors.New("the cluster has no API key with this id")
+	ErrBusy      = errors.New("too many unknown API keys are being checked")
+)
+
+// WriteError wraps the error of a proposal, which may have been applied nevertheless.
+type WriteError struct{ Err error }
+
+func (e WriteError) Error() string { return e.Err.Error() }
+
+const (
+	// timeout limits each operation on the cluster.
+	timeout = 10 * time.Second
+	// maxLookups limits the concurrent reads that clients without a valid key can cause at the leader.
+	maxLookups = 16
+	// useResolution is the precision of a key's last use. Each update costs a log entry.
+	useResolution = time.Hour
+)
+
+// Store finds and changes the API keys of one node. It is safe for concurrent use.
+type Store struct {
+	cluster Cluster
+	file    *File
+	masters *Masters
+	lookups chan struct{} // holds a token for each lookup at the leader
+
+	cache   atomic.Pointer[cache]
+	cacheMu sync.Mutex // serializes rebuilding the cache
+
+	index     atomic.Pointer[credentialIndex]
+	indexMu   sync.Mutex // serializes rebuilding the index
+	readAllMu sync.Mutex // serializes reading all keys from the leader
+}
+
+// cache holds this node's copy of the stored keys. It is valid until changed is closed.
+type cache struct {
+	keys    keySet
+	changed <-chan struct{}
+}
+
+// NewStore returns a store of the keys in the cluster and the file. The file and the master keys
+// may be nil.
+func NewStore(cluster Cluster, file *File, masters *Masters) *Store {
+	return &Store{cluster: cluster, file: cmp.Or(file, new(File)), masters: cmp.Or(masters, new(Masters)), lookups: make(chan struct{}, maxLookups)}
+}
+
+// Find returns the permissions of a key.
+func (s *Store) Find(digest Digest) (*Key, error) {
+	k, stored := s.file.current.Load().find(digest), s.stored().keys[digest]
+	switch {
+	case k == nil && stored.usable():
+		return stored, nil
+	case k == nil:
+		return s.findAtLeader(digest)
+	case stored != nil:
+		if k = k.within(stored); !k.usable() {
+			return nil, ErrUnknown
+		}
+	}
+	return k, nil
+}
+
+// findAtLeader finds a key that was created too recently for this node to have it.
+func (s *Store) findAtLeader(digest Digest) (*Key, error) {
+	select {
+	case s.lookups <- struct{}{}:
+		defer func() { <-s.lookups }()
+	default:
+		return nil, ErrBusy
+	}
+	k, err := s.read(hex.EncodeToString(digest[:]))
+	if err == nil && !k.usable() {
+		return nil, ErrUnknown
+	}
+	return k, err
+}
+
+// read asks the leader for a stored key. It returns nil if there is none.
+func (s *Store) read(id string) (*Key, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	a, err := s.cluster.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.APIKeyDocument, Name: id})
+	if err != nil || len(a.Documents) == 0 {
+		return nil, err
+	}
+	_, k := keyOf(a.Documents[0])
+	return k, nil
+}
+
+func (c *cache) valid() bool {
+	if c == nil {
+		return false
+	}
+	select {
+	case <-c.changed:
+		return false
+	default:
+		return true
+	}
+}
+
+// stored returns the cache, after rebuilding it if a document has changed. A rebuild also marks
+// the revoked keys that are in this node's file.
+func (s *Store) stored() *cache {
+	if c := s.cache.Load(); c.valid() {
+		return c
+	}
+	s.cacheMu.Lock()
+	defer s.cacheMu.Unlock()
+	if c := s.cache.Load(); c.valid() {
+		return c
+	}
+	documents, changed := s.cluster.Documents(fsm.APIKeyDocument)
+	c := &cache{make(keySet, len(documents)), changed}
+	for _, info := range documents {
+		if digest, k := keyOf(info); k != nil {
+			c.keys[digest] = k
+			if d := k.stored.document; k.stored.revoked && !d.InFile && s.file.current.Load().find(digest) != nil {
+				d.InFile = true
+				go s.update(k.stored, d, fsm.KeysInFiles)
+			}
+		}
+	}
+	s.cache.Store(c)
+	return c
+}
+
+// RecordUse updates the last use of a stored key in the background, at most once an hour. If the
+// update fails, the next one is an hour later.
+func (s *Store) RecordUse(k *Key, now time.Time) {
+	if k.stored == nil {
+		return
+	}
+	last, nowMs := k.stored.usedAtMs.Load(), now.UnixMilli()
+	if nowMs-last < useResolution.Milliseconds() || !k.stored.usedAtMs.CompareAndSwap(last, nowMs) {
+		return
+	}
+	d := k.stored.document
+	d.LastUsedAtMs = nowMs
+	go s.update(k.stored, d, 0)
+}
+
+// update replaces a key's document unless it has changed since it was read, so it cannot undo a
+// revocation. The cluster must have adopted the version since.
+func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	command := d.put(k.id, k.version)
+	command.Since = since
+	_, _ = s.cluster.Do(ctx, command)
+}

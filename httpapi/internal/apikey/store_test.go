@@ -1,0 +1,130 @@
+package apikey
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// testCluster is a state machine whose local documents are always empty, as on a follower that
+// has fallen behind.
+type testCluster struct {
+	machine *fsm.Machine
+	index   uint64
+	onRead  func() error
+}
+
+func newTestCluster(t *testing.T) *testCluster {
+	c := &testCluster{machine: fsm.New(), onRead: func() error { return nil }}
+	c.apply(t, &fsm.Command{Op: fsm.OpInit, ClusterID: "test", Secret: fsm.Secret{1}})
+	return c
+}
+
+func (c *testCluster) Do(_ context.Context, command *fsm.Command) (fsm.Result, error) {
+	c.index++
+	return c.machine.Apply(c.index, fsm.Batch{NowMs: 1, Commands: []fsm.Command{*command}})[0], nil
+}
+
+func (c *testCluster) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+	if err := c.onRead(); err != nil {
+		return fsm.Answer{}, err
+	}
+	return c.machine.Read(1, q), nil
+}
+
+func (c *testCluster) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
+	return nil, nil
+}
+
+func (c *testCluster) apply(t *testing.T, command *fsm.Command) {
+	t.Helper()
+	if r, _ := c.Do(t.Context(), command); r.Code != fsm.CodeOK {
+		t.Fatalf("the command got code %d", r.Code)
+	}
+}
+
+func TestLifeOfStoredKey(t *testing.T) {
+	c, masters := newTestCluster(t), new(Masters)
+	masters.Replace([][]byte{[]byte("master")})
+	s, digest := NewStore(c, nil, masters), DigestOf("ops")
+	d, _ := ParseRequest(`{"name":"shop","scopes":["read","send"],"spools":["a","b"]}`)
+	command, created, err := s.PutCommand(someDigest, &d, time.UnixMilli(5))
+	if want := `{"name":"shop","scopes":["send","read"],"spools":["a","b"],"createdAtMs":5}` + "\n"; err != nil || !created || command.Payload != want {
+		t.Fatalf("got %+v, %v, %v", command, created, err)
+	}
+	c.apply(t, command)
+	id, _, _ := s.IssueCredential(digest)
+	if credential, err := s.FindCredential(id); err != nil || credential.Digest != digest {
+		t.Errorf("the credential of a new key was not found at the leader: %v", err)
+	}
+	if _, created, _ := s.PutCommand(someDigest, &d, time.UnixMilli(9)); created || d.CreatedAtMs != 5 {
+		t.Errorf("a second put created the key again: %+v", d)
+	}
+	if found, err := s.Evict(); found || err != nil {
+		t.Errorf("a valid key was evicted: %v", err)
+	}
+
+	if changed, err := s.RemoveSpool("a"); !changed || err != nil {
+		t.Errorf("the spool was not removed: %v", err)
+	}
+	if k, err := s.Find(digest); err != nil || k.Scopes != Send|Read || !slices.Equal(k.Spools, []string{"b"}) || k.ID() != someDigest {
+		t.Errorf("got %+v, %v", k, err)
+	}
+	_, _ = s.RemoveSpool("b")
+	if _, err := s.Find(digest); err != ErrUnknown {
+		t.Errorf("a key without spools gets %v", err)
+	}
+	if _, err := s.RevokeCommand(someDigest); err != ErrNotStored {
+		t.Errorf("revoking a revoked key gets %v", err)
+	}
+	if found, err := s.Evict(); !found || err != nil || len(c.machine.Read(1, ListQuery).Documents) > 0 {
+		t.Errorf("the revoked key was not evicted: %v", err)
+	}
+}
+
+func TestLookupsAreLimited(t *testing.T) {
+	c, reading, release := newTestCluster(t), make(chan struct{}), make(chan struct{})
+	c.onRead = func() error {
+		reading <- struct{}{}
+		<-release
+		return fsm.ErrNotApplied
+	}
+	s := NewStore(c, nil, nil)
+	var lookups sync.WaitGroup
+	for range maxLookups {
+		lookups.Go(func() {
+			if _, err := s.Find(Digest{}); err != fsm.ErrNotApplied {
+				t.Errorf("a failed lookup gets %v", err)
+			}
+		})
+		<-reading
+	}
+	if _, err := s.Find(Digest{}); err != ErrBusy {
+		t.Errorf("a lookup above the limit gets %v", err)
+	}
+	close(release)
+	lookups.Wait()
+	c.onRead = func() error { return nil }
+	if _, err := s.Find(Digest{}); err != ErrUnknown {
+		t.Errorf("a later lookup gets %v", err)
+	}
+}
+
+// TestDocumentFields: nodes of the first release pass over other fields, and write the
+// key back without them. A new one is for clusters that have adopted its version, which
+// the command says that writes it: see Since of [fsm.Command].
+func TestDocumentFields(t *testing.T) {
+	var fields []string
+	for i := range reflect.TypeFor[Document]().NumField() {
+		fields = append(fields, reflect.TypeFor[Document]().Field(i).Name)
+	}
+	released, since := []string{"Name", "Scopes", "Spools", "CreatedAtMs", "LastUsedAtMs"}, []string{"InFile"}
+	if want := slices.Concat(released, since); !slices.Equal(fields, want) {
+		t.Errorf("the fields are %v, of which the release knows %v", fields, released)
+	}
+}

@@ -119,10 +119,10 @@ func commandReason(t *testing.T, s shellSite) {
 	}
 }
 
-// commandChildren: background processes end with their command, and exiting with 0 after a timeout acks nothing.
+// commandChildren: a leftover sleep ends with its command, and exiting with 0 after a timeout acks nothing.
 func commandChildren(t *testing.T, s shellSite) {
 	s.send("quick", "slow")
-	worker := s.work("q", "--timeout", "5", "--concurrency", "2", "--", "sh", "-c", `(trap '' TERM; sleep 600) & trap 'exit 0' TERM; grep -q quick || wait`)
+	worker := s.work("q", "--timeout", "5", "--concurrency", "2", "--", "sh", "-c", `(trap '' TERM; exec sleep 600) & trap 'exit 0' TERM; grep -q quick || wait`)
 	stats := s.awaitIdle()
 	worker.stop()
 	if stats.AckedTotal != 1 || stats.Failed != 1 {

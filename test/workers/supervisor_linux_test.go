@@ -15,32 +15,84 @@ import (
 )
 
 var systemCommandTests = map[string]func(*testing.T, shellSite){
-	"filter": commandWithFilter, "hung-filter": commandWithHungFilter, "descendants": commandDescendants, "daemon": commandStartsDaemon,
-	"terminal": commandPrompts, "process-1": workerIsProcessOne,
+	"output": commandOutputIsComplete, "helpers": commandLeavesHelpers, "failed": commandFailsAndLeavesHelper, "hung-filter": commandWithHungFilter,
+	"descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "process-1": workerIsProcessOne,
 }
 
-// commandWithFilter: the ack waits for an output filter for longer than --linger, even if a
-// background process holds the filter's pipe open.
-func commandWithFilter(t *testing.T, s shellSite) {
-	s.send("order")
-	worker := s.work("q", "--", "bash", "-c", `exec > >(text=$(cat); until [ -e go ]; do sleep 0.2; done; echo "$text" > output); sleep 600 & cat`)
-	worker.awaitLog("still being processed")
-	worker.awaitLog("sleep[")
-	if stats := s.stats(); stats.Pending != 1 {
-		t.Errorf("while the filter runs, the queue is %+v", stats.Stats)
+// leftovers are the ways in which a script leaves a process behind that outlives it. Each runs the
+// function step, and passes the line that step prints to the worker's output.
+var leftovers = []string{
+	`step &`,
+	`step | gzip | gunzip &`,
+	`echo config | step &`,
+	`exec > >(cat > /dev/null; step)`,
+	`exec > >(cat); setsid bash -c step &`,
+	`mkfifo fifo; (cat fifo; step) & : > fifo`,
+	`set -m; step &`,
+}
+
+// workLeftovers starts a worker for all leftovers. Their steps start when the script has exited,
+// and end when the file "go" exists.
+func (s shellSite) workLeftovers(flags ...string) *process {
+	s.send(leftovers...)
+	const script = `export script=$$
+		step() {
+			while kill -0 $script 2> /dev/null; do sleep 0.1; done
+			echo "start $SPOOLER_MESSAGE_ID" >&3
+			until [ -e go ] || [ ! -e "$PWD" ]; do sleep 0.3; done
+			echo "done $SPOOLER_MESSAGE_ID"
+		}
+		export -f step; exec 3>&1; eval "$(cat)"`
+	worker := s.work(append(flags, "q", "--concurrency", fmt.Sprint(len(leftovers)), "--", "bash", "-c", script)...)
+	s.awaitLines("start ", len(leftovers))
+	return worker
+}
+
+// commandOutputIsComplete: within --linger, the ack waits for whatever the command left behind.
+func commandOutputIsComplete(t *testing.T, s shellSite) {
+	worker := s.workLeftovers("--linger", "600")
+	if stats := s.stats(); stats.Pending != int64(len(leftovers)) {
+		t.Errorf("while the steps run, the queue is %+v", stats.Stats)
 	}
 	s.touch("go")
-	if stats := s.awaitIdle(); stats.AckedTotal != 1 || string(s.read("output")) != "order\n" {
+	s.awaitLines("done ", len(leftovers))
+	if stats := s.awaitIdle(); stats.Total != 0 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
+	worker.stop()
+}
+
+// commandLeavesHelpers: by default, a process that does not end does not hold its message, and is not killed.
+func commandLeavesHelpers(t *testing.T, s shellSite) {
+	worker := s.workLeftovers()
+	if stats := s.awaitIdle(); stats.Total != 0 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	worker.awaitLog("keep running")
+	s.touch("go")
+	s.awaitLines("done ", len(leftovers))
+	worker.stop()
+}
+
+// commandFailsAndLeavesHelper: a failed attempt does not overlap with the next.
+func commandFailsAndLeavesHelper(t *testing.T, s shellSite) {
+	s.send("order")
+	worker := s.work("q", "--linger", "0", "--", "sh", "-c", `(sleep 600; :) & echo start $!; exit 1`)
+	s.awaitLines("start ", 1)
+	s.awaitIdle()
+	pid := s.out.lines("start ")[0]
+	if running(pid) {
+		t.Errorf("process %s outlived its failed command", pid)
+	}
+	worker.awaitLog("[" + pid + "]")
 	worker.stop()
 }
 
 // commandWithHungFilter: a message whose output was cut off is not acked.
 func commandWithHungFilter(t *testing.T, s shellSite) {
 	s.send("order")
-	worker := s.work("q", "--drain-timeout", "0", "--", "bash", "-c", `exec > >(sleep 600)`)
-	worker.awaitLog("still being processed")
+	worker := s.work("q", "--linger", "600", "--drain-timeout", "0", "--", "bash", "-c", `exec > >(cat; echo start now; sleep 600; :)`)
+	s.awaitLines("start ", 1)
 	worker.stop()
 	if stats := s.stats(); stats.Visible != 1 {
 		t.Errorf("the queue is %+v", stats.Stats)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 )
@@ -30,6 +31,16 @@ func TestWorkEndsWhenItsOutputIsClosed(t *testing.T) {
 	stop()
 	if got, c := <-code, s.counts("q"); got != ExitUnknown || c.Visible != 2 {
 		t.Errorf("exit code %d, %+v", got, c.Stats)
+	}
+}
+
+func TestOnlyAChosenLingerReachesTheTimeout(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	for _, set := range []bool{false, true} {
+		if got := (workJob{linger: 2 * time.Hour, lingerIsSet: set}).lingerWithin(ctx); got > time.Hour/2 != set {
+			t.Errorf("with --linger set %v, the worker waits for %v", set, got)
+		}
 	}
 }
 

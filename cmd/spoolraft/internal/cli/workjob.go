@@ -49,11 +49,12 @@ type workJob struct {
 	spool, queue   string
 	stdout, stderr io.Writer
 	linger         time.Duration
+	lingerIsSet    bool
 	log            *slog.Logger
 	aborted        context.Context // ends at the second signal
 }
 
-// run runs the command for one message, and returns when the processes that it started have ended.
+// run runs the command for one message, and waits for the processes that it started.
 // The error is a [Failure] if no other message would fare better.
 func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	// Linux sends the parent-death signal when the thread that started the command exits.
@@ -66,21 +67,16 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	cmd := exec.Command(j.argv[0], j.argv[1:]...)
 	cmd.Env, cmd.Stdout = append(os.Environ(), j.environment(d)...), j.stdout
 	tail := &stderrTail{copyTo: j.stderr, ended: make(chan struct{})}
-	tree, input, err := startWithPipes(cmd, tail, j.log.With("id", d.ID))
+	tree, err := startWithPipes(cmd, d.Payload, tail, j.log.With("id", d.ID))
 	if err != nil {
 		return Failure{fmt.Errorf("the command could not be started, so its message was released: %w", err)}
 	}
 	defer tree.Close()
-	defer input.Close()
-	go func() {
-		_, _ = input.Write(d.Payload) // a command need not read its input
-		input.Close()
-	}()
 	exited, finished := make(chan error, 1), false
 	go func() { exited <- cmd.Wait() }()
 	select {
 	case err = <-exited:
-		finished = tree.Finish(ctx, j.linger)
+		finished = tree.Finish(ctx, j.lingerWithin(ctx), err != nil)
 	case <-ctx.Done():
 	}
 	if !finished {
@@ -98,32 +94,45 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	return commandError(err, tail)
 }
 
+// lingerWithin keeps the default wait short of the timeout. Otherwise a command that always
+// leaves a helper behind would time out in every attempt.
+func (j workJob) lingerWithin(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok && !j.lingerIsSet {
+		return min(j.linger, time.Until(deadline)/2)
+	}
+	return j.linger
+}
+
 // startWithPipes starts a command with pipes that Wait does not wait for, because background
 // processes inherit them.
-func startWithPipes(cmd *exec.Cmd, stderr *stderrTail, log *slog.Logger) (tree *proctree.Tree, stdin *os.File, err error) {
+func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail, log *slog.Logger) (tree *proctree.Tree, err error) {
 	inRead, inWrite, err := os.Pipe()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer inRead.Close()
 	errRead, errWrite, err := os.Pipe()
 	if err != nil {
 		inWrite.Close()
-		return nil, nil, err
+		return nil, err
 	}
 	defer errWrite.Close()
 	cmd.Stdin, cmd.Stderr = inRead, errWrite
 	if tree, err = proctree.Start(cmd, log); err != nil {
 		inWrite.Close()
 		errRead.Close()
-		return nil, nil, err
+		return nil, err
 	}
+	go func() {
+		defer inWrite.Close()
+		_, _ = inWrite.Write(stdin) // a command need not read its input
+	}()
 	go func() {
 		defer close(stderr.ended)
 		defer errRead.Close()
 		_, _ = io.Copy(stderr, errRead)
 	}()
-	return tree, inWrite, nil
+	return tree, nil
 }
 
 // commandError adds as much of the end of standard error as fits in a failure reason.

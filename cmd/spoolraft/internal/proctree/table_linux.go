@@ -3,7 +3,6 @@ package proctree
 import (
 	"bytes"
 	"crypto/rand"
-	"io/fs"
 	"os"
 	"os/exec"
 	"strconv"
@@ -16,9 +15,8 @@ import (
 
 // table reads the process table from /proc.
 type table struct {
-	mark    string      // an environment entry that identifies descendants whose parents have exited
-	started int         // when the command started, in clock ticks since boot
-	input   fs.FileInfo // the command's standard input
+	mark    string // an environment entry that identifies descendants whose parents have exited
+	started int    // when the command started, in clock ticks since boot
 }
 
 // start also makes the kernel kill the command when the calling thread exits, and so when
@@ -27,9 +25,6 @@ func (t *table) start(cmd *exec.Cmd) error {
 	t.mark = "SPOOLER_RUN_ID=" + rand.Text()
 	cmd.Env = append(cmd.Environ(), t.mark)
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
-	if f, ok := cmd.Stdin.(*os.File); ok {
-		t.input, _ = f.Stat() // it is open
-	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -65,7 +60,8 @@ func (t *table) list(session int) (all []process, ok bool) {
 		if id, _ := unix.Getsid(pid); id <= 0 || session != anySession && id != session {
 			continue
 		}
-		if p, started, running := readStat(pid); running && started >= t.started {
+		// A daemon may have left the session since that check.
+		if p, started, running := readStat(pid); running && started >= t.started && (session == anySession || p.session == session) {
 			all = append(all, p)
 		}
 	}
@@ -89,12 +85,6 @@ func readStat(pid int) (p process, started int, running bool) {
 	p = process{pid: pid, name: string(text[open+1 : end]), parent: number(4), group: number(5), session: number(6)}
 	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // other threads can outlive the first
 	return p, number(22), !exited
-}
-
-// readsPipe reports whether a process's standard input is a pipe other than the command's.
-func (t *table) readsPipe(pid int) bool {
-	input, err := os.Stat(procPath(pid, "fd/0"))
-	return err == nil && input.Mode()&fs.ModeNamedPipe != 0 && !os.SameFile(input, t.input)
 }
 
 func (t *table) hasMark(pid int) bool {

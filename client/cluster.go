@@ -74,6 +74,12 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return fetch[Cluster](ctx, c, call{method: http.MethodGet, path: clusterPath})
 }
 
+// Features lists the optional features that every node supports, such as "delivery" and "expiry".
+func (c *Client) Features(ctx context.Context) ([]string, error) {
+	body, err := fetch[struct{ Features []string }](ctx, c, call{method: http.MethodGet, path: "/v1/features"})
+	return body.Features, err
+}
+
 // Backup begins to save the whole cluster while it runs, and returns the bytes, which
 // only their own end proves to be all. The caller closes it.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {

@@ -469,6 +469,10 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 	if after := features(); asOf != "1-3-1767323045678" || before != "[]" || after != "[delivery]" {
 		t.Errorf("asOf %s, features %s and then %s", asOf, before, after)
 	}
+	b.apply(fsm.AdoptRules(fsm.ExpiryOptions, false))
+	if got := features(); got != "[delivery expiry]" {
+		t.Errorf("the features of version 28 are %s", got)
+	}
 }
 
 // TestBrokerWithoutDeliveryMethods: a Broker written for an earlier release still works.

@@ -19,6 +19,9 @@ func listFeatures(c *call) *problem {
 	if c.s.delivery.Rules() >= fsm.DeliveryOptions {
 		out.Features = append(out.Features, "delivery")
 	}
+	if c.s.delivery.Rules() >= fsm.ExpiryOptions {
+		out.Features = append(out.Features, "expiry")
+	}
 	c.answerJSON(http.StatusOK, out)
 	return nil
 }

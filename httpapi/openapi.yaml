@@ -1812,7 +1812,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery] }
+              example: { features: [delivery, expiry] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }

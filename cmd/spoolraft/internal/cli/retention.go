@@ -4,10 +4,13 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
 )
 
 const (
@@ -44,4 +47,16 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 	fmt.Fprint(stderr, "Restart retention with this recovery? [Y/n] ")
 	answer, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
 	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(answer)))
+}
+
+// warnOfPartialRestart follows a recovery that restarted retention. A cluster that is not fully
+// upgraded does that only for the recovered messages. Rejecting the request instead would
+// prevent a recovery that earlier releases accept.
+func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
+	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))
+	defer cancel()
+	if features, _ := api.Features(ctx); !slices.Contains(features, "expiry") {
+		notef(c.ErrOrStderr(), "warning: the cluster does not report that every node is upgraded, so retention restarts only for recovered messages. "+
+			"Later messages of their ordered groups keep their expiry times. To keep those longer, run \"spoolraft queue update QUEUE --retention DURATION\"")
+	}
 }

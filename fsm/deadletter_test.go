@@ -96,3 +96,23 @@ func TestRedriveIsPacedAndDoesNotLoop(t *testing.T) {
 		t.Errorf("job %+v", j)
 	}
 }
+
+func TestARedriveCountsLeasedMessages(t *testing.T) {
+	for version, want := range map[fsm.Version]uint64{fsm.DeliveryOptions: 0, fsm.LeasedSkips: 1} {
+		r := newDeliveryRig(t, func(s *fsm.Settings) { s.DeadLetterQueue = "dead" })
+		r.ok(fsm.AdoptRules(version, false))
+		r.sendGrouped("a b")
+		for range 2 {
+			r.ok(withLease(fsm.OpFail, r.ok(recv("q"))))
+		}
+		r.lead()
+		lease := r.ok(recv("dead"))
+		r.ok(fsm.Command{Op: fsm.OpOpenJob, Queue: "dead", Name: "back", JobOrder: &fsm.JobOrder{Action: fsm.ActionMove, ToOrigin: true}})
+		r.lead()
+		j := r.m.Read(r.nowMs, fsm.Query{Kind: fsm.QueryJobs, Spool: fsm.DefaultSpool, Queue: "dead"}).Jobs[0]
+		if j.Status != fsm.JobDone || j.Done != 1 || j.Skipped != want {
+			t.Errorf("version %d: job %+v", version, j)
+		}
+		r.ok(withLease(fsm.OpAck, lease))
+	}
+}

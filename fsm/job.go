@@ -70,7 +70,7 @@ type Job struct {
 	PerSecond        uint32 `json:",omitempty"`
 	RestartRetention bool   `json:",omitempty"` // see [Command]
 	// Skipped counts the messages that a move left in place, because their origin was
-	// unavailable or an earlier message of their group stayed.
+	// unavailable or an earlier message of their group stayed. A redrive also counts leased ones.
 	Skipped uint64 `json:",omitempty"`
 	// Credit is the token bucket of PerSecond at CreditAtMs, in thousandths of a message. Like
 	// Through, both are zero in an [Answer].
@@ -257,7 +257,8 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 			return false
 		}
 		x, stored := q.current(x, nowMs)
-		mine := stored && j.takes(x)
+		// A redrive of all states picks leased messages too, to count them as skipped.
+		mine := stored && (j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)
 		if more = looks == maxLooks || mine && len(numbers) == n; more {
 			return false
 		}

@@ -49,6 +49,9 @@ const (
 	// of the later messages of its group too.
 	ExpiryOptions Version = 28
 
+	// LeasedSkips makes a redrive of all states count the leased messages that it passes over.
+	LeasedSkips Version = 28
+
 	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. An
 	// earlier leader wakes them all at once.
 	RateLimitedWaits Version = 28

@@ -83,7 +83,7 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 	if origin := q.origin(number); j.ToOrigin && origin != nil {
 		name = origin.Queue
 	}
-	if blocked || name == q.name || !m.acceptsMoves(sp.name, name) {
+	if blocked || x.state == StatePending || name == q.name || !m.acceptsMoves(sp.name, name) {
 		j.Skipped++
 		return true
 	}

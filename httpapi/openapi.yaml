@@ -2486,7 +2486,7 @@ components:
         toOrigin: { type: boolean }
         perSecond: { type: integer }
         restartRetention: { type: boolean }
-        skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. Absent if 0." }
+        skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. A redrive of all states also counts leased messages. Absent if 0." }
     Jobs:
       type: object
       additionalProperties: true

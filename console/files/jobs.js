@@ -50,7 +50,7 @@ const ends = { done: '', stopped: 'The job was stopped. ', target_gone: 'The tar
 function progress({ action, state, to, toOrigin, perSecond, status, expected, done, skipped, endedAt }) {
   const { doing, done: past } = actions[toOrigin ? 'redrive' : action];
   const which = `${state ? `${state} ` : ''}message`, where = to ? ` to ${to}` : '';
-  const stayed = skipped ? ` Skipped ${count(skipped)}: the original queue is unknown or unavailable, or an earlier message of the group stayed here.` : '';
+  const stayed = skipped ? ` Skipped ${count(skipped)}: the message was in flight, its original queue is unknown or unavailable, or an earlier message of its group stayed here.` : '';
   if (status !== 'running') return `${ends[status]}${past} ${plural(done, which)}${where} at ${moment(endedAt)}.${stayed}`;
   return `${doing} ${which}s${where}${perSecond ? ` at ${count(perSecond)} per second` : ''}: ${count(done)} of about ${count(expected)}.${stayed}`;
 }

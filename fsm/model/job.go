@@ -173,7 +173,7 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 	case j.Action == fsm.ActionDiscard:
 		q.totals.Discarded++
 		q.remove(msg, m.nowMs)
-	case to == nil || q.blocked(msg):
+	case to == nil || q.blocked(msg) || msg.state == fsm.StatePending:
 		j.Skipped++
 		return true
 	case j.PerSecond > 0 && j.Credit < 1000:
@@ -202,7 +202,7 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {
-		return !leased || j.Action == fsm.ActionDiscard
+		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // which skips it
 	}
 	switch {
 	case leased, msg.change > j.AsOf.Changes:

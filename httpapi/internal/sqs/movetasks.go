@@ -157,7 +157,7 @@ func statusOf(j *fsm.Job) (status, failureReason string) {
 		return "CANCELLED", ""
 	case j.Status == fsm.JobTargetGone:
 		return "FAILED", wire.QueueDoesNotExist.Code
-	case j.Skipped > 0:
+	case j.Skipped > 0 && j.Done < j.Expected: // messages in flight are skipped too, but were not expected
 		return "FAILED", "CouldNotDetermineMessageSource"
 	}
 	return "COMPLETED", ""

@@ -174,8 +174,8 @@ func jobOutcome(j client.Job) error {
 		return unfinished{fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
 	case j.Skipped > 0 && !j.Running():
 		return unfinished{fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
-			"A message is skipped if its origin is unknown, missing, draining or the source itself, or if an earlier message of its group stays behind. "+
-			"Messages that were leased stay too, and are not counted", j.Done, j.Skipped)}
+			"A message is skipped if a consumer has leased it, if its origin is unknown, missing, draining or the source itself, "+
+			"or if an earlier message of its group stays behind", j.Done, j.Skipped)}
 	}
 	return nil
 }

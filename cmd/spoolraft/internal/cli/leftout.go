@@ -72,7 +72,8 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 }
 
 // reportPassedOver reports the leased messages that a finished move of all states has passed
-// over, which the job does not count. They are the older messages that are still in the queue.
+// over. The job counts them only if it is a redrive in a fully upgraded cluster. They are the
+// older messages that are still in the queue.
 // Only a redrive fails for them, because a move off a queue with consumers normally leaves some.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
 	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPeek})

@@ -36,7 +36,7 @@ func TestMovesReportLeasedMessages(t *testing.T) {
 	}
 	s.await("dead", func(c client.Counts) bool { return c.Total == 2 })
 	lease := s.lease("dead")
-	s.exits(ExitUnknown, "moved 1 messages and passed over 1 that consumers had leased", "", "queue redrive dead")
+	s.exits(ExitUnknown, "moved 1 messages and skipped 1", "", "queue redrive dead")
 	s.exits(ExitDone, "passed over 1", "", "queue move dead --to q")
 	s.ok("release", lease)
 	if got := s.exits(ExitDone, "", "", "queue redrive dead"); got.stderr != "" || s.counts("q").Total != 2 {

@@ -110,3 +110,13 @@ func TestAlertsAndPanelsUseDocumentedMetrics(t *testing.T) {
 		}
 	}
 }
+
+func TestDashboardShowsWhatBecomesOfMessages(t *testing.T) {
+	text, err := os.ReadFile(files + "dashboard.json")
+	must(t, err)
+	for _, event := range []string{"sent", "acked", "nacked", "expired"} {
+		if name := "spoolraft_queue_" + event + "_total"; !strings.Contains(string(text), name) {
+			t.Errorf("no panel shows %s", name)
+		}
+	}
+}

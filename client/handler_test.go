@@ -64,10 +64,24 @@ func TestHandlerFailures(t *testing.T) {
 func TestAbandonAfter(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
-	_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, AbandonAfter: time.Hour, Handle: func(context.Context, *client.Delivery) error {
-		time.Sleep(2500 * time.Millisecond) // a cleanup that outlasts the default
+	later := newSpool(t, address, client.Settings{MaxRetries: new(0)})
+	cancelled, defaultPassed := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(defaultPassed)
+		<-cancelled
+		// This returns when a handler that was cancelled later has been abandoned.
+		_ = later.consumeOne(client.Consumer{Timeout: time.Millisecond, Handle: func(context.Context, *client.Delivery) error {
+			<-defaultPassed
+			return nil
+		}})
+	}()
+	_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, AbandonAfter: time.Hour, Handle: func(ctx context.Context, _ *client.Delivery) error {
+		<-ctx.Done()
+		close(cancelled)
+		<-defaultPassed
 		return errors.New("cleaned up")
 	}})
+	<-defaultPassed
 	if m := s.messages()[0]; !strings.HasSuffix(m.Reason, "cleaned up") {
 		t.Errorf("the message is %+v", m)
 	}

@@ -1804,10 +1804,11 @@ paths:
       summary: List the optional features that every node supports.
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
-        receive keys and repeatable settlements. Ignore names that you do not know.
+        receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
+        a whole group. Ignore names that you do not know.
       responses:
         "200":
-          description: The features. The list is empty during an upgrade, and while the node replays its log.
+          description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
           headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
           content:
             application/json:

@@ -159,7 +159,8 @@ func commandPrompts(t *testing.T, s shellSite) {
 	}
 }
 
-// workerIsProcessOne: the worker reaps orphans, and still sees exit codes and stop signals.
+// workerIsProcessOne: the worker reaps orphans, and still sees exit codes, stop signals
+// and, without a /proc of its own, a leftover sleep.
 func workerIsProcessOne(t *testing.T, s shellSite) {
 	container := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	probe := exec.Command("true")
@@ -168,7 +169,7 @@ func workerIsProcessOne(t *testing.T, s shellSite) {
 	}
 	s.send("0", "3")
 	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.
-	cmd := s.command("q", "--", "sh", "-c", `orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
+	cmd := s.command("q", "--linger", "600", "--", "sh", "-c", `sleep 600 & orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
 	cmd.SysProcAttr = container
 	worker := s.run(cmd)
 	if stats := s.awaitIdle(); stats.AckedTotal != 1 || stats.Failed != 1 {

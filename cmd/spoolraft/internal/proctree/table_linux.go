@@ -42,7 +42,7 @@ var procIsOurs = sync.OnceValue(func() bool {
 
 // list returns the running processes of a session that are no older than the command.
 func (t *table) list(session int) (all []process, ok bool) {
-	if !procIsOurs() {
+	if !procIsOurs() && (session == anySession || namespace("self") == "") {
 		return nil, false
 	}
 	dir, err := os.Open("/proc")
@@ -54,6 +54,12 @@ func (t *table) list(session int) (all []process, ok bool) {
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
 		if err != nil {
+			continue
+		}
+		if !procIsOurs() {
+			if p, running := readFromOuterProc(pid); running && p.session == session {
+				all = append(all, p)
+			}
 			continue
 		}
 		// This is much cheaper than reading a file. Kernel threads have no session.
@@ -85,6 +91,29 @@ func readStat(pid int) (p process, started int, running bool) {
 	p = process{pid: pid, name: string(text[open+1 : end]), parent: number(4), group: number(5), session: number(6)}
 	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // other threads can outlive the first
 	return p, number(22), !exited
+}
+
+// namespace names the PID namespace of an entry of /proc, or returns "".
+func namespace(entry string) string {
+	name, _ := os.Readlink("/proc/" + entry + "/ns/pid")
+	return name
+}
+
+// readFromOuterProc reads a process of this PID namespace from the /proc of an outer one, as
+// after "unshare --pid". It leaves out the parent.
+func readFromOuterProc(outer int) (_ process, running bool) {
+	if namespace(strconv.Itoa(outer)) != namespace("self") {
+		return process{}, false
+	}
+	p, _, running := readStat(outer)
+	status, _ := os.ReadFile(procPath(outer, "status")) // the process may have exited
+	innermost := func(key string) int {
+		_, rest, _ := strings.Cut(string(status), "\n"+key+":")
+		ids, _, _ := strings.Cut(rest, "\n")
+		id, _ := strconv.Atoi(ids[strings.LastIndexByte(ids, '\t')+1:])
+		return id
+	}
+	return process{pid: innermost("NSpid"), name: p.name, group: innermost("NSpgid"), session: innermost("NSsid")}, running
 }
 
 func (t *table) hasMark(pid int) bool {

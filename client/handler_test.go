@@ -64,13 +64,12 @@ func TestHandlerFailures(t *testing.T) {
 func TestAbandonAfter(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
-	later := newSpool(t, address, client.Settings{MaxRetries: new(0)})
 	cancelled, defaultPassed := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(defaultPassed)
 		<-cancelled
-		// This returns when a handler that was cancelled later has been abandoned.
-		_ = later.consumeOne(client.Consumer{Timeout: time.Millisecond, Handle: func(context.Context, *client.Delivery) error {
+		// This returns when the handler of a second message has been abandoned.
+		_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, Handle: func(context.Context, *client.Delivery) error {
 			<-defaultPassed
 			return nil
 		}})

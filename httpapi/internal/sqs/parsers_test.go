@@ -176,3 +176,11 @@ func FuzzText(f *testing.F) {
 		}
 	})
 }
+
+func TestMessagesInFlightDoNotFailAMoveTask(t *testing.T) {
+	for expected, want := range map[uint64]string{2: "COMPLETED", 3: "FAILED"} {
+		if got, _ := statusOf(&fsm.Job{Status: fsm.JobDone, Expected: expected, Done: 2, Skipped: 1}); got != want {
+			t.Errorf("a task that moved 2 of %d messages is %s", expected, got)
+		}
+	}
+}

@@ -48,6 +48,52 @@ func (i *Image) StoredIn(place Place) iter.Seq[Stored] {
 	}
 }
 
+// StoredInEach is [Image.StoredIn] for several places. It walks the extents once for all of them.
+func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
+	type extent struct {
+		q *queue
+		r *run
+	}
+	extents, all := make(map[Place][]extent), make([]iter.Seq[Stored], len(places))
+	for n, place := range places {
+		extents[place] = nil
+		all[n] = func(yield func(Stored) bool) {
+			for _, e := range extents[place] {
+				if !e.q.storedIn(e.r, yield) {
+					return
+				}
+			}
+		}
+	}
+	i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
+		if found, wanted := extents[r.place]; wanted {
+			extents[r.place] = append(found, extent{q, r})
+		}
+		return true
+	})
+	return all
+}
+
+// StoredBetween is [Image.Stored] for the messages that were born from fromMs to toMs. It yields
+// their birth times too.
+func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
+	return func(yield func(Stored, int64) bool) {
+		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
+			// Numbers follow creation, and no message is born after its creation.
+			older := false
+			q.messages.ascend(r.first+uint64(r.after[len(r.after)-1]), func(_ uint64, x message) bool {
+				older = x.createdAtMs < fromMs
+				return false
+			})
+			return older || q.storedIn(r, func(s Stored) bool {
+				x, _ := q.messages.get(s.ID.Message)
+				bornMs := q.birth(s.ID.Message, &x).AtMs
+				return bornMs < fromMs || bornMs > toMs || yield(s, bornMs)
+			})
+		})
+	}
+}
+
 // NextStored appends the payloads of the first extent that starts at or after an id. It appends
 // nothing if there is none.
 func (m *Machine) NextStored(dst []Stored, from MessageID) []Stored {

@@ -15,8 +15,9 @@
 //     of a receive, and not the newest snapshot. The garbage collector decides, so none can be
 //     removed too early. What an earlier process left and the snapshot does not need goes after
 //     the start. On a full disk, [Intake.Reclaim] frees the payloads of removed messages sooner.
-//   - A node discards no copy of a payload that the cluster's state still has. Only installing
-//     another node's snapshot could do so, and the [Intake] carries every such copy over first.
+//   - A node discards no log entry or file that has its only good copy of a payload which the
+//     cluster's state still has. It cuts its log only if [Log.Needed] allows that, and before it
+//     installs another node's snapshot, the [Intake] carries every such copy over.
 //   - Whenever a payload is read, it is checked against the length and checksum in the replicated
 //     state. A failure is an [fsm.UnreadError], and hands the file to the repairer.
 package backlog

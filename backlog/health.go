@@ -103,15 +103,17 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 }
 
 // survey updates the store's health, and returns the unsound files in the order of their messages.
-func (s *Store) survey(current func() *fsm.Image) []*file {
+// It also counts the extents of the state.
+func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()
 	return s.updateHealth(current())
 }
 
-func (s *Store) updateHealth(image *fsm.Image) (unsound []*file) {
+func (s *Store) updateHealth(image *fsm.Image) (unsound []*file, extents int) {
 	live := make(map[*file]int64)
 	for place, extent := range image.Extents() {
+		extents++
 		if f, ok := place.(*file); ok && f.unsound() {
 			if _, seen := live[f]; !seen {
 				unsound = append(unsound, f)
@@ -135,5 +137,5 @@ func (s *Store) updateHealth(image *fsm.Image) (unsound []*file) {
 		h.Lost.add(v.lost.Count, v.lost.Named...)
 	}
 	s.health.Store(&h)
-	return unsound
+	return unsound, extents
 }

@@ -1,9 +1,11 @@
 package backlog
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"hash/crc32"
+	"math"
 	"os"
 
 	"github.com/spoolraft/spoolraft/durable"
@@ -16,37 +18,60 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // discards this node's snapshot, log and unused files, so the intake carries over every payload
 // that they have and the new state needs:
 //
-//   - A payload in this node's files stays where it is, whatever id its message has now.
+//   - A payload in this node's files stays where it is, whatever id its message has now. If there
+//     is a second copy, it is checked first.
 //   - One in the incoming snapshot, in this node's memory or in its log is written once.
-//   - Any other gets an offset in a planned file, which a [Repairer] fills later.
+//   - Any other gets an offset in a planned file, which a [Repairer] fills later. A guess may be
+//     there until then.
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
 	locator  *fsm.Locator // for have
 	kept     *Files       // of this node's snapshot
-	log      *unapplied   // nil without [Intake.ReadLog]
+	reader   fsm.PlaceReader
 	needed   neededBlocks
 	inMemory uint64 // bytes of payloads that were left in the snapshot
 
-	planned       *file
-	plannedForLog *file // These payloads have their own files, so that few are written at once.
-	writing       *file
-	to            *os.File // of writing
-	piece         []byte   // that is not written to it yet
-	written       []string // the paths of all files that were written
-	err           error    // the first failed write, after which nothing is written
+	log              Log
+	fromMs, toMs     int64  // No message of the log was born outside these times.
+	shapes           shapes // empty if every move since the node's state has recorded a birth
+	fromLog, guesses carry
+
+	planned        *file
+	plannedToCarry *file // These payloads have their own files, so that few are written at once.
+	writing        *file
+	to             *os.File // of writing
+	piece          []byte   // that is not written to it yet
+	written        []string // the paths of all files that were written
+	err            error    // the first failed write, after which nothing is written
 }
 
 // NewIntake returns an intake for a node whose state is have, which comes from [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
-	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks)}
+	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), guesses: carry{mask: guessMask}}
 }
 
-// ReadLog gives the intake the log entries that follow the node's state. Call it before
-// [Intake.Place]. The log is read again by [Intake.Finish].
-func (in *Intake) ReadLog(log Log) (err error) {
-	in.log, err = readUnapplied(log, in.have.Header().NowMs)
+// ReadLog gives the intake the node's whole log. Call it before [Intake.Place]. The log is read
+// again by [Intake.Finish].
+func (in *Intake) ReadLog(log Log) error {
+	in.log = log
+	guesses := in.have.Header().Rules < fsm.PayloadIdentity
+	err := in.logged(func(bornMs int64, text []byte) error {
+		in.fromMs, in.toMs = cmp.Or(in.fromMs, bornMs), bornMs
+		if guesses {
+			in.shapes.addText(text)
+		}
+		return nil
+	})
+	if guesses {
+		in.shapes.addState(in.have)
+	}
 	return err
+}
+
+// logged visits the texts of the log.
+func (in *Intake) logged(visit visitText) error {
+	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
 
 // Place changes a message's record so that it says where the payload is on this node. After an
@@ -63,16 +88,18 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 		in.piece = in.piece[:end]
 	}
 	text, placed, ok := in.find(want, birth)
+	mayBeLogged := in.fromMs <= birth.AtMs && birth.AtMs <= in.toMs
+	if placed != nil && (mayBeLogged || !absent) {
+		if _, err := in.reader.Check(placed); err != nil {
+			placed, ok = nil, false
+		}
+	}
 	switch {
-	case placed != nil && (absent || !placed.In.(*file).unsound()):
+	case placed != nil:
 		m.Payload, m.Placed = "", placed
 		return nil
-	case absent && !ok && in.log.mayHave(birth):
-		in.plannedForLog = in.plan(in.plannedForLog, m.Placed)
-		in.log.want(birth, m.Placed)
-		return nil
 	case absent && !ok:
-		in.planned = in.plan(in.planned, m.Placed)
+		in.planAbsent(m.Placed, birth, mayBeLogged)
 		return nil
 	case absent:
 		m.Payload, m.Placed = text, nil
@@ -97,6 +124,22 @@ func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *f
 		in.needed.add(placed)
 	}
 	return text, placed, ok
+}
+
+// planAbsent gives a place to a payload that this node's state lacks, and notes where else to look for it.
+func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
+	mayGuess := in.shapes.has(p)
+	if !mayBeLogged && !mayGuess {
+		in.planned = in.plan(in.planned, p)
+		return
+	}
+	in.plannedToCarry = in.plan(in.plannedToCarry, p)
+	if mayBeLogged {
+		in.fromLog.want(birth.AtMs, p)
+	}
+	if mayGuess {
+		in.guesses.want(0, p)
+	}
 }
 
 // plan gives a payload its place at the end of a file that does not exist yet, and returns that
@@ -148,8 +191,8 @@ func (in *Intake) closeFile() error {
 	return err
 }
 
-// Finish copies the payloads that are only in the log, and makes the written files durable. The
-// snapshot must not be completed before that.
+// Finish writes the guesses, then the payloads that are only in the log, and makes the files durable.
+// The snapshot must not be completed before that.
 func (in *Intake) Finish() error {
 	if in.err != nil {
 		return in.err
@@ -157,7 +200,10 @@ func (in *Intake) Finish() error {
 	if err := in.closeFile(); err != nil {
 		return err
 	}
-	if err := in.log.copy(in); err != nil || len(in.written) == 0 {
+	if err := in.guesses.copy(in, in.guessable); err != nil {
+		return err
+	}
+	if err := in.fromLog.copy(in, in.logged); err != nil || len(in.written) == 0 {
 		return err
 	}
 	return durable.SyncDir(in.store.dir)

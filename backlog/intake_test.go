@@ -68,10 +68,7 @@ func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	}
 	in, files, stored := open(t).NewIntake(have), new(Files), new(bytes.Buffer)
 	err := errors.Join(
-		in.ReadLog(func(yield func(*fsm.Batch, error) bool) {
-			for i := 0; i < len(log)-1 && yield(&log[i], nil); i++ {
-			}
-		}),
+		in.ReadLog(logOf(have.Header().Index+1, log[:len(log)-1])),
 		snapshot.Relocate(stored, outlineOf(t, leader), files, in.Place),
 		in.Finish(),
 	)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"os"
 	"runtime"
@@ -25,7 +26,10 @@ const (
 
 const (
 	repairWorkers = 4 // files that are repaired at a time, so that network and disk overlap
-	roundFiles    = 8 * repairWorkers
+	// A round walks all extents of the state. It repairs roundFiles files, or one for each
+	// extentsPerFile extents, so that the walks together take linear time.
+	roundFiles     = 8 * repairWorkers
+	extentsPerFile = 1 << 15
 	// A partial file is fsynced after this many bytes, so that the log's fsync never waits for much.
 	syncBytes = 4 << 20
 	// A file with unavailable or lost payloads is tried again after this many intervals.
@@ -40,7 +44,7 @@ const (
 	Pending     Outcome = iota // A request or a read failed, or the message is gone at a member that is ahead.
 	Found                      // A member sent a copy with the right length and checksum.
 	Unavailable                // No reachable member has a good copy, but another member may.
-	Lost                       // Every other member has answered that it has no good copy.
+	Lost                       // Every member has answered that it has no good copy, not even in its log.
 )
 
 // Copy is another member's copy of a payload, or the reason why there is none.
@@ -113,7 +117,7 @@ func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
 		runtime.GC() // removes the files that only the previous state needed, before more are written
 	}
-	unsound := r.Store.survey(r.Image)
+	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {
 		return finished
 	}
@@ -124,10 +128,15 @@ func (r *Repairer) round(ctx context.Context) progress {
 		}
 		r.Store.survey(r.Image)
 	}
-	due := r.due(unsound)
+	due := r.due(unsound, max(roundFiles, extents/extentsPerFile))
 	if len(due) == 0 {
 		return stuck
 	}
+	places := make([]fsm.Place, len(due))
+	for i, f := range due {
+		places[i] = f
+	}
+	payloads := r.Image().StoredInEach(places)
 	var next atomic.Int64
 	var advanced atomic.Bool
 	var workers sync.WaitGroup
@@ -135,7 +144,7 @@ func (r *Repairer) round(ctx context.Context) progress {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(due)) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				// A whole round can be larger than the reserve of a small disk.
-				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f) {
+				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f, payloads[i]) {
 					advanced.Store(true)
 				}
 			}
@@ -151,7 +160,7 @@ func (r *Repairer) round(ctx context.Context) progress {
 
 // due returns the files for a round: first those that were never attempted, in the order of their
 // messages, and then those that have waited longest.
-func (r *Repairer) due(unsound []*file) []*file {
+func (r *Repairer) due(unsound []*file, most int) []*file {
 	room := r.HasRoom()
 	due := slices.DeleteFunc(unsound, func(f *file) bool {
 		v, wait := f.verdict.Load(), r.Interval
@@ -167,16 +176,16 @@ func (r *Repairer) due(unsound []*file) []*file {
 		return at
 	}
 	slices.SortStableFunc(due, func(a, b *file) int { return attempted(a).Compare(attempted(b)) })
-	return due[:min(len(due), roundFiles)]
+	return due[:min(len(due), most)]
 }
 
 // repair checks every payload of a file and fetches the bad ones. It reports whether that was
 // the file's first attempt or wrote anything.
-func (r *Repairer) repair(ctx context.Context, f *file) bool {
+func (r *Repairer) repair(ctx context.Context, f *file, payloads iter.Seq[fsm.Stored]) bool {
 	first := f.verdict.Load() == nil
 	f.suspect.Store(false) // A read that fails from here on asks for another attempt.
 	a := &attempt{Repairer: r, file: f}
-	err := errors.Join(a.run(ctx), a.close())
+	err := errors.Join(a.run(ctx, payloads), a.close())
 	if err != nil {
 		a.verdict.pending.add(1) // The file is not complete, whatever was written.
 		a.verdict.pendingBytes = max(a.verdict.pendingBytes, f.bytes-a.fetchedBytes, 1)
@@ -184,7 +193,7 @@ func (r *Repairer) repair(ctx context.Context, f *file) bool {
 	}
 	if a.repaired > 0 {
 		r.Counters.Repaired.Add(a.repaired)
-		r.Log.Warn("repaired damaged payloads with copies from other nodes. Check the disk if this happens again", "file", f.path, "payloads", a.repaired)
+		r.Log.Warn("repaired damaged payloads with copies from other nodes or from the log. Check the disk if this happens again", "file", f.path, "payloads", a.repaired)
 	}
 	if v := a.verdict; v.whole() {
 		f.verdict.Store(nil)
@@ -217,10 +226,10 @@ type attempt struct {
 	repaired, fetchedBytes, syncedBytes int64
 }
 
-func (a *attempt) run(ctx context.Context) error {
+func (a *attempt) run(ctx context.Context, payloads iter.Seq[fsm.Stored]) error {
 	exists := a.exists()
 	var from fsm.PlaceReader
-	for s := range a.Image().StoredIn(a.file) {
+	for s := range payloads {
 		if s.Bytes == 0 || exists && a.isGood(&from, &s) {
 			continue
 		}

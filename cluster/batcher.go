@@ -295,6 +295,14 @@ func (b *batcher) stamp() int64 {
 	return b.lastMs
 }
 
+// stampFrom keeps later entries from having an earlier time, which log time would ignore anyway. The
+// log can then be searched by time.
+func (b *batcher) stampFrom(ms int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lastMs = max(b.lastMs, ms)
+}
+
 // encode returns an entry. Raft and the state machine keep its bytes, so they are never reused.
 func encode(stampMs int64, cmds []fsm.Command, size int) []byte {
 	return fsm.AppendBatch(make([]byte, 0, size), fsm.Batch{NowMs: stampMs, Commands: cmds})

@@ -26,6 +26,7 @@ const (
 	copyGone    = 2 // the member is not behind the requester, and the message no longer exists
 	copyUnknown = 3 // the member is behind the requester, and may not have reached the message yet
 	copyFailed  = 4 // the member has met an I/O error
+	copyGuessed = 5 // a guess follows (see [backlog.Reread]); only for a requester that knows [fsm.PayloadIdentity]
 )
 
 const (
@@ -86,55 +87,77 @@ func storedBytes(all []fsm.Stored) (bytes int) {
 func (s *server) fetch(f peer.Frame) error {
 	applied, want, err := decodeFetch(f.Payload)
 	if err == nil {
-		s.n.life.tasks.start(func() { s.Respond(f.ID, peer.FramePayloads, s.n.replica.copies(applied, want)) })
+		takesGuesses := s.n.mesh.contact(s.Peer).knows >= fsm.PayloadIdentity
+		s.n.life.tasks.start(func() {
+			s.Respond(f.ID, peer.FramePayloads, encodeCopies(s.n.repair.copies(applied, want), takesGuesses))
+		})
 	}
 	return err
 }
 
-// copies returns the response to a request for payloads. A bad copy that it meets is repaired too.
-func (r *replica) copies(applied uint64, want []fsm.Stored) []byte {
-	type held struct {
-		text   string
-		placed *fsm.Placed
-		ok     bool
-	}
-	all, absent := make([]held, len(want)), byte(copyGone)
-	r.mu.RLock()
-	for i := range want {
-		all[i].text, all[i].placed, all[i].ok = r.m.Payload(&want[i])
-	}
-	if r.m.AppliedIndex() < applied {
-		absent = copyUnknown
-	}
-	r.mu.RUnlock()
-
+// copies answers a request for payloads. A bad copy that it meets is repaired too.
+func (r *repairer) copies(applied uint64, want []fsm.Stored) []copyAnswer {
+	answers, places := r.replica.held(applied, want)
 	var from fsm.PlaceReader
-	out := make([]byte, 0, len(want)+storedBytes(want))
-	for _, h := range all {
-		switch {
-		case !h.ok:
-			out = append(out, absent)
-		case h.placed == nil:
-			out = append(append(out, copyFollows), h.text...)
-		default:
-			out = appendCopy(out, &from, h.placed)
+	var unread []fsm.Stored
+	var at []int
+	for i, p := range places {
+		if p == nil {
+			continue
+		}
+		b, err := from.Check(p)
+		if answers[i].bytes = slices.Clone(b); err == nil {
+			continue
+		}
+		if place, ok := p.In.(fsm.RepairablePlace); ok {
+			place.ReadFailed()
+		}
+		if answers[i].code = copyFailed; errors.Is(err, fsm.ErrBadCopy) {
+			answers[i].code = copyBad
+		}
+		unread, at = append(unread, fsm.Stored{ID: want[i].ID, Placed: *p}), append(at, i)
+	}
+	if len(unread) > 0 {
+		for j, spare := range r.spares(unread) {
+			if spare.code != copyBad {
+				answers[at[j]] = spare
+			}
 		}
 	}
-	return out
+	return answers
 }
 
-func appendCopy(dst []byte, from *fsm.PlaceReader, p *fsm.Placed) []byte {
-	b, err := from.Check(p)
-	if err == nil {
-		return append(append(dst, copyFollows), b...)
+// held answers for the payloads that are absent or in memory, and returns the places of the others.
+func (r *replica) held(applied uint64, want []fsm.Stored) ([]copyAnswer, []*fsm.Placed) {
+	answers, places := make([]copyAnswer, len(want)), make([]*fsm.Placed, len(want))
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for i := range want {
+		switch text, placed, ok := r.m.Payload(&want[i]); {
+		case ok:
+			answers[i], places[i] = copyAnswer{copyFollows, []byte(text)}, placed
+		case r.m.AppliedIndex() < applied:
+			answers[i].code = copyUnknown
+		default:
+			answers[i].code = copyGone
+		}
 	}
-	if place, ok := p.In.(fsm.RepairablePlace); ok {
-		place.ReadFailed()
+	return answers, places
+}
+
+func encodeCopies(answers []copyAnswer, takesGuesses bool) []byte {
+	size := len(answers)
+	for _, a := range answers {
+		size += len(a.bytes)
 	}
-	if errors.Is(err, fsm.ErrBadCopy) {
-		return append(dst, copyBad)
+	out := make([]byte, 0, size)
+	for _, a := range answers {
+		if a.code == copyGuessed && !takesGuesses {
+			a = copyAnswer{code: copyUnknown}
+		}
+		out = append(append(out, a.code), a.bytes...)
 	}
-	return append(dst, copyFailed)
+	return out
 }
 
 // copyAnswer is what one member said about one payload.
@@ -147,10 +170,10 @@ type copyAnswer struct {
 func decodeCopies(data []byte, want []fsm.Stored) ([]copyAnswer, error) {
 	answers := make([]copyAnswer, len(want))
 	for i := range want {
-		if len(data) == 0 || data[0] > copyFailed {
+		if len(data) == 0 || data[0] > copyGuessed {
 			return nil, peer.ErrBadFrame
 		}
-		if answers[i].code, data = data[0], data[1:]; answers[i].code != copyFollows {
+		if answers[i].code, data = data[0], data[1:]; answers[i].code != copyFollows && answers[i].code != copyGuessed {
 			continue
 		}
 		n := min(len(data), int(want[i].Bytes))
@@ -171,6 +194,7 @@ type fetcher struct {
 	mesh    *mesh
 	dial    func(member.ID) (*peer.Link, error)
 	applied func() uint64
+	spares  func([]fsm.Stored) []copyAnswer // this node's own
 
 	mu    sync.Mutex
 	links map[member.ID]*peer.Link // nil once closed
@@ -191,10 +215,11 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	return copies
 }
 
-// fetchBatch asks one member after another for what is still missing. A payload stays lost only
-// if each of them says that its copy is bad.
+// fetchBatch asks one member after another for what is still missing, and then looks in this node's
+// log. A payload is lost only if each of them has a bad copy, and nobody has a guess.
 func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
+	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.leaderID()
 	// A snapshot can name members that have all been replaced since. This node's configuration is
 	// outdated at least as long as it lacks the leader.
@@ -205,19 +230,23 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			copies[i].Outcome = backlog.Lost
 		}
 	}
-	for _, id := range f.sources(leader) {
+	consult := func(id member.ID, source func([]fsm.Stored) ([]copyAnswer, error)) {
 		if len(open) == 0 {
-			break
+			return
 		}
 		ask := make([]fsm.Stored, len(open))
 		for j, i := range open {
 			ask[j] = want[i]
 		}
-		answers, err := f.ask(ctx, id, ask)
+		answers, err := source(ask)
 		for j, i := range open {
 			switch c := &copies[i]; {
 			case err == nil && answers[j].code == copyFollows:
 				*c = backlog.Copy{Outcome: backlog.Found, Bytes: answers[j].bytes}
+			case err == nil && answers[j].code == copyGuessed:
+				guesses[i] = answers[j].bytes
+			case err == nil && answers[j].code == copyGone:
+				c.Outcome, gone[i] = backlog.Pending, true
 			case err == nil && answers[j].code == copyBad, c.Outcome == backlog.Pending:
 			case err == nil && answers[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
 				c.Outcome = backlog.Unavailable
@@ -226,6 +255,17 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			}
 		}
 		open = slices.DeleteFunc(open, func(i int) bool { return copies[i].Outcome == backlog.Found })
+	}
+	for _, id := range f.sources(leader) {
+		consult(id, func(ask []fsm.Stored) ([]copyAnswer, error) { return f.ask(ctx, id, ask) })
+	}
+	// A full disk may have freed the payload of a message that is gone, and must not get it back.
+	open = slices.DeleteFunc(open, func(i int) bool { return gone[i] })
+	consult(f.raft.self, func(ask []fsm.Stored) ([]copyAnswer, error) { return f.spares(ask), nil })
+	for i, guess := range guesses {
+		if copies[i].Outcome == backlog.Lost {
+			copies[i] = backlog.Copy{Outcome: backlog.Found, Bytes: guess}
+		}
 	}
 	return copies
 }

@@ -2,7 +2,10 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -37,23 +40,117 @@ func cutAllLogs(t *testing.T, c *testCluster) {
 	}
 }
 
+// withOldVoter is smallMemory, with node c on the log version before [fsm.PayloadIdentity].
+func withOldVoter(name string, cfg *Config) {
+	if smallMemory(name, cfg); name == "c" {
+		cfg.tuning.version = fsm.PayloadRepair
+	}
+}
+
+// suspectAll has a node check all its payload files, as the scrubber would.
+func suspectAll(n *Node) {
+	for s := range n.replica.shared().Image().Stored() {
+		s.In.(fsm.RepairablePlace).ReadFailed()
+	}
+}
+
+// TestTheLogSuppliesAPayloadThatNoFileHas, whichever node has the entry. It is not cut before that,
+// although nobody has noticed the damage.
+func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 3} {
+		c := newCluster(t, size, smallMemory)
+		stockBacklog(t, c, 400)
+		moveAll(t, c.leader(), "q", "parked")
+		c.settled()
+		holder := c.leader()
+		if size > 1 {
+			holder = c.followers()[0]
+		}
+		for _, n := range c.others(name(holder)) {
+			saveAndCut(t, n)
+		}
+		for _, n := range c.nodes {
+			flipPayload(t, n, 0)
+			flipPayload(t, n, 1)
+		}
+		if size > 1 {
+			await.Until(t, "a message is delivered", func() bool {
+				r, err := c.leader().Receive(within(t), fsm.DefaultSpool, "parked")
+				if r.Payload != "" && r.Payload != payloadOf(0) {
+					t.Fatalf("the first delivery is %.30q", r.Payload)
+				}
+				return err == nil && r.Code == fsm.CodeOK
+			})
+		}
+		cutAllLogs(t, c)
+		for _, n := range c.nodes {
+			suspectAll(n)
+			awaitComplete(t, n)
+		}
+		cutAllLogs(t, c)
+		if first, err := holder.store.Log.FirstIndex(); err != nil || first+8 < holder.replica.index.Load() {
+			t.Errorf("after the repair, the log still begins with entry %d: %v", first, err)
+		}
+		c.stopAll()
+	}
+}
+
+// TestAMessageThatFailedAsLostIsRecovered once a copy of its payload turns up at any node.
+func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, smallMemory)
+	stockBacklog(t, c, 400)
+	cutAllLogs(t, c)
+	file := firstFile(t, c.followers()[0])
+	good, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.nodes {
+		flipPayload(t, n, 0)
+	}
+	await.Until(t, "the message has failed", func() bool {
+		receiveOne(t, c.leader())
+		return stats(t, c.leader(), "q").Failed == 1
+	})
+	if err := os.WriteFile(file, good, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.nodes {
+		awaitComplete(t, n)
+	}
+	mustDo(t, c.leader(), fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "recover", JobOrder: &fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateFailed}})
+	await.Until(t, "the message is delivered", func() bool {
+		r, _ := c.leader().ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, 1<<20)
+		return slices.ContainsFunc(r.Deliveries, func(d fsm.Delivery) bool { return d.Payload == payloadOf(0) })
+	})
+}
+
 // TestAReturningNodeKeepsTheLastCopy when it installs a snapshot, wherever it has the payload and
 // whatever has become of the message.
 func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 	t.Parallel()
-	for what, test := range map[string]struct{ inSnapshot, moved bool }{
+	for what, test := range map[string]struct{ inSnapshot, moved, upgraded bool }{
 		"in its log": {}, "in its log, and moved": {moved: true}, "in a file, and moved": {inSnapshot: true, moved: true},
+		"in its log, and moved during an upgrade": {moved: true, upgraded: true},
+		"in a file, and moved during an upgrade":  {inSnapshot: true, moved: true, upgraded: true},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, smallMemory)
+			config := smallMemory
+			if test.upgraded {
+				config = withOldVoter
+			}
+			c := newCluster(t, 3, config)
 			stockBacklog(t, c, 400)
 			c.settled()
-			holder := c.followers()[0]
+			holder := c.nodes["c"]
 			if test.inSnapshot {
 				saveAndCut(t, holder)
 			}
 			c.stop(name(holder))
+			cutAllLogs(t, c)
 			for _, n := range c.nodes {
 				flipPayload(t, n, 0)
 			}
@@ -64,20 +161,20 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 			cutAllLogs(t, c)
 			// A running leader would retry its last request, which makes the holder apply its log.
 			c.stopAll()
+			c.change = smallMemory
 			for _, other := range c.otherNames(name(holder)) {
 				c.start(other)
 			}
 			c.leader()
 			back := c.start(name(holder))
 			for _, n := range c.nodes {
-				for s := range n.replica.shared().Image().Stored() {
-					s.In.(fsm.RepairablePlace).ReadFailed() // as the scrubber would
-				}
+				suspectAll(n)
 			}
 			for _, n := range c.nodes {
 				awaitComplete(t, n)
 			}
-			if back.replica.restored.Load() == 0 || back.repair.counters.FetchedBytes.Load() > 0 {
+			// A guess is used only for the payload that the others lack.
+			if back.replica.restored.Load() == 0 || (back.repair.counters.FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.restored.Load(), back.repair.counters.FetchedBytes.Load())
 			}
 		})
@@ -106,18 +203,67 @@ func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 	}
 }
 
-// TestAVoterOfAnEarlierReleaseGetsNoOutline, because it would discard the payloads in its log.
-func TestAVoterOfAnEarlierReleaseGetsNoOutline(t *testing.T) {
+// behindOldVoter returns a stopped cluster with a backlog, whose old voter c needs a snapshot. It also
+// returns the file in which a has the first payload.
+func behindOldVoter(t *testing.T) (c *testCluster, file string) {
+	c = newCluster(t, 3, withOldVoter)
+	await.Until(t, "the cluster has adopted the old version", func() bool { return c.nodes["a"].Rules() == fsm.PayloadRepair })
+	c.stop("c")
+	stockBacklog(t, c, 400)
+	cutAllLogs(t, c)
+	file = firstFile(t, c.nodes["a"])
+	c.stopAll()
+	return c, file
+}
+
+func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		if name == "c" {
-			cfg.tuning.version = fsm.PayloadRepair
-		}
+	c, file := behindOldVoter(t)
+	flip(t, file, []byte(payloadOf(0)))
+	c.start("a")
+	c.start("c")
+	makeQueue(t, c.leader(), "other")
+}
+
+// TestAStrandedVoterIsNamed by the status and by errors, and its upgrade ends the outage.
+func TestAStrandedVoterIsNamed(t *testing.T) {
+	t.Parallel()
+	c, file := behindOldVoter(t)
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	const advice = "Upgrade c"
+	a := c.start("a")
+	c.start("c")
+	await.UntilState(t, "a write is rejected with the cause", func() (bool, error) {
+		_, err := a.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
+		return errors.Is(err, fsm.ErrNotApplied) && strings.Contains(err.Error(), advice), err
 	})
-	r := c.nodes["a"].repair
-	await.Until(t, "the upgraded voter may get an outline", func() bool { return r.mayOutline(c.nodes["b"].self) })
-	if r.mayOutline(c.nodes["c"].self) || !r.mayOutline("new/0123456789abcdef") {
-		t.Error("only the voter of the earlier release must be sent the whole state")
+	await.Until(t, "the status has the cause", func() bool {
+		return strings.Contains(strings.Join(a.Overview(within(t)).Warnings, ""), advice)
+	})
+	c.stop("c")
+	c.change = smallMemory
+	c.start("c")
+	makeQueue(t, c.leader(), "other")
+}
+
+func TestAnOldVoterGetsAnOutlineOnlyIfItIsNeeded(t *testing.T) {
+	t.Parallel()
+	for what, test := range map[string]struct {
+		quorumSurvey
+		want bool
+	}{
+		"all are healthy":                       {quorumSurvey{quorum: 2, working: 2, complete: 2, allReachable: true}, false},
+		"the leader lacks a file":               {quorumSurvey{quorum: 2, working: 2, complete: 1, allReachable: true, leaderPartial: true}, false},
+		"the third is down":                     {quorumSurvey{quorum: 2, working: 1, complete: 2}, true},
+		"the third went down while it fetched":  {quorumSurvey{quorum: 2, working: 1, complete: 1}, false},
+		"a file is missing, the third is down":  {quorumSurvey{quorum: 2, working: 1, complete: 1, leaderPartial: true}, false},
+		"a file is missing, the third lags too": {quorumSurvey{quorum: 2, working: 1, complete: 1, allReachable: true, leaderPartial: true}, true},
+	} {
+		if got := test.outlinesOldVoter(); got != test.want {
+			t.Errorf("%s: it gets an outline: %v", what, got)
+		}
 	}
 }
 

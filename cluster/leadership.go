@@ -129,6 +129,7 @@ func (l *leaderRole) begin(next *leadership) {
 	l.log.Info("this node leads", "term", next.term)
 	l.raft.leadership.Store(next)
 	l.waits.Serve(true)
+	l.batcher.stampFrom(l.replica.logTimeMs())
 	l.batcher.serve(true)
 	l.raft.leaderChanged.fire()
 }

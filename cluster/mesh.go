@@ -47,6 +47,7 @@ type contact struct {
 	heard   time.Time   // when it last sent anything
 	since   time.Time   // when this node first saw it as a member
 	knows   fsm.Version // the last log version that it reported, or 0
+	partial bool        // it last reported an incomplete payload file
 	failure error       // of the last dial
 }
 
@@ -201,7 +202,7 @@ func (m *mesh) setView(id member.ID, v peerView) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	c.view, c.heard, c.knows = &v, v.at, known(v.Knows)
+	c.view, c.heard, c.knows, c.partial = &v, v.at, known(v.Knows), v.PartialPayloads
 	m.contacts[id] = c
 }
 

@@ -82,7 +82,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.batcher = newBatcher(cfg.Memory)
 	hooks := storage.Hooks{
 		Fsync: n.onLogWritten, Leads: n.raft.isLeader, Applied: n.everApplied, Fatal: n.onStorageError, Stop: n.life.tasks.stop,
-		Silence: func(stalled bool) { n.leader.setDiskStalled(stalled) },
+		Silence: func(stalled bool) { n.leader.setDiskStalled(stalled) }, NeedsEntries: n.needsEntries,
 	}
 	if n.store, err = storage.Open(n.cfg.storage(), hooks, raftLogger(n.log)); err != nil {
 		return nil, err

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
 // This file decides whether a member keeps up with the log, and names the reason if it does not.
@@ -121,18 +119,6 @@ func judgeProgress(v *peerStatus, due uint64) obstacle {
 		return obstacle{reasonApplying, "it is still applying entries that it has stored"}
 	}
 	return obstacle{reasonNotReceived, "it has not received entries that are committed"}
-}
-
-// needsSnapshot reports whether a member has no space for entries that this node's snapshot covers.
-// They may be the very entries that remove its backlog, and only a snapshot lets it free that space
-// without writing first.
-func (n *Node) needsSnapshot(id member.ID) bool {
-	v, _ := n.mesh.view(id)
-	if v.behind.Reason != reasonLogWriteFailed || v.Last >= n.store.Log.Snapshot().Index {
-		return false
-	}
-	first, err := n.store.Log.FirstIndex()
-	return err == nil && first != 1
 }
 
 // lags reports whether a member is too far behind to count as healthy, in entries or in time.

@@ -93,7 +93,9 @@ func (r *retry) wait(ctx context.Context, changed <-chan struct{}) bool {
 
 // offer offers commands once, here or at the leader. It may reorder the slice.
 func (n *Node) offer(ctx context.Context, items []*item) {
-	switch leader := n.raft.leaderID(); {
+	switch leader, stranded := n.raft.leaderID(), n.repair.strandedError(); {
+	case stranded != nil:
+		refuse(items, stranded)
 	case n.raft.serving():
 		n.trace(ctx, items[0], "propose", trace.SpanKindInternal)
 		n.admission.accept(items...)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -38,7 +39,7 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		case isBehind(err):
 			return a, err
 		default:
-			return a, errNotLeader
+			return a, cmp.Or(n.repair.strandedError(), errNotLeader)
 		}
 		if !again.wait(ctx, changed) {
 			return a, cancelled(ctx)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
-	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -27,6 +27,8 @@ type payloadStatus struct {
 	MissingBytes        int64 `json:",omitempty"`
 	PartialPayloads     bool  `json:",omitempty"`
 	UnavailablePayloads int   `json:",omitempty"`
+
+	Stranded *strandedVoter `json:",omitempty"` // counts only in the leader's status
 }
 
 // repairer keeps this node's payload files complete: it scrubs them, fetches what is missing or
@@ -48,7 +50,9 @@ type repairer struct {
 
 	counters backlog.Counters
 	urgent   chan struct{} // a semaphore for the fetches that a client waits for
+	stranded atomic.Pointer[strandedVoter]
 	noRoom   logLimiter
+	keptLog  logLimiter
 }
 
 func (r *repairer) run(stop <-chan struct{}) {
@@ -76,6 +80,7 @@ func (r *repairer) run(stop <-chan struct{}) {
 		}
 		health := r.replica.backlog.Health()
 		r.report(told, health)
+		r.watchStranded()
 		if told = health; health.MissingBytes > 0 && r.raft.serving() {
 			if err := r.handOver(ctx, upToDate); err != nil && err != errNoSuccessor {
 				r.log.Warn("cannot transfer leadership", "error", err)
@@ -133,7 +138,7 @@ func (r *repairer) report(was, now backlog.Health) {
 	}
 }
 
-// warnings names the messages that cannot be delivered, for the cluster's status.
+// warnings names the messages that cannot be delivered and a voter that they strand, for the cluster's status.
 func (r *repairer) warnings() (texts []string) {
 	health := r.replica.backlog.Health()
 	if health.Unavailable.Count > 0 {
@@ -141,6 +146,9 @@ func (r *repairer) warnings() (texts []string) {
 	}
 	if health.Lost.Count > 0 {
 		texts = append(texts, r.describeLost(health.Lost))
+	}
+	if v := r.stranded.Load(); v != nil {
+		texts = append(texts, v.String())
 	}
 	return texts
 }
@@ -168,14 +176,7 @@ func (r *repairer) name(t backlog.Tally) string {
 
 func (r *repairer) status() payloadStatus {
 	h := r.replica.backlog.Health()
-	return payloadStatus{h.MissingBytes, h.Partial, h.Unavailable.Count}
-}
-
-// mayOutline reports whether a member may be sent a snapshot without its payloads. A node of an
-// earlier release would discard the copies in its log, so it gets an outline only before it votes.
-func (r *repairer) mayOutline(to member.ID) bool {
-	l := r.mesh.link(to)
-	return l != nil && l.Process().LogVersion >= fsm.PayloadIdentity || !slices.Contains(r.raft.peerVoters(), to)
+	return payloadStatus{h.MissingBytes, h.Partial, h.Unavailable.Count, r.stranded.Load()}
 }
 
 // read fetches a payload that this node cannot read.

@@ -175,6 +175,7 @@ func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.stop(name(holder))
+	cutAllLogs(t, c)
 	for _, n := range c.nodes {
 		flipPayload(t, n, 0)
 	}
@@ -214,7 +215,7 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newCluster(t, size, smallMemory)
 		stockBacklog(t, c, 400)
-		c.settled()
+		cutAllLogs(t, c)
 		for _, n := range c.nodes {
 			flipPayload(t, n, 0)
 		}
@@ -373,7 +374,7 @@ func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
 	if err := leader.AppendEntries("new", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1}, new(raft.AppendEntriesResponse)); err != nil {
 		t.Fatal(err)
 	}
-	f := &fetcher{raft: newRaftView()}
+	f := &fetcher{raft: newRaftView(), spares: func([]fsm.Stored) []copyAnswer { return []copyAnswer{{code: copyBad}} }}
 	f.raft.Store(r)
 	if got := f.Fetch(t.Context(), make([]fsm.Stored, 1))[0].Outcome; got != backlog.Pending || f.raft.leaderID() != "leader" {
 		t.Errorf("with the leader %q and no other known member, the outcome is %d", f.raft.leaderID(), got)
@@ -394,7 +395,7 @@ func TestMalformedPayloadFramesAreRejected(t *testing.T) {
 		}
 	}
 	want := []fsm.Stored{{Placed: fsm.Placed{Bytes: 5, Sum: 1}}}
-	for _, response := range []string{"", "\x00lamps", "\x00la", "\x05", "\x01\x01"} {
+	for _, response := range []string{"", "\x00lamps", "\x00la", "\x05lamps", "\x06", "\x01\x01"} {
 		if _, err := decodeCopies([]byte(response), want); err == nil {
 			t.Errorf("the response %q is accepted", response)
 		}

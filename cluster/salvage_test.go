@@ -26,9 +26,7 @@ func lastCopy(t *testing.T) (c *testCluster, file string) {
 	t.Helper()
 	c = newCluster(t, 1, inMemory(64<<10))
 	stockBacklog(t, c, lastCopyMessages)
-	if err := c.nodes["a"].snapshots.take(math.MaxInt32, minTrailing); err != nil {
-		t.Fatal(err)
-	}
+	cutAllLogs(t, c)
 	return c, firstFile(t, c.nodes["a"])
 }
 

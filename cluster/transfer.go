@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
@@ -19,13 +20,6 @@ type receivingStore struct {
 	raft.SnapshotStore
 	replica *replica
 	log     storedLog
-}
-
-// storedLog reads the Raft log without stopping the node over a damaged entry.
-type storedLog interface {
-	FirstIndex() (uint64, error)
-	LastIndex() (uint64, error)
-	Read(index uint64, l *raft.Log) error
 }
 
 // Create implements raft.SnapshotStore. On a full disk it returns a sink that fails later, because
@@ -41,30 +35,6 @@ func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64,
 		return nil, err
 	}
 	return r, nil
-}
-
-// batchesAfter yields the batches of the log behind an index. It skips damaged entries, which
-// hold no good copy of anything.
-func (s receivingStore) batchesAfter(index uint64) backlog.Log {
-	return func(yield func(*fsm.Batch, error) bool) {
-		first, errFirst := s.log.FirstIndex()
-		last, errLast := s.log.LastIndex()
-		if err := errors.Join(errFirst, errLast); err != nil {
-			yield(nil, err)
-			return
-		}
-		var batch fsm.Batch
-		for i := max(first, index+1); i <= last; i++ {
-			var l raft.Log
-			switch err := s.log.Read(i, &l); {
-			case errors.As(err, new(storage.DiskError)):
-				yield(nil, err)
-				return
-			case err == nil && l.Type == raft.LogCommand && batch.DecodeShared(l.Data, asString(l.Data)) == nil && !yield(&batch, nil):
-				return
-			}
-		}
-	}
 }
 
 // receivingSink rewrites what is written to it. This node's own snapshots bypass it.
@@ -105,7 +75,7 @@ func (s *receivingSink) Write(b []byte) (int, error) {
 		r, w := io.Pipe()
 		s.intake, s.pipe, s.done = s.store.replica.backlog.NewIntake(have), w, make(chan error, 1)
 		go func() {
-			err := s.relocate(r, have.Header().Index)
+			err := s.relocate(r)
 			r.CloseWithError(err)
 			s.done <- err
 		}()
@@ -114,8 +84,12 @@ func (s *receivingSink) Write(b []byte) (int, error) {
 }
 
 // relocate reads the snapshot to its end, even if it cannot be stored. Close reports that.
-func (s *receivingSink) relocate(r io.Reader, applied uint64) error {
-	if err := s.intake.ReadLog(s.store.batchesAfter(applied)); err != nil {
+func (s *receivingSink) relocate(r io.Reader) error {
+	log, err := batchesOf(s.store.log)
+	if err != nil {
+		return err
+	}
+	if err := s.intake.ReadLog(log); err != nil {
 		return err
 	}
 	files := new(backlog.Files)
@@ -176,6 +150,18 @@ func (s *receivingSink) discard() error {
 		return nil
 	}
 	return s.to.sink.Cancel()
+}
+
+// needsSnapshot reports whether a member has no space for entries that this node's snapshot covers.
+// They may be the very entries that remove its backlog, and only a snapshot lets it free that space
+// without writing first.
+func (n *Node) needsSnapshot(id member.ID) bool {
+	v, _ := n.mesh.view(id)
+	if v.behind.Reason != reasonLogWriteFailed || v.Last >= n.store.Log.Snapshot().Index {
+		return false
+	}
+	first, err := n.store.Log.FirstIndex()
+	return err == nil && first != 1
 }
 
 // crowded reports whether this node's state and the leader's might not fit into the memory

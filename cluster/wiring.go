@@ -105,6 +105,6 @@ func (n *Node) wireBackground() {
 		fetcher:   &fetcher{raft: n.raft, mesh: n.mesh, dial: n.dialForPayloads, applied: n.replica.index.Load, links: make(map[member.ID]*peer.Link)},
 		scrubRate: n.cfg.ScrubRate, interval: t.pingInterval, log: n.log, urgent: make(chan struct{}, maxUrgentFetches),
 	}
-	n.replica.repair = n.repair
+	n.replica.repair, n.repair.fetcher.spares = n.repair, n.repair.spares
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readHere}
 }

@@ -44,6 +44,7 @@ type checkedLog struct {
 	writeFailure                   atomic.Pointer[error]             // of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
 	applied                        func() uint64                     // how far this node ever applied the log; nil: it does not run
+	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
 	deletionsBegun, deletionsEnded atomic.Uint64                     // Calls of the store's DeleteRange; see readEntry.
 
 	Bytes   atomic.Int64 // behind the snapshot that the process started on
@@ -263,6 +264,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	// The WAL can still read removed entries of its last segment, so first must be checked too.
 	if toEnd && minIndex <= first && first <= base.Index && s.goesOn(base) {
 		return nil // Raft would remove entries that this node has acknowledged.
+	}
+	if !toEnd && s.needed != nil && s.needed(minIndex, maxIndex) {
+		return nil // The next snapshot tries again.
 	}
 	if toEnd {
 		if minIndex > first && s.applied != nil && minIndex <= s.applied() {

@@ -111,6 +111,9 @@ type Hooks struct {
 	Silence func(bool)
 	Fatal   func(error)
 	Stop    <-chan struct{}
+
+	// NeedsEntries reports whether entries at the beginning of the log must stay. It may be nil.
+	NeedsEntries func(first, last uint64) bool
 }
 
 // Open opens the data directory and verifies all that is in it.
@@ -198,7 +201,7 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 	}
 	s.Log = &checkedLog{
 		Path: path, log: cfg.Logger, mark: mark, watch: s.Watch, fault: s.Fault, fsync: hooks.Fsync,
-		leads: hooks.Leads, applied: hooks.Applied, Late: &lateFlush{fault: s.Fault},
+		leads: hooks.Leads, applied: hooks.Applied, needed: hooks.NeedsEntries, Late: &lateFlush{fault: s.Fault},
 	}
 	return sheltered(path, func() (err error) {
 		if cfg.LogStore == Bolt {

@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has repaired damaged payloads"
-          description: "They were replaced with copies from other nodes, so nothing is lost. Check the disk, and replace it if this repeats."
+          description: "They were replaced with good copies, so nothing is lost. Check the disk, and replace it if this repeats."
 
       - alert: SpoolraftPayloadsUnreadable
         expr: spoolraft_payloads_unavailable + spoolraft_payloads_unrepaired > 0

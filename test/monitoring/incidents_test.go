@@ -285,12 +285,26 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	for _, n := range nodes {
 		find(n, 20) // The earlier files are complete by then.
 	}
-	for _, damage := range []struct{ node, message int }{{0, 0}, {1, 0}, {0, 1}} {
-		path, data, at := find(nodes[damage.node], damage.message)
+	flip := func(path string, data []byte, at int) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if errors.Is(err, os.ErrNotExist) { // The node has cut its log.
+			return
+		}
 		must(t, err)
-		_, err = f.WriteAt([]byte{^data[at]}, int64(at))
+		_, err = f.WriteAt([]byte{^data[at+100]}, int64(at+100))
 		must(t, errors.Join(err, f.Close()))
+	}
+	for _, n := range nodes { // The first payload must not survive in the log.
+		segments, _ := filepath.Glob(filepath.Join(n.Data, "log", "*.wal"))
+		for _, path := range segments {
+			data, _ := os.ReadFile(path)
+			if at := bytes.Index(data, payload(0)); at >= 0 {
+				flip(path, data, at)
+			}
+		}
+	}
+	for _, damage := range []struct{ node, message int }{{0, 0}, {1, 0}, {0, 1}} {
+		flip(find(nodes[damage.node], damage.message))
 	}
 	path, _, _ := find(nodes[0], 10)
 	must(t, errors.Join(os.Remove(path), os.Mkdir(path, 0o700)))

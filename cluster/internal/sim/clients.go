@@ -135,6 +135,7 @@ func (c *client) send(messages []*message) (open []*message) {
 			commands[i].Key = fsm.FingerprintOf(m.name)
 		}
 	}
+	c.run.ledger.sending(messages)
 	before, acknowledged := c.run.ledger.known(), false
 	for i, out := range c.do(commands...) {
 		if c.run.ledger.sent(messages[i], before, out) {

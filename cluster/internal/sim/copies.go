@@ -12,6 +12,9 @@ type copies struct {
 	fsynced []string // the machines that have had it in their logs
 	good    []string // those that must have a good copy, if it is acknowledged
 	damaged []string // those whose copy was damaged. It is unknown whether they have repaired it.
+
+	sent, repeated bool
+	logged         map[string]uint64 // by machine, the index of its entry, until the machine removes that
 }
 
 func (c *copies) add(machine string) {
@@ -49,6 +52,41 @@ func (l *ledger) fsynced(machine string, names []string) {
 	}
 }
 
+// stored records that a machine has written an entry. Only the entry that stores a message counts as a
+// copy, and not that of a repeat.
+func (l *ledger) stored(machine string, index uint64, names []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range names {
+		if m := l.byName[name]; m != nil && !m.uncertain && !m.repeated {
+			if m.logged == nil {
+				m.logged = map[string]uint64{}
+			}
+			m.logged[machine] = index
+		}
+	}
+}
+
+// removed records that a machine's log is about to lose a range of entries.
+func (l *ledger) removed(machine string, first, last uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.messages {
+		if index := m.logged[machine]; first <= index && index <= last {
+			delete(m.logged, machine)
+		}
+	}
+}
+
+// sending records that a client is about to send messages.
+func (l *ledger) sending(messages []*message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range messages {
+		m.repeated, m.sent = m.sent, true
+	}
+}
+
 // caughtUp records that the machines have the whole state.
 func (l *ledger) caughtUp(machines []string) {
 	l.mu.Lock()
@@ -66,18 +104,22 @@ func (l *ledger) wiped(machine string) {
 	defer l.mu.Unlock()
 	for _, m := range l.messages {
 		m.good, m.damaged = without(m.good, machine), without(m.damaged, machine)
+		delete(m.logged, machine)
 	}
 }
 
-// giveUp marks a machine's copies of the messages as damaged, unless none of the others has a good
-// copy of one that is still needed.
-func (l *ledger) giveUp(machine string, names, others []string) bool {
+// giveUp marks a machine's files as having no copy of the messages. It refuses if one is still needed,
+// none of the others has a good copy, and no entry of it is in the log of one of the loggers.
+func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var messages []*message
 	for _, name := range names {
 		if m := l.byName[name]; m != nil && !m.acked() {
-			if !slices.ContainsFunc(m.good, func(holder string) bool { return slices.Contains(others, holder) }) {
+			isLogged := func(logger string) bool {
+				return m.acknowledged && m.logged[logger] != 0 && slices.Contains(m.fsynced, logger)
+			}
+			if !slices.ContainsFunc(m.good, func(holder string) bool { return slices.Contains(others, holder) }) && !slices.ContainsFunc(loggers, isLogged) {
 				return false
 			}
 			messages = append(messages, m)
@@ -94,6 +136,18 @@ func (l *ledger) unacked(names []string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.DeleteFunc(names, func(name string) bool { return l.byName[name] == nil || l.byName[name].acked() })
+}
+
+// heldBy returns those of the names of which a machine has a good copy, the oldest first.
+func (l *ledger) heldBy(machine string, names []string) (held []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.messages {
+		if slices.Contains(m.good, machine) && slices.Contains(names, m.name) {
+			held = append(held, m.name)
+		}
+	}
+	return held
 }
 
 // endangered returns the names of the messages that have a damaged copy.

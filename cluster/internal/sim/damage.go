@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"testing/synctest"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -33,6 +35,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 // that has it. harm is told where the payload begins.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
+	synctest.Wait() // No node is between checking its files and cutting its log.
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()
@@ -43,7 +46,7 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	if names = r.ledger.unacked(names); len(names) == 0 {
 		return
 	}
-	name := oneOf(r.dice, names...)
+	name := r.pickVictim(names)
 	for _, m := range machines {
 		for path, data := range files[m] {
 			if at := bytes.Index(data, []byte("<"+name+">")); at >= 0 {
@@ -55,9 +58,20 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	}
 }
 
+// pickVictim prefers the messages that a machine has which is down, and often takes its newest ones,
+// which only its log has. The last copy is then the hardest to keep.
+func (r *run) pickVictim(names []string) string {
+	for _, m := range r.where(func(m *machine) bool { return m.running() == nil }) {
+		if held := r.ledger.heldBy(m.name, names); len(held) > 0 && !r.dice.oneIn(4) {
+			names = held[oneOf(r.dice, 0, max(len(held)-5, 0)):]
+		}
+	}
+	return oneOf(r.dice, names...)
+}
+
 func (r *run) flip(s Step) {
 	r.damage(s, func(m *machine, path string, data []byte, at int) error {
-		if !r.mayLose(m, messagesIn(data[at:])[:1]) {
+		if !r.mayLose(m, messagesIn(data[at:])[:1], true) {
 			return nil
 		}
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -71,21 +85,37 @@ func (r *run) flip(s Step) {
 
 func (r *run) deleteFile(s Step) {
 	r.damage(s, func(m *machine, path string, data []byte, _ int) error {
-		if !r.mayLose(m, messagesIn(data)) {
+		if !r.mayLose(m, messagesIn(data), true) {
 			return nil
 		}
 		return os.Remove(path)
 	})
 }
 
-// mayLose reports whether other voters have good copies of the messages. If so, the machine's
-// copies no longer count.
-func (r *run) mayLose(m *machine, names []string) bool {
-	var others []string
-	for _, other := range r.where(func(other *machine) bool { return other != m && other.role == voter }) {
-		others = append(others, other.name)
+// keepsLog reports whether the machine is not replacing its log with a snapshot. One that is has
+// already decided which copies to carry over.
+func (m *machine) keepsLog() bool {
+	snapshots, _ := os.ReadDir(filepath.Join(m.dir, storage.SnapshotsDir)) // A new machine has no such directory.
+	return !slices.ContainsFunc(snapshots, func(s fs.DirEntry) bool {
+		var term, index uint64
+		_, err := fmt.Sscanf(s.Name(), "%d-%d-", &term, &index)
+		return err != nil || index > m.lastLogged.Load()
+	})
+}
+
+// mayLose reports whether voters have good copies of the messages outside the machine's payload
+// files. If so, those files no longer count. ownLog says whether the machine keeps its log.
+func (r *run) mayLose(m *machine, names []string, ownLog bool) bool {
+	var others, loggers []string
+	for _, other := range r.where(func(other *machine) bool { return other.role == voter }) {
+		if other != m {
+			others = append(others, other.name)
+		}
+		if (other != m || ownLog) && other.keepsLog() {
+			loggers = append(loggers, other.name)
+		}
 	}
-	if !r.ledger.giveUp(m.name, names, others) {
+	if !r.ledger.giveUp(m.name, names, others, loggers) {
 		return false
 	}
 	r.report.Events["damage"]++

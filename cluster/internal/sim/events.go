@@ -80,6 +80,10 @@ func (l *observedLog) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	for _, e := range entries {
+		if p := l.process; p.alive() {
+			p.machine.run.ledger.stored(p.machine.name, e.Index, messagesIn(e.Data))
+			p.machine.lastLogged.Store(e.Index)
+		}
 		switch e.Type {
 		case raft.LogConfiguration:
 			l.process.emit(eventConfig)
@@ -109,6 +113,12 @@ func (l *observedLog) storeInBolt(entries []*raft.Log) error {
 }
 
 func (l *observedLog) DeleteRange(first, last uint64) error {
+	if p := l.process; p.alive() {
+		if end, _ := l.LastIndex(); last >= end {
+			p.machine.lastLogged.Store(first - 1)
+		}
+		p.machine.run.ledger.removed(p.machine.name, first, last)
+	}
 	l.writing.enter()
 	defer l.writing.leave()
 	l.process.disk.awaitIdle()

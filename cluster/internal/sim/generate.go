@@ -169,12 +169,16 @@ var faults = []func(*generator){
 // storageMoments leave one node with copies that the others may then lose.
 var storageMoments = []func(*generator){
 	func(g *generator) { // A follower returns for a snapshot, with entries in its log that it never applied.
-		g.write("kill follower; wait %v; %s others", g.span(2*time.Second), g.pick("flip", "flip", "delete-file"))
+		g.write("kill follower; flood; flip others; %s others", g.pick("flip", "flip", "delete-file"))
 		g.write("%s; flood; %s", g.pick("move", "wait 1ms"), g.pick("start it; await snapshot it 4s", "wait 1ms"))
-		g.planned += 10 * time.Second
+		g.planned += 15 * time.Second
 	},
 	func(g *generator) { // The cluster needs a follower that needs a snapshot.
 		g.write("kill follower; flood; %s leader; check-without follower", g.pick("flip", "delete-file"))
+		g.planned += 10 * time.Second
+	},
+	func(g *generator) { // Only the logs have a payload, and they are due to be cut.
+		g.write("await compact any 5s; flip all; flip all; %s; flood", g.pick("move", "wait 1ms"))
 		g.planned += 10 * time.Second
 	},
 	func(g *generator) { g.write("small-disk follower; flood; flood; flood"); g.planned += 20 * time.Second },

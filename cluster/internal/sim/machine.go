@@ -66,7 +66,8 @@ type machine struct {
 
 	current    atomic.Pointer[process] // the one that clients can reach
 	faults     atomic.Pointer[conditions]
-	diskFailed atomic.Bool // since the last check
+	lastLogged atomic.Uint64 // the index of the last entry that it wrote
+	diskFailed atomic.Bool   // since the last check
 }
 
 func (m *machine) conditions() conditions { return *m.faults.Load() }

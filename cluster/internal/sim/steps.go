@@ -199,7 +199,7 @@ func (r *run) mayLoseAll(m *machine) bool {
 		return false
 	}
 	endangered := r.ledger.endangered()
-	return len(endangered) == 0 || r.mayLose(m, endangered)
+	return len(endangered) == 0 || r.mayLose(m, endangered, false)
 }
 
 // remove asks a node to remove a voter. The next check repeats that until it has happened.

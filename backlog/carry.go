@@ -1,0 +1,96 @@
+package backlog
+
+import (
+	"errors"
+	"hash/maphash"
+	"os"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	// ambiguousMask changes the first byte of a payload for which there are two different texts. It
+	// then fails its checksum, and is fetched.
+	ambiguousMask = 0x55
+	// maxCarryFiles is how many files a carry keeps open.
+	maxCarryFiles = 32
+)
+
+// carry copies payloads into planned files, from texts that a snapshot is about to replace. The
+// files stay partial until a [Repairer] has checked them and fetched the rest.
+type carry struct {
+	mask   byte // changes the first byte of each copy
+	wanted []wantedPayload
+}
+
+// wantedPayload is a payload that may be among the texts, and its place in a planned file.
+type wantedPayload struct {
+	Identity
+	in      *file
+	at      int64
+	written uint64 // a stronger hash of the text that was written, or 0
+}
+
+func (c *carry) want(bornMs int64, p *fsm.Placed) {
+	c.wanted = append(c.wanted, wantedPayload{Identity: Identity{bornMs, p.Bytes, p.Sum}, in: p.In.(*file), at: p.At})
+}
+
+// search returns the position of the first wanted payload with an identity. Only [carry.copy] sorts them.
+func (c *carry) search(id Identity) (int, bool) {
+	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
+}
+
+// copy writes the wanted payloads among the texts to their places, and fsyncs them.
+func (c *carry) copy(in *Intake, texts func(visitText) error) error {
+	if len(c.wanted) == 0 {
+		return nil
+	}
+	if err := durable.MakeDir(in.store.dir); err != nil {
+		return err
+	}
+	slices.SortFunc(c.wanted, func(a, b wantedPayload) int { return a.compare(b.Identity) })
+	files, seed := make(map[*file]*os.File), maphash.MakeSeed()
+	closeAll := func() (err error) {
+		for _, f := range files {
+			err = errors.Join(err, f.Sync(), f.Close())
+		}
+		clear(files)
+		return err
+	}
+	write := func(w *wantedPayload, b []byte) error {
+		if files[w.in] == nil {
+			if len(files) == maxCarryFiles {
+				if err := closeAll(); err != nil {
+					return err
+				}
+			}
+			to, err := os.OpenFile(w.in.path+partSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
+			if err != nil {
+				return err
+			}
+			files[w.in], in.written = to, append(in.written, w.in.path)
+		}
+		n, err := files[w.in].WriteAt(b, w.at)
+		in.store.written.Add(int64(n))
+		return err
+	}
+	var content []byte
+	err := texts(func(bornMs int64, text []byte) error {
+		id, hash := identify(bornMs, text), maphash.Bytes(seed, text)|1
+		for i, _ := c.search(id); i < len(c.wanted) && c.wanted[i].Identity == id && c.wanted[i].written != hash; i++ {
+			w, mask := &c.wanted[i], c.mask
+			if w.written != 0 {
+				mask = ambiguousMask
+			}
+			content, w.written = append(content[:0], text...), hash
+			content[0] ^= mask
+			if err := write(w, content); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return errors.Join(err, closeAll())
+}

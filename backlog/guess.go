@@ -1,0 +1,81 @@
+package backlog
+
+import (
+	"hash/crc32"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file keeps the payloads of messages that moved before [fsm.PayloadIdentity].
+//
+// Such a move recorded no birth, so a node that missed it can only guess its copy from the length and
+// the checksum. Among millions of messages some guesses are wrong, so a guess is a last resort. It is
+// stored in the payload's place with its first byte inverted. No read accepts it there, a copy from
+// another member overwrites it, and it needs no record that a restart could lose.
+
+const guessMask = 0xff
+
+// Reread returns what is in the place of a payload that could not be read: the payload, if it has been
+// repaired since, a guess, or nil. A guess may be used only if no member has a good copy.
+func Reread(p *fsm.Placed) (b []byte, guessed bool) {
+	b = make([]byte, p.Bytes)
+	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller has seen the error before.
+		return nil, false
+	}
+	if p.Matches(b) {
+		return b, false
+	}
+	if b[0] ^= guessMask; p.Matches(b) {
+		return b, true
+	}
+	return nil, false
+}
+
+// shapes are the lengths and checksums of the texts that a node has.
+type shapes []uint64
+
+func shape(bytes, sum uint32) uint64 { return uint64(bytes)<<32 | uint64(sum) }
+
+func (s *shapes) addText(text []byte) {
+	*s = append(*s, shape(uint32(len(text)), crc32.Checksum(text, castagnoli)))
+}
+
+// addState adds the payloads of a state, and prepares [shapes.has].
+func (s *shapes) addState(state *fsm.Image) {
+	for q := range state.Queues() {
+		for m := range q.Messages() {
+			if m.Placed == nil {
+				s.addText([]byte(m.Payload))
+			} else {
+				*s = append(*s, shape(m.Placed.Bytes, m.Placed.Sum))
+			}
+		}
+	}
+	slices.Sort(*s)
+	*s = slices.Compact(*s)
+}
+
+func (s shapes) has(p *fsm.Placed) bool {
+	_, ok := slices.BinarySearch(s, shape(p.Bytes, p.Sum))
+	return ok && p.Bytes > 0
+}
+
+// guessable visits the texts of the node's state and log, without their times.
+func (in *Intake) guessable(visit visitText) error {
+	var from fsm.PlaceReader
+	for q := range in.have.Queues() {
+		for m := range q.Messages() {
+			text := []byte(m.Payload)
+			if m.Placed != nil {
+				if _, wanted := in.guesses.search(Identity{0, m.Placed.Bytes, m.Placed.Sum}); wanted {
+					text, _ = from.Check(m.Placed) // A bad copy is no guess.
+				}
+			}
+			if err := visit(0, text); err != nil {
+				return err
+			}
+		}
+	}
+	return in.logged(func(_ int64, text []byte) error { return visit(0, text) })
+}

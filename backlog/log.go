@@ -1,0 +1,157 @@
+package backlog
+
+import (
+	"cmp"
+	"errors"
+	"hash/crc32"
+	"slices"
+	"sort"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file finds payloads in the log, which has a second copy of the newest ones.
+
+// reorderMs is how much earlier than its predecessor an entry's time may be. A leader stamps
+// entries in order, but two of its goroutines may append them the other way round.
+const reorderMs = 250
+
+// Log is a range of a node's log entries, applied or not.
+//
+// An entry does not say which ids its messages get. But its log time is their birth time, and that
+// time, the length and the checksum identify a payload. If two different texts share all three,
+// neither is used.
+type Log struct {
+	First, Last uint64
+	// Read returns the batch of an entry, or nil if the entry has none, is damaged or is gone.
+	Read func(index uint64) (*fsm.Batch, error)
+}
+
+// Identity is what a payload is recognized by in a [Log].
+type Identity struct {
+	BornMs     int64
+	Bytes, Sum uint32
+}
+
+func identify(bornMs int64, text []byte) Identity {
+	return Identity{bornMs, uint32(len(text)), crc32.Checksum(text, castagnoli)}
+}
+
+func (a Identity) compare(b Identity) int {
+	return cmp.Or(cmp.Compare(a.BornMs, b.BornMs), cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Sum, b.Sum))
+}
+
+// visitText receives a text, which is valid until it returns, and the birth time of its message.
+type visitText func(bornMs int64, text []byte) error
+
+// texts visits the texts up to a log time. A state's header corrects the times of the entries after it.
+func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
+	var nowMs int64
+	var b []byte
+	for i := max(l.First, 1); i <= l.Last; i++ {
+		batch, err := l.Read(i)
+		if err != nil {
+			return err
+		}
+		if batch == nil {
+			continue
+		}
+		if nowMs = max(nowMs, batch.NowMs); i > state.Index {
+			nowMs = max(nowMs, state.NowMs)
+		}
+		if nowMs > untilMs {
+			break
+		}
+		for text := range batch.Texts() {
+			b = append(b[:0], text...)
+			if err := visit(nowMs, b); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// timeFrom returns the time of the nearest entry that has one, going in steps of 1 or -1. It
+// returns 0 if there is none.
+func (l Log) timeFrom(index uint64, step int64) (int64, error) {
+	for ; max(l.First, 1) <= index && index <= l.Last; index += uint64(step) {
+		if batch, err := l.Read(index); err != nil {
+			return 0, err
+		} else if batch != nil && batch.NowMs != 0 {
+			return batch.NowMs, nil
+		}
+	}
+	return 0, nil
+}
+
+// Find returns the payloads that the log has, and nil for the others. It reads only the entries
+// around their birth times.
+func (l Log) Find(want []Identity) ([][]byte, error) {
+	found := make([][]byte, len(want))
+	firstMs, err := l.timeFrom(l.First, 1)
+	wanted := make(map[Identity][]int)
+	var times []int64
+	for i, id := range want {
+		if firstMs != 0 && id.BornMs >= firstMs {
+			wanted[id], times = append(wanted[id], i), append(times, id.BornMs)
+		}
+	}
+	if len(times) == 0 {
+		return found, err
+	}
+	fromMs := slices.Min(times) - reorderMs
+	l.First += uint64(sort.Search(int(l.Last-l.First), func(i int) bool {
+		ms, errRead := l.timeFrom(l.First+uint64(i), 1)
+		err = cmp.Or(err, errRead)
+		return ms == 0 || ms >= fromMs
+	}))
+	return found, errors.Join(err, l.texts(fsm.HeaderRecord{}, slices.Max(times), func(bornMs int64, text []byte) error {
+		id := identify(bornMs, text)
+		at := wanted[id]
+		switch {
+		case len(at) == 0 || slices.Equal(found[at[0]], text):
+			return nil
+		case found[at[0]] != nil:
+			delete(wanted, id)
+			text = nil
+		}
+		text = slices.Clone(text)
+		for _, i := range at {
+			found[i] = text
+		}
+		return nil
+	}))
+}
+
+// Needed reports whether the entries have a payload of the state that cannot be read from its file.
+// They must then be kept until the [Repairer], which is told of the file, has repaired it. Needed
+// reads every such payload, because damage that nobody has noticed counts too. Entries that the
+// disk cannot read are not needed.
+func (l Log) Needed(state *fsm.Image) bool {
+	fromMs, _ := l.timeFrom(l.First, 1)
+	toMs, _ := l.timeFrom(l.Last, -1)
+	if fromMs == 0 {
+		return false
+	}
+	var from fsm.PlaceReader
+	var bad []Identity
+	var badBytes int
+	hasAny := func() bool {
+		found, _ := l.Find(bad)
+		bad, badBytes = bad[:0], 0
+		return slices.ContainsFunc(found, func(b []byte) bool { return b != nil })
+	}
+	needed := false
+	for s, bornMs := range state.StoredBetween(fromMs, toMs+reorderMs) {
+		if _, err := from.Check(&s.Placed); err == nil {
+			continue
+		}
+		if s.In.(*file).ReadFailed(); needed {
+			continue
+		}
+		bad, badBytes = append(bad, Identity{bornMs, s.Bytes, s.Sum}), badBytes+int(s.Bytes)
+		needed = badBytes >= BatchBytes && hasAny()
+	}
+	return needed || len(bad) > 0 && hasAny()
+}

@@ -257,8 +257,13 @@ func (p *process) stop() {
 
 func (p *process) awaitLog(text string) {
 	p.t.Helper()
+	p.awaitLogs(text, 1)
+}
+
+func (p *process) awaitLogs(text string, count int) {
+	p.t.Helper()
 	await.UntilState(p.t, "the worker logs "+text, func() (bool, []string) {
 		lines := p.log.lines("")
-		return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) }), lines
+		return strings.Count(strings.Join(lines, "\n"), text) >= count, lines
 	})
 }

@@ -16,25 +16,30 @@ import (
 
 var systemCommandTests = map[string]func(*testing.T, shellSite){
 	"output": commandOutputIsComplete, "helpers": commandLeavesHelpers, "failed": commandFailsAndLeavesHelper, "hung-filter": commandWithHungFilter,
-	"descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "process-1": workerIsProcessOne,
+	"jobs": commandLeavesJobs, "descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "process-1": workerIsProcessOne,
 }
 
-// leftovers are the ways in which a script leaves a process behind that outlives it. Each runs the
-// function step, and passes the line that step prints to the worker's output.
-var leftovers = []string{
-	`step &`,
-	`step | gzip | gunzip &`,
-	`echo config | step &`,
-	`exec > >(cat > /dev/null; step)`,
-	`exec > >(cat); setsid bash -c step &`,
-	`mkfifo fifo; (cat fifo; step) & : > fifo`,
-	`set -m; step &`,
-}
+// These are the ways in which a script leaves a process behind. Each runs the function step, and
+// passes the line that step prints to the worker's output.
+var (
+	backgroundJobs = []string{
+		`step &`,
+		`step | gzip | gunzip &`,
+		`set -m; step &`,
+	}
+	outputFilters = []string{
+		`exec > >(step; cat)`,
+		`exec > >(step | gzip | gunzip); sleep 600 &`,
+		`exec > >(trap '' INT; step)`,
+		`echo config | step &`,
+		`mkfifo fifo; step < fifo & : > fifo`,
+	}
+)
 
-// workLeftovers starts a worker for all leftovers. Their steps start when the script has exited,
+// workLeftovers starts a worker for the scripts. Their steps start when the script has exited,
 // and end when the file "go" exists.
-func (s shellSite) workLeftovers(flags ...string) *process {
-	s.send(leftovers...)
+func (s shellSite) workLeftovers(scripts []string, flags ...string) *process {
+	s.send(scripts...)
 	const script = `export script=$$
 		step() {
 			while kill -0 $script 2> /dev/null; do sleep 0.1; done
@@ -43,34 +48,44 @@ func (s shellSite) workLeftovers(flags ...string) *process {
 			echo "done $SPOOLER_MESSAGE_ID"
 		}
 		export -f step; exec 3>&1; eval "$(cat)"`
-	worker := s.work(append(flags, "q", "--concurrency", fmt.Sprint(len(leftovers)), "--", "bash", "-c", script)...)
-	s.awaitLines("start ", len(leftovers))
-	return worker
+	return s.work(append(flags, "q", "--concurrency", fmt.Sprint(len(scripts)), "--", "bash", "-c", script)...)
 }
 
-// commandOutputIsComplete: within --linger, the ack waits for whatever the command left behind.
-func commandOutputIsComplete(t *testing.T, s shellSite) {
-	worker := s.workLeftovers("--linger", "600")
-	if stats := s.stats(); stats.Pending != int64(len(leftovers)) {
-		t.Errorf("while the steps run, the queue is %+v", stats.Stats)
+// finishSteps requires that no message is acked before its step has finished.
+func (s shellSite) finishSteps(count int) {
+	s.awaitLines("start ", count)
+	if stats := s.stats(); stats.Pending != int64(count) {
+		s.t.Errorf("while the steps run, the queue is %+v", stats.Stats)
 	}
 	s.touch("go")
-	s.awaitLines("done ", len(leftovers))
+	s.awaitLines("done ", count)
 	if stats := s.awaitIdle(); stats.Total != 0 {
-		t.Errorf("the queue is %+v", stats.Stats)
+		s.t.Errorf("the queue is %+v", stats.Stats)
 	}
+}
+
+// commandOutputIsComplete: the ack waits for output filters beyond --linger.
+func commandOutputIsComplete(t *testing.T, s shellSite) {
+	worker := s.workLeftovers(outputFilters, "--linger", "3")
+	worker.awaitLogs("still being processed", len(outputFilters))
+	s.finishSteps(len(outputFilters))
 	worker.stop()
 }
 
-// commandLeavesHelpers: by default, a process that does not end does not hold its message, and is not killed.
+// commandLeavesJobs: within --linger, the ack waits for background jobs.
+func commandLeavesJobs(t *testing.T, s shellSite) {
+	worker := s.workLeftovers(backgroundJobs, "--linger", "600")
+	s.finishSteps(len(backgroundJobs))
+	worker.stop()
+}
+
+// commandLeavesHelpers: a background job that does not end is stopped, and does not hold its message.
 func commandLeavesHelpers(t *testing.T, s shellSite) {
-	worker := s.workLeftovers()
+	worker := s.workLeftovers(backgroundJobs, "--linger", "3")
 	if stats := s.awaitIdle(); stats.Total != 0 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
-	worker.awaitLog("keep running")
-	s.touch("go")
-	s.awaitLines("done ", len(leftovers))
+	worker.awaitLog("without waiting for them")
 	worker.stop()
 }
 

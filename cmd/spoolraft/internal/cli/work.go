@@ -57,10 +57,10 @@ The command's exit code settles the message:
   other  nack: the message is retried after a backoff, while it has retries left
 The end of the command's standard error is stored as the failure reason.
 
-After the command exits, the worker waits for up to --linger for the processes that it left
-behind, like the gzip of "exec > >(gzip > FILE)". It never cuts off their work and then acks:
-after exit code 0, those that remain keep running, and otherwise they are stopped. Both are
-logged. To ack only when all have ended, set --linger above --timeout.
+The message is settled when the processes that the command started have ended too. On Linux,
+output filters, like the gzip of "exec > >(gzip > FILE)", get as long as they need. Background
+jobs that the command did not wait for are stopped after --linger, which is logged. To retry
+the message instead, set --linger above --timeout.
 
 These variables describe the message, and are empty if they do not apply:
   SPOOLER_SPOOL, SPOOLER_QUEUE, SPOOLER_MESSAGE_ID, SPOOLER_MESSAGE_RETRIES,
@@ -80,7 +80,7 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands run at a time")
 	f.Var(&w.drain, "drain-timeout", "how long running commands may continue after the first signal")
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
-	f.Var(&w.linger, "linger", "how long a message waits for the processes that its command left behind")
+	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited")
 	c.PreRun = func(*cobra.Command, []string) {
 		w.timeout, w.retryFor = seconds(client.DefaultTimeout), client.DefaultRetryFor
 		w.onRetry = func(e *client.Error) { w.noteOutage(e) }

@@ -76,7 +76,7 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	go func() { exited <- cmd.Wait() }()
 	select {
 	case err = <-exited:
-		finished = tree.Finish(ctx, j.lingerWithin(ctx), err != nil)
+		finished = tree.Finish(ctx, j.lingerWithin(ctx))
 	case <-ctx.Done():
 	}
 	if !finished {

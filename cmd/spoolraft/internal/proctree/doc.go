@@ -4,7 +4,6 @@
 // children of timeout(1) and of shells with job control, and it has no controlling terminal,
 // so a prompt fails instead of stopping the command. On Windows a command runs in a job object.
 //
-// No process that may be doing work is stopped after its command has succeeded. A process that
-// leaves the session is a daemon, which is not waited for and ends only with a cancellation.
-// Every signal that the package sends to a command is logged.
+// A process that leaves the session is a daemon. It survives its command's exit, but not its
+// cancellation. Every signal that the package sends to a command is logged.
 package proctree

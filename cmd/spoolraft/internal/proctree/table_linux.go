@@ -3,6 +3,7 @@ package proctree
 import (
 	"bytes"
 	"crypto/rand"
+	"io/fs"
 	"os"
 	"os/exec"
 	"strconv"
@@ -15,8 +16,9 @@ import (
 
 // table reads the process table from /proc.
 type table struct {
-	mark    string // an environment entry that identifies descendants whose parents have exited
-	started int    // when the command started, in clock ticks since boot
+	mark    string      // an environment entry that identifies descendants whose parents have exited
+	started int         // when the command started, in clock ticks since boot
+	input   fs.FileInfo // the command's standard input
 }
 
 // start also makes the kernel kill the command when the calling thread exits, and so when
@@ -25,6 +27,9 @@ func (t *table) start(cmd *exec.Cmd) error {
 	t.mark = "SPOOLER_RUN_ID=" + rand.Text()
 	cmd.Env = append(cmd.Environ(), t.mark)
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	if f, ok := cmd.Stdin.(*os.File); ok {
+		t.input, _ = f.Stat() // it is open
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -58,6 +63,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 		}
 		if !procIsOurs() {
 			if p, running := readFromOuterProc(pid); running && p.session == session {
+				p.filter = t.readsPipe(pid)
 				all = append(all, p)
 			}
 			continue
@@ -68,6 +74,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 		}
 		// A daemon may have left the session since that check.
 		if p, started, running := readStat(pid); running && started >= t.started && (session == anySession || p.session == session) {
+			p.filter = session != anySession && t.readsPipe(pid)
 			all = append(all, p)
 		}
 	}
@@ -114,6 +121,12 @@ func readFromOuterProc(outer int) (_ process, running bool) {
 		return id
 	}
 	return process{pid: innermost("NSpid"), name: p.name, group: innermost("NSpgid"), session: innermost("NSsid")}, running
+}
+
+// readsPipe reports whether a process's standard input is a pipe other than the command's.
+func (t *table) readsPipe(pid int) bool {
+	input, err := os.Stat(procPath(pid, "fd/0"))
+	return err == nil && input.Mode()&fs.ModeNamedPipe != 0 && !os.SameFile(input, t.input)
 }
 
 func (t *table) hasMark(pid int) bool {

@@ -24,7 +24,8 @@ const (
 type process struct {
 	pid                    int
 	name                   string
-	parent, group, session int // only on Unix
+	parent, group, session int  // only on Unix
+	filter                 bool // whether it or an ancestor reads a pipe; only on Linux
 }
 
 // Tree is a command and its descendants. It is not safe for concurrent use.
@@ -44,30 +45,31 @@ func (t *Tree) Cancel(hurry context.Context, cause error) {
 	t.stop(hurry, cause.Error(), t.descendants, t.signalAll)
 }
 
-// Finish waits for up to linger for the processes that a command has left behind at its exit.
-// It stops those that remain only if the command has failed, because nothing tells a slow step
-// of the job from a helper that never ends. Finish reports false if ctx ended first.
-func (t *Tree) Finish(ctx context.Context, linger time.Duration, failed bool) bool {
-	// A sleep does no work. Scripts leave one behind whenever they kill a timer's subshell.
-	isSleep := func(p process) bool { return p.name == "sleep" }
-	var all []process
-	working := awaitFor(ctx, linger, func() []process {
-		all = t.members()
-		return slices.DeleteFunc(slices.Clone(all), isSleep)
-	})
-	switch {
-	case len(all) == 0:
-	case len(working) == 0:
-		t.stop(ctx, "the command has exited and left only sleep behind", func() []process {
-			return slices.DeleteFunc(t.members(), func(p process) bool { return !isSleep(p) })
-		}, t.signalEach)
-	case ctx.Err() != nil:
-		return false
-	case failed:
-		t.stop(ctx, "the command has failed and --linger is over", t.members, t.signalAll)
-	default:
-		t.log.Warn("the message is acked while processes of its command keep running; make the command wait for them or end them, or raise --linger",
-			"processes", describe(all))
+// Finish waits for the processes that a command has left behind at its exit. Output filters,
+// such as the gzip of "exec > >(gzip > FILE)", get as long as they need. Other processes are
+// stopped after linger. Finish reports false if ctx ended first.
+func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
+	without := func(skip func(process) bool) func() []process {
+		return func() []process { return slices.DeleteFunc(t.members(), skip) }
+	}
+	var (
+		background = without(func(p process) bool { return p.filter })
+		filters    = without(func(p process) bool { return !p.filter })
+		// Scripts leave a sleep behind whenever they kill a timer's subshell. It is not worth a wait.
+		working = without(func(p process) bool { return p.name == "sleep" && !p.filter })
+	)
+	for len(awaitFor(ctx, 0, t.members)) > 0 {
+		if awaitFor(ctx, linger, working); ctx.Err() != nil {
+			return false
+		}
+		// This comes first, because a background process may hold a filter's pipe open.
+		t.stop(ctx, "the command has exited without waiting for them; see --linger", background, t.signalEach)
+		left := filters()
+		if len(left) == 0 {
+			break
+		}
+		t.log.Info("the command has exited, but its output is still being processed", "processes", describe(left))
+		await(ctx, filters)
 	}
 	return true
 }
@@ -95,10 +97,15 @@ func (t *Tree) stop(hurry context.Context, why string, list func() []process, si
 	}
 }
 
-// awaitFor waits until the list is empty, the limit has passed or ctx ends, and returns what is left.
+// awaitFor is await with a time limit.
 func awaitFor(ctx context.Context, limit time.Duration, list func() []process) []process {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	return await(ctx, list)
+}
+
+// await waits until the list is empty or ctx ends, and returns what is left.
+func await(ctx context.Context, list func() []process) []process {
 	for pause := firstPoll; ; pause = min(2*pause, slowestPoll) {
 		left := list()
 		if len(left) == 0 {

@@ -13,6 +13,7 @@ type system struct {
 	table
 	leader   int          // the command's pid, which is also its group and its session
 	sessions map[int]bool // that the command and its descendants are known to have started
+	filters  map[int]bool // by pid; a filter may close its input before it has finished
 }
 
 func (s *system) start(cmd *exec.Cmd) error {
@@ -21,7 +22,7 @@ func (s *system) start(cmd *exec.Cmd) error {
 		return err
 	}
 	s.leader = cmd.Process.Pid
-	s.sessions = map[int]bool{s.leader: true}
+	s.sessions, s.filters = map[int]bool{s.leader: true}, map[int]bool{}
 	return nil
 }
 
@@ -33,6 +34,13 @@ func (s *system) members() []process {
 	all, ok := s.list(s.leader)
 	if !ok {
 		return s.group()
+	}
+	for _, p := range all {
+		s.filters[p.pid] = s.filters[p.pid] || p.filter
+	}
+	propagate(all, func(p process) bool { return !s.filters[p.pid] && s.filters[p.parent] }, func(p process) { s.filters[p.pid] = true })
+	for i := range all {
+		all[i].filter = s.filters[all[i].pid]
 	}
 	return all
 }
@@ -55,20 +63,25 @@ func (s *system) descendants() []process {
 			add(p)
 		}
 	}
-	for again := true; again; {
-		again = false
-		for _, p := range all {
-			if !ours[p.pid] && (ours[p.parent] || s.sessions[p.session]) {
-				add(p)
-				again = true
-			}
-		}
-	}
+	propagate(all, func(p process) bool { return !ours[p.pid] && (ours[p.parent] || s.sessions[p.session]) }, add)
 	return slices.DeleteFunc(all, func(p process) bool { return !ours[p.pid] })
 }
 
 // anySession selects all processes in a listing.
 const anySession = 0
+
+// propagate adds processes until none is missing.
+func propagate(all []process, missing func(process) bool, add func(process)) {
+	for again := true; again; {
+		again = false
+		for _, p := range all {
+			if missing(p) {
+				add(p)
+				again = true
+			}
+		}
+	}
+}
 
 // group stands in for a listing on a system that has none. A negative pid names a process group.
 func (s *system) group() []process {

@@ -38,7 +38,10 @@ func (s *system) add(pid int) error {
 }
 
 // Close releases the tree's resources.
-func (s *system) Close() { _ = windows.CloseHandle(s.job) }
+func (s *system) Close() {
+	s.signalAll(nil, true) // in case the job could not be listed
+	_ = windows.CloseHandle(s.job)
+}
 
 // members lists the first processes of the job.
 func (s *system) members() (all []process) {
@@ -62,7 +65,7 @@ func (s *system) descendants() []process { return s.members() }
 // signalAll kills at once, because Windows has no SIGTERM.
 func (s *system) signalAll([]process, bool) { _ = windows.TerminateJobObject(s.job, 1) }
 
-// signalEach ends the whole job.
+// signalEach ends the whole job, in which no process counts as a filter.
 func (s *system) signalEach(all []process, kill bool) { s.signalAll(all, kill) }
 
 // RunAsInit does nothing, because Windows has no zombies.

@@ -26,7 +26,7 @@ const (
 	// tokenRest is what a token must have left, for it to be used. Of one that does not last
 	// long it is a fifth.
 	tokenRest = time.Minute
-	// rejectedPause is the least time between two token requests while brokers reject the tokens.
+	// rejectedPause is the least time between two token requests while they fail or brokers reject the tokens.
 	rejectedPause = 5 * time.Second
 )
 
@@ -41,6 +41,7 @@ type tokens struct {
 
 	turn         turns // guards the rest, and is held during a request
 	token        string
+	failure      error // of the last request
 	asked, until time.Time
 }
 
@@ -57,12 +58,18 @@ func (t *tokens) get(ctx context.Context) (oauth.Auth, error) {
 		return oauth.Auth{}, ctx.Err()
 	}
 	defer t.turn.give()
+	if t.failure != nil && time.Since(t.asked) < rejectedPause {
+		return oauth.Auth{}, t.failure
+	}
 	if now := time.Now(); !now.Before(t.until) || t.rejected.Load() && now.Sub(t.asked) >= rejectedPause {
 		token, lasts, err := t.ask(ctx)
 		if err != nil {
+			if ctx.Err() == nil { // otherwise the failure is only this connection's
+				t.failure, t.asked = err, time.Now()
+			}
 			return oauth.Auth{}, err
 		}
-		t.token, t.asked, t.until = token, now, now.Add(lasts-min(lasts/5, tokenRest))
+		t.token, t.failure, t.asked, t.until = token, nil, now, now.Add(lasts-min(lasts/5, tokenRest))
 		t.rejected.Store(false)
 	}
 	return oauth.Auth{Token: t.token, Extensions: t.oauth.Extensions}, nil

@@ -43,8 +43,10 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 				t.Errorf("got %q and %v, want %q", got.Token, err, want)
 			}
 		}
-		get("") // and a failure is not kept
+		get("")
 		from.answer = `{"access_token": "%d", "expires_in": "3600"}`
+		get("") // a failed endpoint is left alone for a while
+		time.Sleep(rejectedPause)
 		var connections sync.WaitGroup
 		for range 10 {
 			connections.Go(func() { get("2") })

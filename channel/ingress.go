@@ -98,9 +98,10 @@ type KafkaStatus struct {
 	Lag      int64 // records of the node's own partitions that it has yet to commit; -1: not known
 	TopicLag int64 // the same of all partitions, whoever reads them
 
-	UnreadPartitions  int // that no member of the group has
-	WaitingPartitions int // of this node, whose next record cannot be delivered or dead-lettered yet
+	UnreadPartitions  int // that no member of the group has, or whose lag this node cannot measure
+	WaitingPartitions int // of this node, whose next record cannot be located, fetched, delivered or dead-lettered yet
 	MissingTopics     []string
+	ForbiddenTopics   []string // that the Kafka user has no permission for
 	BrokersAway       int
 
 	DeadLetters        uint64 // since the channel was loaded, as all that follow

@@ -74,7 +74,7 @@ type Replayed struct {
 	Repeats   int   // whose keys were processed since
 	Failed    int   // and are dead letters again
 	Remaining int64 // of those that were there at the beginning; -1: not known
-	Stopped   error // why there are any; nil: none are, or there was no more time
+	Stopped   error // why there are any; nil: none are, or time ran out while it made progress
 }
 
 // Record is what a transport without HTTP headers says of a delivery.

@@ -40,6 +40,7 @@ type ChannelKafka struct {
 	TopicLag                *int64    `json:"topicLag"` // records that the group has yet to commit; nil: not known
 	UnreadPartitions        int       `json:"unreadPartitions"`
 	MissingTopics           []string  `json:"missingTopics"`
+	ForbiddenTopics         []string  `json:"forbiddenTopics,omitempty"` // topics that the Kafka user may not access
 	BrokersAway             int       `json:"brokersAway"`
 	DeadLettersTotal        int64     `json:"deadLettersTotal"`
 	DeadLetterFailuresTotal int64     `json:"deadLetterFailuresTotal"` // attempts that Kafka did not take

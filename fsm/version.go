@@ -55,6 +55,10 @@ const (
 	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. An
 	// earlier leader wakes them all at once.
 	RateLimitedWaits Version = 28
+
+	// ReplayEpochs adds leader epochs to the marks of Kafka replays. An earlier node would move such
+	// a mark without its epoch.
+	ReplayEpochs Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].

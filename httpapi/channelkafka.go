@@ -11,6 +11,7 @@ type kafkaJSON struct {
 	TopicLag                *int64   `json:"topicLag,omitempty"`
 	UnreadPartitions        int      `json:"unreadPartitions"`
 	MissingTopics           []string `json:"missingTopics,omitempty"`
+	ForbiddenTopics         []string `json:"forbiddenTopics,omitempty"`
 	BrokersAway             int      `json:"brokersAway"`
 	DeadLettersTotal        uint64   `json:"deadLettersTotal"`
 	DeadLetterFailuresTotal uint64   `json:"deadLetterFailuresTotal"`
@@ -25,7 +26,7 @@ func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 	out := &kafkaJSON{
 		TopicLag: known(s.TopicLag), UnreadPartitions: s.UnreadPartitions, MissingTopics: s.MissingTopics, BrokersAway: s.BrokersAway,
 		DeadLettersTotal: s.DeadLetters, DeadLetterFailuresTotal: s.DeadLetterFailures, RebalancesTotal: s.Rebalances, LostUpdatesTotal: s.LostUpdates,
-		DeletedRecordsTotal: s.DeletedRecords, LastError: s.LastError,
+		DeletedRecordsTotal: s.DeletedRecords, ForbiddenTopics: s.ForbiddenTopics, LastError: s.LastError,
 	}
 	if s.LastError != "" {
 		out.LastErrorAt = format.Time(s.LastErrorAt.UnixMilli())

@@ -2809,6 +2809,7 @@ components:
         topicLag: { type: integer, format: int64, minimum: 0, description: "The number of records that the consumer group has not committed yet, on any node. Absent if unknown." }
         unreadPartitions: { $ref: "#/components/schemas/Count" }
         missingTopics: { type: array, items: { type: string } }
+        forbiddenTopics: { type: array, items: { type: string }, description: Topics that the channel's Kafka user may not access. }
         brokersAway: { $ref: "#/components/schemas/Count" }
         deadLettersTotal: { $ref: "#/components/schemas/Count" }
         deadLetterFailuresTotal: { $ref: "#/components/schemas/Count" }

@@ -7,7 +7,7 @@
 //     is in the dead-letter topic, or was deleted by Kafka, which is reported. An operator's
 //     reset and "start": "newest" are the only exceptions.
 //   - A position is trusted only for the topic ID, the log history and the spoolraft cluster
-//     that it was made for.
+//     that it was made for. It has a leader epoch from the moment it is located.
 //   - A partition's records are processed in order: one at a time, or many at once if they
 //     share an entry of the Raft log. No partition waits for another.
 //   - A record is the same owner of its claim wherever and however often it is delivered.

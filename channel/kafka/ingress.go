@@ -24,6 +24,12 @@ type ingress struct {
 	status  status
 	updates *updates
 
+	lastLook  lastLook
+	replaying sync.RWMutex // each replay holds it for reading
+
+	beginning turns           // guards begun
+	begun     map[string]bool // the topics whose starts are known to be recorded
+
 	options []kgo.Opt   // of every client
 	client  *kgo.Client // asks, and produces dead letters; it is in no group
 	admin   *kadm.Client
@@ -46,7 +52,8 @@ func Start(config *channel.KafkaIngress, in channel.Intake) (channel.Ingress, er
 
 func start(config *channel.KafkaIngress, in channel.Intake, after func(time.Duration) <-chan time.Time) (*ingress, error) {
 	i := &ingress{config: config, in: withDefaults(in), after: after, turns: newTurns(in.Concurrency), updates: &updates{seed: maphash.MakeSeed()}}
-	i.status.partitions, i.status.told = map[place]figures{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
+	i.beginning, i.begun = newTurns(1), map[string]bool{}
+	i.status.leftovers, i.status.told = map[partitionID]leftover{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
 	secured, err := security(config, in)
 	if err != nil {
 		return nil, err
@@ -83,9 +90,9 @@ func (i *ingress) Stop(ctx context.Context) {
 
 // run keeps this node in the group, with one session after another, until the ingress stops.
 func (i *ingress) run() {
-	for first := true; i.awaitQuorum(); first = false {
+	for i.awaitQuorum() {
 		m, ok := i.identify()
-		if !ok || first && i.config.Newest && !i.beginNewest() {
+		if !ok || !i.beginNewest() {
 			return
 		}
 		s, err := i.join(m)
@@ -107,16 +114,11 @@ func (i *ingress) run() {
 	}
 }
 
-// identify returns the IDs of the Kafka cluster and its topics, and logs the missing topics.
-func (i *ingress) identify() (kadm.Metadata, bool) {
+// identify returns the IDs of the Kafka cluster and its topics.
+func (i *ingress) identify() (metadata, bool) {
 	for wait := i.newBackoff(); ; {
-		m, err := i.admin.Metadata(i.going, i.config.Topics...)
+		m, err := i.describe(i.going, i.config.Topics...)
 		if err == nil {
-			for _, t := range m.Topics.Sorted() {
-				if t.Err != nil {
-					i.warn(t.Err, "Kafka topic cannot be read yet", "topic", t.Topic)
-				}
-			}
 			return m, true
 		}
 		if i.going.Err() == nil {

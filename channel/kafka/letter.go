@@ -73,16 +73,21 @@ func (s *session) bury(r *run, record *kgo.Record, why error) bool {
 
 // send produces a dead letter, and says what it had to go without.
 func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, why error) (dropped string, err error) {
-	i.makeTopic(ctx, topic, record.Topic)
+	notMade := i.makeTopic(ctx, topic, record.Topic)
 	for _, dropped = range []string{dropNothing, dropBody, dropAll} {
 		err = i.client.ProduceSync(ctx, i.letterOf(topic, record, why, dropped)).FirstErr()
 		if !errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, kerr.RecordListTooLarge) {
 			break
 		}
 	}
-	if err != nil { // it may not be the topic any more that it was
-		i.made.Delete(topic)
-		i.client.PurgeTopicsFromProducing(topic)
+	if err == nil {
+		i.made.Store(topic, true)
+		return dropped, nil
+	}
+	i.made.Delete(topic) // it may have been deleted or recreated
+	i.client.PurgeTopicsFromProducing(topic)
+	if notMade != nil && !forbidden(err) {
+		err = fmt.Errorf("%w; creating the topic failed: %w", err, notMade)
 	}
 	return dropped, err
 }
@@ -110,11 +115,11 @@ func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped 
 
 func originOf(r *kgo.Record) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) }
 
-// makeTopic makes a dead-letter topic that takes what the other does. Mostly it is
-// there. If it can't be made, producing says what is wrong.
-func (i *ingress) makeTopic(ctx context.Context, topic, of string) {
+// makeTopic creates a dead-letter topic that has room for the records of another, unless it
+// exists. A user without permission to create it gets an error even then.
+func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	if _, made := i.made.Load(topic); made {
-		return
+		return nil
 	}
 	var settings []map[string]*string
 	if limit := i.maxBytes(ctx, of); limit > 0 {
@@ -122,11 +127,11 @@ func (i *ingress) makeTopic(ctx context.Context, topic, of string) {
 		settings = append(settings, map[string]*string{maxBytesSetting: &text})
 	}
 	for _, s := range append(settings, nil) { // some Kafkas don't let their users have such a limit
-		if _, err := i.admin.CreateTopic(ctx, -1, -1, s, topic); err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
-			i.made.Store(topic, true)
-			return
+		if _, err = i.admin.CreateTopic(ctx, -1, -1, s, topic); err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
 		}
 	}
+	return err
 }
 
 // maxBytes is a topic's limit, 0 where this client may not know.

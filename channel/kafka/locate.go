@@ -3,12 +3,12 @@ package kafka
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // errRecreated ends a session, because its client never reads the new topic.
@@ -22,6 +22,7 @@ const unverifiedCommit = "continuing at a Kafka offset that an earlier release c
 func (s *session) locate(r *run) {
 	for wait := s.newBackoff(); ; {
 		err := s.tryLocate(r.going, r.partition)
+		r.unlocated.Store(err != nil)
 		switch {
 		case err == nil, r.going.Err() != nil:
 			return
@@ -44,29 +45,38 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if err != nil {
 		return err
 	}
+	if err := s.beginTopics(ctx, p.at.topic); err != nil {
+		return err
+	}
 	only := func(other *partition) bool { return other == p }
 	// This saves the progress so far, and stops a node that has lost the partition unnoticed.
 	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
-	if p.mark, err = s.takeMark(ctx, p.at, log.topicID); err != nil {
+	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
 	commits, err := s.fetchCommits(ctx, s.config.Group) // only now, when no other node stores records
 	if err != nil {
 		return err
 	}
-	to, err := s.choose(ctx, log, s.commitOf(commits, p.at, log.topicID), p.mark)
+	chosen, err := s.choose(ctx, log, s.commitOf(commits, p.at, log.topicID), p.mark)
 	if err != nil {
 		return err
 	}
-	if to, err = s.keepInRange(ctx, log, p, to); err != nil {
+	to, err := s.anchor(ctx, log, chosen, p.outOfRange.Load())
+	if err != nil {
 		return err
+	}
+	if from := max(chosen.Offset, p.reportedUpTo); chosen != nowhere && from < to.Offset {
+		p.reportedUpTo = to.Offset
+		s.countDeleted(p.at, from, to.Offset)
 	}
 	if err := p.mark.moveTo(ctx, to); err != nil {
 		return err
 	}
 	s.advance(p, to)
+	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
 	if err := s.commit(ctx, only); err != nil { // replaces an operator's commit, so that it takes effect once
 		return err
 	}
@@ -101,77 +111,17 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 	return s.keepInHistory(ctx, log, marked)
 }
 
-// keepInHistory moves a position back if Kafka has lost records before it, because other
-// records take their offsets.
-func (s *session) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
-	if at.Epoch < 0 || log.leaderEpoch < 0 {
-		return at, nil
-	}
-	if at.Epoch > log.leaderEpoch { // usually a broker with stale metadata
-		return at, fmt.Errorf("the position is from leader epoch %d, but Kafka reports only epoch %d; if this persists, reset the consumer group", at.Epoch, log.leaderEpoch)
-	}
-	end, err := log.endOfEpoch(ctx, at.Epoch)
-	if err != nil || end.Offset < 0 || end.Offset >= at.Offset {
-		return at, err
-	}
-	if at.Epoch == log.leaderEpoch { // that is only the current end, and the log may have grown since the loss
-		return s.restart(log, at), nil
-	}
-	s.warn(fmt.Errorf("%v was truncated from offset %d or later to %d", log.at, at.Offset, end.Offset),
-		"Kafka lost records that the channel had already read; continuing where the log was truncated", "topic", log.at.topic, "partition", log.at.partition)
-	return end, nil
-}
-
-// restart reports that Kafka lost records at an unknown offset. Only the beginning of the
-// partition is then certain to skip nothing.
-func (s *session) restart(log *partitionLog, at position) position {
-	s.warn(fmt.Errorf("%v ends before offset %d", log.at, at.Offset),
-		"Kafka lost records and cannot say from which offset; reading the partition again from its beginning", "topic", log.at.topic, "partition", log.at.partition)
-	return nowhere
-}
-
-// keepInRange moves a position that lies outside the log to the log's first record.
-func (s *session) keepInRange(ctx context.Context, log *partitionLog, p *partition, at position) (position, error) {
-	if p.outOfRange.Load() {
-		end, err := log.offset(ctx, logEnd)
-		if err != nil {
-			return at, err
-		}
-		if at.Offset > end {
-			at = s.restart(log, at)
-		}
-	}
-	start, err := log.offset(ctx, logStart)
-	if err != nil || at.Offset >= start {
-		return at, err
-	}
-	if from := max(at.Offset, p.reportedUpTo); at != nowhere && from < start {
-		p.reportedUpTo = start
-		s.count(func(told *channel.KafkaStatus) { told.DeletedRecords += uint64(start - from) })
-		s.warn(fmt.Errorf("offsets %d to %d of %v are gone", from, start-1, log.at),
-			"Kafka deleted records before they were read", "topic", log.at.topic, "partition", log.at.partition, "records", start-from)
-	}
-	return position{Offset: start, Epoch: noEpoch}, nil
-}
-
 // logOf looks a partition up, and fails with [errRecreated] if its topic is not the one that
 // the session began to read.
 func (s *session) logOf(ctx context.Context, at place) (*partitionLog, error) {
-	m, err := s.admin.Metadata(ctx, at.topic)
+	m, err := s.describe(ctx, at.topic)
 	if err != nil {
 		return nil, err
 	}
-	topic := m.Topics[at.topic]
-	details, exists := topic.Partitions[at.partition]
-	switch {
-	case topic.Err != nil:
-		return nil, topic.Err
-	case m.Cluster != s.cluster, !s.isTopic(at.topic, topic.ID):
+	if topic := m.topics[at.topic]; topic.Err == nil && (m.cluster != s.cluster || !s.isTopic(at.topic, topic.ID)) {
 		return nil, errRecreated
-	case !exists:
-		return nil, kerr.UnknownTopicOrPartition
 	}
-	return &partitionLog{client: s.client, at: at, topicID: topic.ID, leaderEpoch: details.LeaderEpoch}, nil
+	return s.partitionLog(m, at)
 }
 
 // isTopic reports whether a topic has the ID with which the session first saw it.

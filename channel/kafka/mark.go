@@ -63,26 +63,26 @@ type mark struct {
 const epochBits = 1<<32 - 1
 
 // takeMark takes a partition's mark over from its previous reader. It returns nil if the
-// partition cannot have one.
-func (s *session) takeMark(ctx context.Context, at place, id kadm.TopicID) (*mark, error) {
-	if id == noTopicID {
+// partition cannot have one. The mark stores epochs once the cluster has adopted epochsSince.
+func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog, epochsSince fsm.Version) (*mark, error) {
+	if log.topicID == noTopicID {
 		return nil, nil
 	}
 	// The origin is taken first and written first. A node that has lost it can therefore only
 	// move the offset within the epoch that it read.
-	source := sourceOf(s.cluster, s.config.Group, id, at.partition)
-	origin, err := s.take(ctx, "origin of "+source)
+	source := sourceOf(cluster, group, log.topicID, log.at.partition)
+	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
 		return nil, err
 	}
-	offset, err := s.take(ctx, source)
+	offset, err := i.take(ctx, source)
 	if offset == nil {
 		return nil, err
 	}
 	return &mark{
 		offset: offset, origin: origin,
-		self:   int64(binary.BigEndian.Uint32(s.clusterTag())>>1|1) << 32,
-		epochs: s.in.Rules() >= fsm.ChannelOptions || origin.Next()&epochBits != 0, // this node may not have heard of the upgrade yet
+		self:   int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
+		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0, // this node may not have heard of the upgrade yet
 	}, nil
 }
 

@@ -28,8 +28,14 @@ type partition struct {
 	doubtful  bool // it must be located before it is fetched again
 	seeking   bool // the client has yet to be moved to position
 
+	// So are these.
+	end         int64 // of the committed records, when a broker last reported it
+	fetchFailed bool  // no records have arrived since a fetch failed
+	rechecked   int64 // the offset at which a record of an earlier epoch last had the partition located
+
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the record at position cannot be delivered or dead-lettered yet
+	unlocated  atomic.Bool // the last attempt to locate the partition failed
 
 	// These belong to the current run.
 	mark         *mark // nil if the cluster or Kafka cannot support one

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -18,6 +19,16 @@ type partitionLog struct {
 	at          place
 	topicID     kadm.TopicID
 	leaderEpoch int32
+}
+
+// partitionLog returns a partition's log as the metadata describes it.
+func (i *ingress) partitionLog(m metadata, at place) (*partitionLog, error) {
+	topic := m.topics[at.topic]
+	details, exists := topic.Partitions[at.partition]
+	if topic.Err != nil || !exists {
+		return nil, cmp.Or[error](topic.Err, kerr.UnknownTopicOrPartition)
+	}
+	return &partitionLog{client: i.client, at: at, topicID: topic.ID, leaderEpoch: details.LeaderEpoch}, nil
 }
 
 // The timestamps by which Kafka lists the bounds of a log.
@@ -65,6 +76,25 @@ func (l *partitionLog) endOfEpoch(ctx context.Context, epoch int32) (position, e
 	}
 	end := response.Topics[0].Partitions[0]
 	return position{Offset: end.EndOffset, Epoch: end.LeaderEpoch}, kerr.ErrorForCode(end.ErrorCode)
+}
+
+// epochOf returns the epoch of the record at an offset, which is the first epoch that ends after
+// it. If there is no such record, it returns the leader's epoch.
+func (l *partitionLog) epochOf(ctx context.Context, offset int64) (int32, error) {
+	low, high := int32(0), l.leaderEpoch
+	for low < high {
+		middle := low + (high-low)/2
+		end, err := l.endOfEpoch(ctx, middle)
+		if err != nil {
+			return noEpoch, err
+		}
+		if end.Offset > offset {
+			high = middle
+		} else {
+			low = middle + 1
+		}
+	}
+	return high, nil
 }
 
 // lacks reports whether the brokers do not implement a request, as in some Kafka-compatible services.

@@ -22,12 +22,19 @@ func (i *ingress) probe(ctx context.Context) error {
 
 // awaitQuorum returns once this node reaches a quorum, or false if the ingress stops first.
 func (i *ingress) awaitQuorum() bool {
-	for i.probe(i.going) != nil {
+	for since, reported := time.Now(), false; ; {
+		err := i.probe(i.going)
+		if err == nil {
+			return true
+		}
+		if !reported && i.going.Err() == nil && time.Since(since) >= quorumTimeout {
+			i.warn(err, "this node cannot reach a quorum, so it reads no Kafka partitions until it can")
+			reported = true
+		}
 		if !sleep(i.going, probeEvery) {
 			return false
 		}
 	}
-	return true
 }
 
 // watchQuorum ends the session when this node is cut off from its cluster. Kafka would never

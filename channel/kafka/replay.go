@@ -1,14 +1,16 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -27,117 +29,196 @@ const (
 // it puts behind them, so that it ends.
 type replay struct {
 	*ingress
-	cluster, group string
-	topics         []string
-	ids            map[string]kadm.TopicID
-	ends           kadm.ListedOffsets
-	told           channel.Replayed
+	group    string
+	metadata metadata
+	ends     map[place]int64 // nil until they are listed
+	left     int64           // letters that remained at the last count
+	advanced bool            // that number has fallen, through this replay or another
+	told     channel.Replayed
+
+	mu      sync.Mutex // the member locates partitions in its own goroutine
+	member  *kgo.Client
+	marks   map[place]*mark
+	refused map[string]error // the topics that are left out, with the reason
 }
 
 // Replay implements [channel.Ingress].
 func (i *ingress) Replay(ctx context.Context) channel.Replayed {
+	i.replaying.RLock()
+	defer i.replaying.RUnlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(i.going, cancel)()
-	r := &replay{ingress: i, group: i.config.Group + replaySuffix}
-	for _, topic := range i.config.Topics {
-		if letters := i.config.DeadLetterOf(topic); !slices.Contains(r.topics, letters) {
-			r.topics = append(r.topics, letters)
+	r := &replay{ingress: i, group: i.config.Group + replaySuffix, marks: map[place]*mark{}, refused: map[string]error{}}
+	err := r.run(ctx)
+	switch {
+	case err == nil:
+	case i.going.Err() != nil:
+		err = errors.New("the channel was changed, or this node is stopping")
+	case r.advanced && ctx.Err() != nil && pollEnded(err):
+		err = nil
+	case err == ctx.Err():
+		err = fmt.Errorf("no dead letter arrived in time; check the brokers, and the members of the consumer group %s", r.group)
+	}
+	r.told.Remaining = -1
+	if r.ends != nil {
+		counting, cancel := context.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
+		defer cancel()
+		if uncounted := r.countLeft(counting); uncounted != nil {
+			err = cmp.Or(err, uncounted)
+		} else if r.left > 0 || len(r.refused) == 0 {
+			r.told.Remaining = r.left
+		} else { // only now, so that a caller repeats the replay until the other topics are done
+			topics := slices.Sorted(maps.Keys(r.refused))
+			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
 	}
-	err := r.run(ctx)
-	if ctx.Err() == nil || i.going.Err() != nil { // else there was no more time
-		r.told.Stopped = err
-	}
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
-	defer cancel()
-	if r.told.Remaining, err = r.remaining(patience); err != nil || r.ends == nil {
-		r.told.Remaining = -1
-	}
+	r.told.Stopped = err
 	return r.told
 }
 
+// letterTopics returns the channel's dead-letter topics.
+func (i *ingress) letterTopics() (topics []string) {
+	for _, topic := range i.config.Topics {
+		if letters := i.config.DeadLetterOf(topic); !slices.Contains(topics, letters) {
+			topics = append(topics, letters)
+		}
+	}
+	return topics
+}
+
 func (r *replay) run(ctx context.Context) error {
-	m, err := r.admin.Metadata(ctx, r.topics...)
-	if err != nil {
+	if err := r.listEnds(ctx); err != nil {
+		return fmt.Errorf("cannot list the dead letters: %w", err)
+	}
+	if err := r.countLeft(ctx); err != nil || r.left == 0 {
 		return err
 	}
-	r.cluster, r.ids = m.Cluster, map[string]kadm.TopicID{}
-	for name, topic := range m.Topics {
-		r.ids[name] = topic.ID
-	}
-	if r.ends, err = r.admin.ListEndOffsets(ctx, r.topics...); err != nil {
+	if err := r.join(); err != nil {
 		return err
 	}
-	left, err := r.remaining(ctx)
-	if err != nil || left == 0 {
-		return err
-	}
-	member, err := kgo.NewClient(r.groupOptions(r.group, r.topics)...)
-	if err != nil {
-		return err
-	}
-	defer member.CloseAllowingRebalance()
-	for left > 0 {
-		brought, err := r.next(ctx, member)
+	defer r.member.CloseAllowingRebalance()
+	for r.left > 0 {
+		passed, err := r.next(ctx)
+		if passed {
+			r.left--
+			r.advanced = true
+		}
+		if err == nil && (!passed || r.left == 0) {
+			err = r.countLeft(ctx)
+		}
 		if err != nil {
 			return err
-		}
-		if left -= brought; brought == 0 || left <= 0 {
-			if left, err = r.remaining(ctx); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
-// remaining counts the dead letters that are yet to be brought back, whoever does it.
-func (r *replay) remaining(ctx context.Context) (n int64, err error) {
-	commits, err := r.fetchCommits(ctx, r.group)
-	if err != nil {
-		return 0, err
+func (r *replay) listEnds(ctx context.Context) (err error) {
+	if r.metadata, err = r.describe(ctx, r.letterTopics()...); err != nil {
+		return err
 	}
-	starts, err := r.admin.ListStartOffsets(ctx, r.topics...)
-	if err != nil {
-		return 0, err
-	}
-	r.ends.Each(func(end kadm.ListedOffset) {
-		start, _ := starts.Lookup(end.Topic, end.Partition)
-		commit, _ := commits.Lookup(end.Topic, end.Partition)
-		switch {
-		case errors.Is(end.Err, kerr.UnknownTopicOrPartition): // no record has failed yet
-		case end.Err != nil || start.Err != nil:
-			err = errors.Join(end.Err, start.Err)
-		default:
-			n += max(0, end.Offset-max(start.Offset, commit.At))
+	listed, ends := r.metadata.list(ctx, r.admin.ListEndOffsets), map[place]int64{}
+	for _, topic := range r.metadata.topics {
+		if topic.Err != nil && !missing(topic.Err) { // it is missing until a record fails
+			r.refused[topic.Topic] = topic.Err
 		}
-	})
-	return n, err
+		for n := range topic.Partitions {
+			end, err := listed.of(place{topic.Topic, n})
+			if err != nil {
+				return err
+			}
+			ends[place{topic.Topic, n}] = end.Offset
+		}
+	}
+	r.ends = ends
+	return nil
 }
 
-// next brings back the next dead letter, if there is one. What was begun is brought to its
-// end, also when ctx is over.
-func (r *replay) next(ctx context.Context, member *kgo.Client) (brought int64, err error) {
-	patience, cancel := context.WithTimeout(ctx, replayWait)
-	defer cancel()
-	defer member.AllowRebalance()
-	for _, letter := range member.PollRecords(patience, 1).Records() {
-		if end, _ := r.ends.Lookup(letter.Topic, letter.Partition); letter.Offset >= end.Offset {
-			continue // it failed again just now
+func (r *replay) join() (err error) {
+	r.mu.Lock() // assigned needs r.member
+	defer r.mu.Unlock()
+	r.member, err = kgo.NewClient(append(r.groupOptions(r.group, r.metadata.available()),
+		kgo.AdjustFetchOffsetsFn(r.assigned), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
+	return err
+}
+
+// countLeft counts the dead letters that no replay has committed yet.
+func (r *replay) countLeft(ctx context.Context) error {
+	commits, err := r.fetchCommits(ctx, r.group)
+	if err != nil {
+		return fmt.Errorf("cannot read the offsets of the consumer group %s: %w", r.group, err)
+	}
+	starts := r.metadata.list(ctx, r.admin.ListStartOffsets)
+	r.mu.Lock()
+	refused, located := maps.Clone(r.refused), maps.Clone(r.marks)
+	r.mu.Unlock()
+	var left int64
+	for at, end := range r.ends {
+		if refused[at.topic] != nil {
+			continue
 		}
-		ctx := context.WithoutCancel(ctx)
-		if !letter.Attrs.IsControl() && r.isOurs(letter) {
-			if err = r.bring(ctx, member, letter); err != nil {
-				return brought, err
+		start, err := starts.of(at)
+		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
+		if _, checked := located[at]; err == nil && !checked { // a truncation can hide letters below the commit
+			var log *partitionLog
+			if log, err = r.logOf(ctx, at); err == nil {
+				next, err = r.keepInHistory(ctx, log, next)
 			}
 		}
-		if err = commitLetters(ctx, member, place{letter.Topic, letter.Partition}, after(letter)); err != nil {
-			return brought, err
+		if err != nil {
+			return fmt.Errorf("cannot count the dead letters in %s: %w", at.topic, err)
 		}
-		brought++
+		left += max(0, end-max(start.Offset, next.Offset))
 	}
-	return brought, ctx.Err()
+	r.left, r.advanced = left, r.advanced || left < r.left
+	return nil
+}
+
+// next replays the next dead letter, if one arrives, and reports whether it has an outcome. A
+// delivery that has begun is completed even if ctx ends.
+func (r *replay) next(ctx context.Context) (passed bool, err error) {
+	polling, cancel := context.WithTimeout(ctx, replayWait)
+	defer cancel()
+	defer r.member.AllowRebalance()
+	fetches := r.member.PollRecords(polling, 1)
+	for _, letter := range fetches.Records() {
+		if letter.Offset >= r.ends[place{letter.Topic, letter.Partition}] {
+			continue // it arrived or failed again during this replay
+		}
+		if err := r.pass(context.WithoutCancel(ctx), letter); err != nil {
+			return false, fmt.Errorf("dead letter %s: %w", originOf(letter), err)
+		}
+		passed = true
+	}
+	for _, e := range fetches.Errors() {
+		switch {
+		case pollEnded(e.Err), errors.Is(e.Err, kerr.RebalanceInProgress), errors.Is(e.Err, kerr.IllegalGeneration): // another replay has joined
+		case e.Topic == "":
+			return passed, fmt.Errorf("cannot replay as a member of the consumer group %s: %w", r.group, e.Err)
+		default:
+			return passed, fmt.Errorf("cannot read the dead letters in %s: %w", e.Topic, e.Err)
+		}
+	}
+	return passed, ctx.Err()
+}
+
+// pass replays a letter if it is this channel's, and moves the position past it.
+func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
+	at := place{letter.Topic, letter.Partition}
+	r.mu.Lock()
+	m := r.marks[at]
+	r.mu.Unlock()
+	if !letter.Attrs.IsControl() && r.isOurs(letter) {
+		if err := r.bring(ctx, m, letter); err != nil {
+			return err
+		}
+	}
+	// Either of the two keeps the next replay from repeating the letter, so both are tried.
+	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
+		return fmt.Errorf("cannot store the position after it: %w", err)
+	}
+	return nil
 }
 
 // isOurs reports whether this group gave the record up, and not another that has the same
@@ -152,18 +233,25 @@ func (r *replay) isOurs(letter *kgo.Record) bool {
 }
 
 // bring delivers a dead letter. An error says that it has to wait.
-func (r *replay) bring(ctx context.Context, member *kgo.Client, letter *kgo.Record) error {
+func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.buryAgain(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
-	reading, err := r.read(ctx, member, letter)
-	if err != nil {
-		return err
+	once := r.in.Read != nil && m != nil // the letter is stored in the same log entry as the mark
+	if once {
+		if err := m.enter(ctx, letter.LeaderEpoch); err != nil {
+			return err
+		}
 	}
 	if !r.turns.take(r.going) {
 		return r.going.Err()
 	}
-	err = r.deliver(ctx, reading, letter)
+	var err error
+	if d := r.deliveryTo(r.metadata.cluster, r.group, letter); once {
+		err = r.in.DeliverAll(ctx, m.offset, []*channel.Delivery{d})[0]
+	} else {
+		_, err = r.in.Deliver(ctx, d)
+	}
 	r.turns.give()
 	if errors.Is(err, channel.ErrReplaced) {
 		return err
@@ -181,44 +269,6 @@ func (r *replay) bring(ctx context.Context, member *kgo.Client, letter *kgo.Reco
 	return nil
 }
 
-// read takes over the letter's partition if the channel stores each record exactly once, because
-// an earlier replay may have stored the letter without learning of it. Otherwise it returns nil.
-func (r *replay) read(ctx context.Context, member *kgo.Client, letter *kgo.Record) (*channel.Reading, error) {
-	id, at := r.ids[letter.Topic], place{letter.Topic, letter.Partition}
-	if r.in.Read == nil || id == noTopicID {
-		return nil, nil
-	}
-	reading, err := r.take(ctx, sourceOf(r.cluster, r.group, id, at.partition))
-	if reading == nil {
-		return nil, err
-	}
-	commits, err := r.fetchCommits(ctx, r.group)
-	if err != nil {
-		return nil, err
-	}
-	c := r.commitOf(commits, at, id)
-	if c.by != outsider {
-		return reading, set(ctx, reading, max(c.Offset, reading.Next()))
-	}
-	if err := set(ctx, reading, c.Offset); err != nil {
-		return nil, err
-	}
-	return reading, commitLetters(ctx, member, at, c.position) // so that an operator's reset takes effect once
-}
-
-func commitLetters(ctx context.Context, member *kgo.Client, at place, to position) error {
-	return commitAs(ctx, member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
-}
-
-func (r *replay) deliver(ctx context.Context, reading *channel.Reading, letter *kgo.Record) error {
-	d := r.deliveryTo(r.cluster, r.group, letter)
-	if reading == nil {
-		_, err := r.in.Deliver(ctx, d)
-		return err
-	}
-	return r.in.DeliverAll(ctx, reading, []*channel.Delivery{d})[0]
-}
-
 // buryAgain puts a dead letter behind the others, with the new reason if there is room.
 func (r *replay) buryAgain(ctx context.Context, letter *kgo.Record, why error) error {
 	headers := slices.Clone(letter.Headers)
@@ -234,8 +284,9 @@ func (r *replay) buryAgain(ctx context.Context, letter *kgo.Record, why error) e
 			break
 		}
 	}
-	if err == nil {
-		r.told.Failed++
+	if err != nil {
+		return fmt.Errorf("it failed again and cannot be written back to its topic: %w", err)
 	}
-	return err
+	r.told.Failed++
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -157,4 +158,80 @@ func TestADeadLetterIsStoredOnce(t *testing.T) {
 	q.flaky = false
 	i.Replay(t.Context())
 	q.awaitStored(all + " g h")
+}
+
+// replayAll replays until no letter remains.
+func (q *queue) replayAll(i *ingress) {
+	q.Helper()
+	if r := i.Replay(q.Context()); r.Stopped != nil || r.Remaining != 0 {
+		q.Fatalf("the replay ends with %+v", r)
+	}
+}
+
+// letters returns the dead-letter topic, which it creates.
+func (q *queue) letters() *world {
+	letters := *q.world
+	letters.topic = q.config.DeadLetterOf(q.topic)
+	letters.create(letters.topic, 1, nil)
+	return &letters
+}
+
+// forgetReplays does what Kafka does when the replay group's offsets expire.
+func (q *queue) forgetReplays() {
+	await.Until(q, "a deleted group", func() bool {
+		_, err := q.admin.DeleteGroup(q.Context(), q.config.Group+replaySuffix)
+		return err == nil
+	})
+}
+
+func TestAReplayRepeatsNothingAfterKafkaForgotItsOffsets(t *testing.T) {
+	for _, steps := range []bool{false, true} {
+		t.Run(fmt.Sprint("steps=", steps), func(t *testing.T) {
+			q := newQueue(newWorld(t, 1)).adopt()
+			q.steps = steps
+			letters := q.letters()
+			letters.produce(0, "replayed by the previous release", "a")
+			earlier := kadm.Offsets{}
+			earlier.Add(kadm.Offset{Topic: letters.topic, At: 1, LeaderEpoch: noEpoch, Metadata: plainTag})
+			await.Until(q, "a commit", func() bool { return q.admin.CommitAllOffsets(t.Context(), q.config.Group+replaySuffix, earlier) == nil })
+			i := q.consume(withoutQuorum)
+			q.awaitMark(1)
+			q.forgetReplays()
+			q.replayAll(i)
+			q.forgetReplays()
+			letters.produce(0, "b")
+			q.replayAll(i)
+			q.awaitStored("a b")
+		})
+	}
+}
+
+func TestLettersThatReplaceATruncatedTailAreReplayed(t *testing.T) {
+	t.Parallel()
+	b := newLossyBroker(t)
+	b.adopt().config.Topics, b.config.DeadLetter = []string{"source"}, b.topic
+	b.produce(0, "a")
+	b.flush()
+	b.produce(0, "b", "c", "d")
+	first := b.consume(withoutQuorum)
+	b.replayAll(first)
+	first.Stop(t.Context())
+	b.crash(true, "1", "2")
+	b.replayAll(b.consume(withoutQuorum))
+	b.awaitStored("a b c d 1 2")
+}
+
+func TestAReplayThatGetsNoLetterInTimeSaysSo(t *testing.T) {
+	t.Parallel()
+	q, broker := fakeQueue(t, 1)
+	q.adopt().letters().produce(0, "a")
+	ctx, timeIsUp := context.WithCancel(t.Context())
+	broker.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		broker.KeepControl()
+		timeIsUp()
+		return nil, nil, true // no response
+	})
+	if r := q.consume(withoutQuorum).Replay(ctx); r.Stopped == nil || r.Remaining != 1 {
+		t.Errorf("the replay ends with %+v", r)
+	}
 }

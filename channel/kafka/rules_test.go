@@ -254,9 +254,11 @@ func TestRule9OrderWithinAPartitionIsKeptAndNoneWaitsForAnother(t *testing.T) {
 		}
 	}
 	var got [3]log
+	refused := false
 	_, clock := w.consume(func(_ context.Context, d *channel.Delivery) ([]byte, error) {
 		key := string(d.Record.Key)
-		if key == "00" && (w.committed(1) < 10 || w.committed(2) < 10) {
+		if key == "00" && (!refused || w.committed(1) < 10 || w.committed(2) < 10) {
+			refused = true
 			return nil, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}
 		}
 		got[key[0]-'0'].add(key[1:])

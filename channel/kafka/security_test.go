@@ -87,7 +87,10 @@ func TestNodesEncryptAndSignIn(t *testing.T) {
 		w.config.SASL.Password = secret(t, "WRONG", "wrong")
 		_, deliver := bodies()
 		i, _ := w.consume(deliver)
-		await.Until(w, "a status that says so", func() bool { return strings.Contains(i.Status().LastError, "SASL_AUTHENTICATION_FAILED") })
+		await.Until(w, "a status that says so", func() bool {
+			s := i.Status()
+			return strings.Contains(s.LastError, "SASL_AUTHENTICATION_FAILED") && s.UnreadPartitions > 0
+		})
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -32,6 +31,8 @@ const (
 	// metadataPause is the shortest time between two requests for metadata.
 	metadataPause = time.Second
 	leaveTimeout  = 5 * time.Second
+	// reportEvery is how often a fetch error that persists is logged.
+	reportEvery = time.Minute
 )
 
 // session is one membership in the consumer group. It ends when the ingress stops, when the
@@ -50,6 +51,7 @@ type session struct {
 	mu         sync.Mutex
 	partitions map[place]*partition // those that are assigned
 	topicIDs   map[string]kadm.TopicID
+	dropped    map[place]bool     // the client gave up on these before it offered them to assigned
 	wake       context.CancelFunc // interrupts a poll
 }
 
@@ -86,12 +88,12 @@ func (i *ingress) memberOptions() []kgo.Opt {
 	)
 }
 
-func (i *ingress) join(m kadm.Metadata) (*session, error) {
+func (i *ingress) join(m metadata) (*session, error) {
 	s := &session{
-		ingress: i, cluster: m.Cluster, committing: newTurns(1),
-		partitions: map[place]*partition{}, topicIDs: map[string]kadm.TopicID{}, wake: func() {},
+		ingress: i, cluster: m.cluster, committing: newTurns(1),
+		partitions: map[place]*partition{}, topicIDs: map[string]kadm.TopicID{}, dropped: map[place]bool{}, wake: func() {},
 	}
-	for name, topic := range m.Topics {
+	for name, topic := range m.topics {
 		if topic.Err == nil {
 			s.topicIDs[name] = topic.ID
 		}
@@ -120,11 +122,12 @@ func (s *session) leave(ctx context.Context) {
 	s.member.CloseAllowingRebalance()
 	s.kill()
 	s.background.Wait()
+	s.forget(everyPartition)
 }
 
 // poll hands records to a run for each partition, until the session ends.
 func (s *session) poll() {
-	said, rules := "", s.in.Rules()
+	reported, since, rules := map[string]bool{}, time.Now(), s.in.Rules()
 	for s.active.Err() == nil {
 		ctx, cancel := s.nextPoll()
 		fetches := s.member.PollFetches(ctx)
@@ -136,7 +139,10 @@ func (s *session) poll() {
 		}
 		s.seek()
 		s.member.AllowRebalance()
-		said = s.report(fetches, said)
+		if time.Since(since) >= reportEvery {
+			reported, since = map[string]bool{}, time.Now()
+		}
+		s.report(fetches, reported)
 	}
 }
 
@@ -157,7 +163,7 @@ func (s *session) nextPoll() (context.Context, context.CancelFunc) {
 // dispatch begins a run for each partition that has records or whose log has changed.
 func (s *session) dispatch(fetches kgo.Fetches) {
 	batches := map[place][]*kgo.Record{}
-	changed := map[place]error{}
+	changed, ends := map[place]error{}, map[place]int64{}
 	fetches.EachTopic(func(t kgo.FetchTopic) {
 		t.EachPartition(func(p kgo.FetchPartition) {
 			switch at := (place{t.Topic, p.Partition}); {
@@ -169,22 +175,38 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			case t.TopicID != noTopicID && !s.isTopic(t.Topic, t.TopicID):
 				s.topicDeleted(errRecreated, t.Topic)
 			default:
-				batches[at] = append(batches[at], p.Records...)
+				batches[at], ends[at] = append(batches[at], p.Records...), p.LastStableOffset
 			}
 		})
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	fetches.EachPartition(s.noteFetch)
 	for at, p := range s.partitions {
 		switch records, err := batches[at], changed[at]; {
 		case err == nil && records == nil:
 		case err != nil || p.run != nil || p.seeking:
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.doubt(p)
+		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
+			p.rechecked = records[0].Offset // epochs only ascend, unless Kafka was rolled back
+			s.doubt(p)
 		default:
 			p.outOfRange.Store(false)
+			p.end = ends[at]
 			s.begin(p, records)
 		}
+	}
+}
+
+// noteFetch records what a fetch says about a partition's state. The caller holds the session's mutex.
+func (s *session) noteFetch(f kgo.FetchTopicPartition) {
+	at := place{f.Topic, f.Partition}
+	switch p := s.partitions[at]; {
+	case p == nil && f.Err != nil:
+		s.dropped[at] = true
+	case p != nil:
+		p.fetchFailed = f.Err != nil && !logChanged(f.Err)
 	}
 }
 
@@ -202,22 +224,25 @@ func (s *session) doubtAll() {
 	}
 }
 
-// report logs a fetch error unless it is the one that was logged last, and returns it.
-func (s *session) report(fetches kgo.Fetches, said string) string {
+// report logs the fetch errors that are not among those reported, and adds them.
+func (s *session) report(fetches kgo.Fetches, reported map[string]bool) {
 	for _, e := range fetches.Errors() {
-		if errors.Is(e.Err, context.Canceled) || errors.Is(e.Err, context.DeadlineExceeded) || // the poll ended
-			logChanged(e.Err) || errors.Is(e.Err, kerr.UnknownTopicID) { // dispatch handles these
-			continue
-		}
-		if text := e.Err.Error(); text != said {
+		text := e.Topic + " " + e.Err.Error()
+		switch {
+		case reported[text], pollEnded(e.Err):
+		case logChanged(e.Err), errors.Is(e.Err, kerr.UnknownTopicID): // dispatch handles these
+		case e.Topic == "":
+			s.warn(e.Err, "this node is not in its Kafka consumer group; retrying", "group", s.config.Group)
+		default:
 			s.warn(e.Err, "Kafka topic cannot be read", "topic", e.Topic)
-			said = text
 		}
+		reported[text] = true
 	}
-	if fetches.NumRecords() > 0 {
-		return ""
-	}
-	return said
+}
+
+// pollEnded reports whether a fetch error only says that the poll's context is over.
+func pollEnded(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // seek resumes the partitions that have been located. Offsets may only be set between a poll
@@ -250,7 +275,8 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 		for n := range numbers {
 			numbers[n] = kgo.NewOffset().At(0) // needs no lookup, and is never fetched
 			if at := (place{topic, n}); s.partitions[at] == nil {
-				s.partitions[at] = &partition{at: at, position: nowhere, committed: nowhere}
+				s.partitions[at] = &partition{at: at, position: nowhere, committed: nowhere, rechecked: -1}
+				delete(s.dropped, at)
 				s.doubt(s.partitions[at])
 			}
 		}
@@ -310,5 +336,10 @@ func (s *session) stopRuns(ctx context.Context, selected func(*partition) bool) 
 func (s *session) forget(selected func(*partition) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.partitions, func(_ place, p *partition) bool { return selected(p) })
+	for at, p := range s.partitions {
+		if selected(p) {
+			s.noteLeftover(partitionID{at, s.topicIDs[at.topic]}, p.position.Offset, p.end)
+			delete(s.partitions, at)
+		}
+	}
 }

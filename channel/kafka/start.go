@@ -2,22 +2,23 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// beginNewest records where the partitions end of each topic that the channel has not read
-// before. Records that arrive later are then never taken for old ones, on any node, even if the
-// topic is recreated or gains partitions. It reports false if the ingress stops first.
+// beginNewest begins every topic before the node joins the group, except those that it may not
+// read yet. It reports false if the ingress stops first.
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
-		err := i.recordEnds(i.going)
-		if err == nil {
+		err := i.beginTopics(i.going, i.config.Topics...)
+		if err == nil || forbidden(err) { // such a topic is begun when one of its partitions is located
 			return true
 		}
 		if i.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) { // all nodes do this at the same time
@@ -29,89 +30,126 @@ func (i *ingress) beginNewest() bool {
 	}
 }
 
-func (i *ingress) recordEnds(ctx context.Context) error {
-	// The ends are listed first, so they predate the moment when any node begins to read.
-	m, err := i.admin.Metadata(ctx, i.config.Topics...)
+// beginTopics records where the partitions end of each topic that the channel has not read
+// before. Records that arrive later are then never taken for old ones, on any node, even if the
+// topic is recreated or gains partitions. A forbidden topic is reported after the others are done.
+func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused error) {
+	if !i.beginning.take(ctx) {
+		return ctx.Err()
+	}
+	defer i.beginning.give()
+	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return i.begun[topic] })
+	if !i.config.Newest || len(topics) == 0 {
+		return nil
+	}
+	m, err := i.describe(ctx, topics...)
 	if err != nil {
 		return err
 	}
-	ends, err := i.admin.ListEndOffsets(ctx, i.config.Topics...)
-	if err != nil {
-		return err
-	}
+	// The ends are listed first, so they predate the moment when any node begins to read. They
+	// lie before the records of open transactions.
+	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
 		return err
 	}
-	for _, topic := range i.config.Topics {
-		begun, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic))
-		if err != nil {
-			return err
-		}
-		if begun != nil && begun.Next() > 0 {
+	for _, topic := range m.topics.Sorted() {
+		if forbidden(topic.Err) {
+			refused = topic.Err
 			continue
 		}
-		id := m.Topics[topic].ID
-		starts, err := i.startsOf(ends[topic], commits, id)
-		if err != nil {
+		if err := i.beginTopic(ctx, m.cluster, topic, ends, commits); err != nil {
 			return err
 		}
-		if begun == nil {
-			err = i.commitStarts(ctx, starts)
-		} else if err = i.storeStarts(ctx, m.Cluster, id, starts); err == nil {
-			err = set(ctx, begun, 1)
-		}
-		if err != nil {
+		i.begun[topic.Topic] = true
+	}
+	return refused
+}
+
+// unknownBrokers is what earlier releases store in place of [ingress.brokersTag]. They take any
+// value above 0 to mean that the topic has been begun.
+const unknownBrokers = 1
+
+// brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
+func (i *ingress) brokersTag() int64 {
+	sum := fsm.FingerprintOf(fmt.Sprintf("%q", slices.Sorted(slices.Values(i.config.Brokers))))
+	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
+}
+
+// beginTopic stores a topic's starts, unless the channel has begun it in this Kafka cluster or
+// at these brokers. Another cluster at the same brokers is a rebuilt one, whose records are all new.
+func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
+	starts, unlisted := i.startsOf(topic, ends, commits)
+	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
+	if atBrokers == nil { // the cluster cannot store marks
+		if err = errors.Join(err, unlisted); err != nil || len(starts) == 0 {
 			return err
+		}
+		return i.admin.CommitAllOffsets(ctx, i.config.Group, starts)
+	}
+	inCluster, err := i.take(ctx, fmt.Sprintf("begun %q %q in %q", i.config.Group, topic.Topic, cluster))
+	if inCluster == nil {
+		return err
+	}
+	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
+		if unlisted != nil { // without its end, a whole partition would count as new
+			return unlisted
+		}
+		for _, start := range starts.Sorted() {
+			if err := i.storeStart(ctx, cluster, topic.ID, start); err != nil {
+				return err
+			}
 		}
 	}
-	return nil
+	if err := set(ctx, inCluster, 1); err != nil {
+		return err
+	}
+	return set(ctx, atBrokers, i.brokersTag())
 }
 
 // startsOf returns where a topic's partitions begin: at their ends if the group has never read
 // the topic, and at the commits of another spoolraft cluster if that one has.
-func (i *ingress) startsOf(ends map[int32]kadm.ListedOffset, commits kadm.OffsetResponses, id kadm.TopicID) (kadm.Offsets, error) {
+func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) (kadm.Offsets, error) {
+	if topic.Err != nil && !missing(topic.Err) { // a missing topic has no old records
+		return nil, fmt.Errorf("%s: %w", topic.Topic, topic.Err)
+	}
 	starts := kadm.Offsets{}
-	for _, end := range ends {
-		c := i.commitOf(commits, place{end.Topic, end.Partition}, id)
-		switch {
-		case c.by == otherCluster:
-			starts.AddOffset(end.Topic, end.Partition, c.Offset, noEpoch)
-		case len(commits[end.Topic]) > 0, errors.Is(end.Err, kerr.UnknownTopicOrPartition): // a missing topic has no old records
-		case end.Err != nil: // without its end, the whole partition would count as new
-			return nil, end.Err
-		default:
-			starts.AddOffset(end.Topic, end.Partition, end.Offset, noEpoch)
+	for n := range topic.Partitions {
+		at := place{topic.Topic, n}
+		if c := i.commitOf(commits, at, topic.ID); c.by == otherCluster {
+			starts.AddOffset(at.topic, n, c.Offset, c.Epoch)
+		} else if len(commits[at.topic]) == 0 {
+			end, err := ends.of(at)
+			if err != nil {
+				return nil, err
+			}
+			starts.AddOffset(at.topic, n, end.Offset, end.Epoch)
 		}
 	}
 	return starts, nil
 }
 
-// storeStarts keeps the starts in the Raft log, because Kafka refuses an outsider's commit while
-// the group has members. The first node's values stay.
-func (i *ingress) storeStarts(ctx context.Context, cluster string, id kadm.TopicID, starts kadm.Offsets) error {
-	for _, o := range starts.Sorted() {
-		start, err := i.takeStart(ctx, cluster, id, place{o.Topic, o.Partition})
-		if start != nil && start.Next() == 0 {
-			err = set(ctx, start, o.At)
-		}
-		if err != nil {
-			return err
-		}
+// storeStart keeps a start in the Raft log, because Kafka refuses an outsider's commit while
+// the group has members. The first node's value stays.
+func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicID, start kadm.Offset) error {
+	offset, epoch, err := i.takeStart(ctx, cluster, id, place{start.Topic, start.Partition})
+	if epoch == nil || offset.Next() > 0 {
+		return err
 	}
-	return nil
+	if err := set(ctx, epoch, int64(max(start.LeaderEpoch, noEpoch))+1); err != nil {
+		return err
+	}
+	return set(ctx, offset, start.At)
 }
 
-// commitStarts is for a cluster that cannot store marks.
-func (i *ingress) commitStarts(ctx context.Context, starts kadm.Offsets) error {
-	if len(starts) == 0 {
-		return nil
+// takeStart returns the offset of a partition's start, and its leader epoch plus one. The
+// epoch is nil unless both could be taken.
+func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
+	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
+	if offset, err = i.take(ctx, source); offset != nil {
+		epoch, err = i.take(ctx, "epoch of the "+source)
 	}
-	return i.admin.CommitAllOffsets(ctx, i.config.Group, starts)
-}
-
-func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (*channel.Reading, error) {
-	return i.take(ctx, fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition)))
+	return offset, epoch, err
 }
 
 // firstPosition returns where a partition begins that has neither a commit nor a mark.
@@ -119,9 +157,11 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 	if !s.config.Newest {
 		return nowhere, nil
 	}
-	start, err := s.takeStart(ctx, s.cluster, log.topicID, log.at)
-	if start == nil || start.Next() == 0 {
+	offset, epoch, err := s.takeStart(ctx, s.cluster, log.topicID, log.at)
+	if epoch == nil || offset.Next() == 0 {
 		return nowhere, err
 	}
-	return position{Offset: start.Next(), Epoch: noEpoch}, nil
+	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})
+	start.Epoch = noEpoch // it was the leader's epoch, which can be later than that of the last record
+	return start, err
 }

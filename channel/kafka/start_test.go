@@ -1,12 +1,17 @@
 package kafka
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 func TestANewGroupBeginsWithTheOldestRecordOrBehindTheNewest(t *testing.T) {
@@ -39,8 +44,8 @@ func TestANewGroupBeginsWithNothingOld(t *testing.T) {
 	broker.ControlKey(kmsg.ListOffsets.Int16(), func(q kmsg.Request) (kmsg.Response, error, bool) {
 		broker.KeepControl()
 		asked := q.(*kmsg.ListOffsetsRequest)
-		const end, uncommitted = -1, 0
-		if refusals.Load() == 2 || asked.IsolationLevel != uncommitted || asked.Topics[0].Partitions[0].Timestamp != end {
+		const end, committed = -1, 1
+		if refusals.Load() == 3 || asked.IsolationLevel != committed || asked.Topics[0].Partitions[0].Timestamp != end {
 			return nil, nil, false
 		}
 		refusals.Add(1)
@@ -75,5 +80,91 @@ func TestAChannelReadsSeveralTopics(t *testing.T) {
 	other.awaitCommitted(0, 1)
 	if a, b := w.deadLetters(1)[0], other.deadLetters(1)[0]; string(a.Key) != "a" || string(b.Key) != "b" {
 		t.Errorf("the dead letters are %s and %s", a.Key, b.Key)
+	}
+}
+
+// join starts a node, and returns once it has recorded where its topics begin.
+func (q *queue) join() *ingress {
+	q.Helper()
+	i := q.consume()
+	await.Until(q, "a member", func() bool { return i.session.Load() != nil })
+	return i
+}
+
+func TestNewestBeginsBeforeAnOpenTransaction(t *testing.T) {
+	q := newQueue(newWorld(t, 1)).adopt()
+	q.config.Newest = true
+	q.produce(0, "old")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.TransactionalID(q.topic), kgo.TransactionTimeout(patience))
+	q.must(err)
+	defer producer.Close()
+	q.must(producer.BeginTransaction())
+	q.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: q.topic, Value: []byte("debit")}).FirstErr())
+	q.join()
+	q.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: q.topic, Value: []byte("credit")}).FirstErr())
+	q.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	q.awaitStored("debit credit")
+}
+
+func TestNewestAppliesAgainOnlyToAnotherClusterAtOtherBrokers(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		cluster     string
+		sameBrokers bool
+		want        string
+	}{
+		"another cluster":      {"two", false, "new"},
+		"a rebuilt cluster":    {"two", true, "before new"},
+		"a cluster that moved": {"one", false, "before new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, port := freePort(t)
+			q, broker := fakeQueue(t, 1, kfake.ClusterID("one"), kfake.Ports(port))
+			q.adopt().config.Newest = true
+			q.join().Stop(t.Context())
+			q.client.Close()
+			broker.Close()
+			if !c.sameBrokers {
+				_, port = freePort(t)
+			}
+			next := newTopic(t, 1, newFake(t, kfake.ClusterID(c.cluster), kfake.Ports(port), kfake.SeedTopics(1, q.topic)).ListenAddrs())
+			q.client, q.config.Brokers = next.client, next.config.Brokers
+			q.produce(0, "before")
+			q.join()
+			q.produce(0, "new")
+			q.awaitStored(c.want)
+		})
+	}
+}
+
+// setMark stores a number as another node would, and returns the previous one.
+func (q *queue) setMark(source string, value uint64) uint64 {
+	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(source)}
+	taken := q.do(take)
+	take.Generation, take.After, take.Offset = taken.Version, taken.Max, value
+	q.do(take)
+	return taken.Max
+}
+
+// The previous release stored no start for an empty partition, and no epochs.
+func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
+	t.Parallel()
+	for start, want := range []string{"a b c", "b c"} {
+		t.Run(fmt.Sprint("start=", start), func(t *testing.T) {
+			t.Parallel()
+			q, broker := fakeQueue(t, 1, kfake.ClusterID("one"))
+			q.adopt().config.Newest = true
+			begun := fmt.Sprintf("begun %q %q", q.config.Group, q.topic)
+			q.setMark(fmt.Sprintf(`start of %q "one" %q %x 0`, q.topic, q.config.Group, broker.TopicInfo(q.topic).TopicID), uint64(start))
+			q.setMark(begun, 1)
+			q.produce(0, "a", "b")
+			q.join()
+			q.produce(0, "c")
+			q.awaitStored(want)
+			if q.setMark(begun, 1) == 0 {
+				t.Error("the previous release would begin the topic again")
+			}
+		})
 	}
 }

@@ -273,3 +273,10 @@ func (l *log) String() string {
 	defer l.mu.Unlock()
 	return strings.Join(l.lines, " ")
 }
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}

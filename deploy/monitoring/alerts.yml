@@ -219,7 +219,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is not reading all of its Kafka topics"
-          description: "A topic is missing, or some partitions have no reader. `spoolraft channel status {{ $labels.channel }}` shows which, with the last error."
+          description: "A topic is missing or forbidden, partitions have no reader, or a node cannot measure the lag, as when Kafka rejects its credentials. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause."
 
       - alert: SpoolraftChannelPartitionWaiting
         expr: spoolraft_channel_kafka_waiting_partitions > 0
@@ -227,7 +227,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Channel {{ $labels.channel }} on {{ $labels.instance }} cannot deliver the next record of a Kafka partition"
-          description: "Its destination is unavailable, or one record hangs or crashes the server. `spoolraft channel status {{ $labels.channel }}` on that node shows the error."
+          description: "Its destination is unavailable, one record hangs or crashes the server, or Kafka refuses to serve the partition from its position. `spoolraft channel status {{ $labels.channel }}` on that node shows the error."
 
       - alert: SpoolraftChannelRecordsDeleted
         # The counter can be above 0 at its first scrape, which increase() alone would miss.

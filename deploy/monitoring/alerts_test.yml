@@ -124,6 +124,19 @@ tests:
       - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 5m}
       - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 11m, exp_samples: [{labels: '{channel="blocked"}', value: 1}]}
 
+  - name: one node that cannot measure the Kafka lag alerts, unless the outage is short
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_channel_kafka_unread_partitions{job="spoolraft", instance="a", channel="rejected"}', values: 0x20}
+      - {series: 'spoolraft_channel_kafka_missing_topics{job="spoolraft", instance="a", channel="rejected"}', values: 0x20}
+      - {series: 'spoolraft_channel_kafka_unread_partitions{job="spoolraft", instance="b", channel="rejected"}', values: 1x20}
+      - {series: 'spoolraft_channel_kafka_missing_topics{job="spoolraft", instance="b", channel="rejected"}', values: 0x20}
+      - {series: 'spoolraft_channel_kafka_unread_partitions{job="spoolraft", instance="a", channel="brief"}', values: 1x3 0x17}
+      - {series: 'spoolraft_channel_kafka_missing_topics{job="spoolraft", instance="a", channel="brief"}', values: 0x20}
+    promql_expr_test:
+      - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 3m}
+      - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{channel="rejected"}', value: 1}]}
+
   - name: deleted Kafka records alert for an hour, even if the first scrape already counts them
     interval: 1m
     input_series:

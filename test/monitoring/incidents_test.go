@@ -389,13 +389,16 @@ func deleteUnreadRecords(t *testing.T, brokers []string, topic, group string) {
 	must(t, deleted.Error())
 }
 
-// breakChannels takes away what six channels need.
+// breakChannels takes away what seven channels need.
 func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	redis := redistest.Start(t)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "payments"))
 	must(t, err)
 	t.Cleanup(kafka.Close)
 	deleteUnreadRecords(t, kafka.ListenAddrs(), "payments", "late")
+	locked, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL())
+	must(t, err)
+	t.Cleanup(locked.Close)
 	c := clientOf(t, nodes...)
 	_, err = c.CreateQueue(t.Context(), "orders", client.Settings{})
 	must(t, err)
@@ -411,6 +414,8 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 			"ingress": {"kafka": {"brokers": [%q], "topic": "misspelt", "group": "spoolraft"}}}`, kafka.ListenAddrs()[0]),
 		"waiting": fmt.Sprintf(`{"deduplication": {"header": "Payment"}, "steps": [{"enqueue": {"queue": "missing"}}],
 			"ingress": {"kafka": {"brokers": [%q], "topic": "payments", "group": "waiting"}}}`, kafka.ListenAddrs()[0]),
+		"rejected": fmt.Sprintf(`{"deduplication": {"header": "Payment"}, "steps": [{"enqueue": {"queue": "orders"}}],
+			"ingress": {"kafka": {"brokers": [%q], "topic": "payments", "group": "rejected"}}}`, locked.ListenAddrs()[0]),
 		"late": fmt.Sprintf(`{"deduplication": {"header": "Payment"}, "steps": [{"enqueue": {"queue": "orders"}}],
 			"ingress": {"kafka": {"brokers": [%q], "topic": "payments", "group": "late"}}}`, kafka.ListenAddrs()[0]),
 	} {
@@ -418,6 +423,8 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 		must(t, err)
 	}
 	s.awaitData(t, "the channel is loaded", `spoolraft_channel_quarantined{channel="degraded"} == 0`)
+	s.awaitData(t, "a channel without credentials counts as unread",
+		`spoolraft_channel_kafka_unread_partitions{channel="rejected"} > 0 unless spoolraft_channel_kafka_topic_lag_records`)
 	redis.Kill()
 }
 

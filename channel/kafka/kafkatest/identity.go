@@ -20,6 +20,9 @@ const (
 	Password = "a-secret-of-tests"
 )
 
+// LimitedUser signs in with PLAIN and [Password]. Unlike all other users, it may do only what ACLs allow.
+const LimitedUser = "limited"
+
 // Token signs in with OAUTHBEARER.
 func Token() string {
 	encode := base64.RawURLEncoding.EncodeToString

@@ -42,6 +42,9 @@ func (b *Broker) settings() (string, error) {
 		"group.initial.rebalance.delay.ms=0",
 		"auto.create.topics.enable=false",
 
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users=User:ANONYMOUS;User:CN=127.0.0.1;User:" + User,
+
 		"ssl.keystore.type=PEM",
 		"ssl.keystore.certificate.chain=" + line(identity.Certificate),
 		"ssl.keystore.key=" + line(identity.Key),
@@ -50,7 +53,8 @@ func (b *Broker) settings() (string, error) {
 		"listener.name.tls.ssl.client.auth=required",
 
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
-		fmt.Sprintf(`listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_%s="%s";`, User, Password),
+		fmt.Sprintf(`listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_%s=%q user_%s=%[2]q;`,
+			User, Password, LimitedUser),
 		"listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		// It takes tokens that nobody has signed, see [Token].

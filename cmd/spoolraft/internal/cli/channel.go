@@ -255,6 +255,9 @@ func kafkaRows(k *client.ChannelKafka) (rows [][]string) {
 	if len(k.MissingTopics) > 0 {
 		rows = append(rows, []string{"Topics missing", strings.Join(k.MissingTopics, ", ")})
 	}
+	if len(k.ForbiddenTopics) > 0 {
+		rows = append(rows, []string{"Topics forbidden", strings.Join(k.ForbiddenTopics, ", ")})
+	}
 	if k.LastError != "" {
 		rows = append(rows, []string{"Last error", k.LastErrorAt.Format(time.RFC3339) + " " + k.LastError})
 	}

@@ -1,0 +1,183 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/spoolraft/spoolraft/channel"
+)
+
+// lookEvery is how old the brokers' figures may be.
+const lookEvery = 10 * time.Second
+
+// lastLook is what one look at the brokers leaves for the next.
+type lastLook struct {
+	mu                  sync.Mutex // held during a look
+	brokers, partitions int        // when Kafka last responded
+	unavailable         []string   // the topics that were missing or forbidden then
+	failed, reported    bool       // the look failed, and that has been logged
+}
+
+// lag sums up the partitions that could be measured.
+type lag struct {
+	own, all int64 // -1 if any of these partitions could not
+	unread   int   // partitions that have no reader or could not be measured
+}
+
+// look asks the brokers for the state of the topics. A figure that they do not provide becomes
+// unknown, and its partitions count as unread.
+func (i *ingress) look() {
+	last := &i.lastLook
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	ctx, cancel := context.WithTimeout(i.going, lookEvery)
+	defer cancel()
+	var l lag
+	m, err := i.describe(ctx, i.config.Topics...)
+	if err == nil {
+		i.noteTopics(m)
+		i.countLeftovers(m)
+		l, err = i.measure(ctx, m)
+	} else {
+		l = lag{own: -1, all: -1, unread: max(1, last.partitions)}
+		i.count(func(s *channel.KafkaStatus) { s.BrokersAway = max(1, last.brokers) })
+	}
+	i.count(func(s *channel.KafkaStatus) { s.Lag, s.TopicLag, s.UnreadPartitions = l.own, l.all, l.unread })
+	switch {
+	case err == nil:
+		last.reported = false
+	case last.reported, i.going.Err() != nil, kerr.IsRetriable(err) && !last.failed: // a leader election causes one such failure
+	default:
+		i.warn(err, "cannot measure the lag in Kafka, so records may be waiting", "group", i.config.Group)
+		last.reported = true
+	}
+	last.failed = err != nil
+}
+
+// noteTopics reports the brokers and topics that are unavailable.
+func (i *ingress) noteTopics(m metadata) {
+	last := &i.lastLook
+	away := map[int32]bool{}
+	last.partitions = 0
+	m.topics.EachPartition(func(p kadm.PartitionDetail) {
+		last.partitions++
+		for _, id := range p.Replicas {
+			if !slices.Contains(m.brokers, id) {
+				away[id] = true
+			}
+		}
+	})
+	last.brokers = len(m.brokers) + len(away)
+	absent, refused := m.where(missing), m.where(forbidden)
+	i.count(func(s *channel.KafkaStatus) {
+		s.BrokersAway, s.MissingTopics, s.ForbiddenTopics = len(away), absent, refused
+	})
+	unavailable := slices.Concat(absent, refused)
+	for _, topic := range unavailable {
+		if !slices.Contains(last.unavailable, topic) {
+			i.warn(m.topics[topic].Err, "Kafka topic cannot be read yet", "topic", topic)
+		}
+	}
+	if s := i.session.Load(); s != nil && !slices.Equal(unavailable, last.unavailable) {
+		s.member.ForceMetadataRefresh()
+	}
+	last.unavailable = unavailable
+}
+
+// measure adds up what the group has yet to commit, apart from missing and forbidden topics.
+func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error) {
+	starts, ends := m.list(ctx, i.admin.ListStartOffsets), m.list(ctx, i.admin.ListCommittedOffsets)
+	commits, noCommits := i.fetchCommits(ctx, i.config.Group)
+	readers, noReaders := i.readers(ctx)
+	if err := cmp.Or(noCommits, noReaders); err != nil {
+		return lag{own: -1, all: -1, unread: max(1, i.lastLook.partitions)}, err
+	}
+	s, self := i.session.Load(), ""
+	if s != nil {
+		self, _ = s.member.GroupMetadata()
+	}
+	ownKnown := true
+	for _, topic := range m.topics {
+		if topic.Err != nil && !missing(topic.Err) && !forbidden(topic.Err) {
+			l.unread++
+			failure = fmt.Errorf("%s: %w", topic.Topic, topic.Err)
+		}
+		for n := range topic.Partitions {
+			at := place{topic.Topic, n}
+			own := self != "" && readers[at] == self
+			start, noStart := starts.of(at)
+			end, noEnd := ends.of(at)
+			if err := cmp.Or(noStart, noEnd); err != nil {
+				l.unread++
+				failure, ownKnown = err, ownKnown && !own
+				continue
+			}
+			records := max(0, end.Offset-max(start.Offset, i.commitOf(commits, at, topic.ID).Offset))
+			l.all += records
+			if own {
+				l.own += records
+			}
+			if readers[at] == "" || own && !s.noteEnd(partitionID{at, topic.ID}, end.Offset) {
+				l.unread++
+			}
+		}
+	}
+	if failure != nil {
+		l.all = -1
+	}
+	if !ownKnown {
+		l.own = -1
+	}
+	return l, failure
+}
+
+// noteEnd records the end of a partition that the group has assigned to this node. If the client
+// has dropped the partition, it ends the session, because only a new client would read it, and
+// reports false.
+func (s *session) noteEnd(id partitionID, end int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch p := s.partitions[id.place]; {
+	case p == nil && s.dropped[id.place]:
+		s.end()
+		return false
+	case p != nil && s.topicIDs[id.topic] == id.topicID:
+		p.end = end
+	}
+	return true
+}
+
+// readers returns the ID of the group's member that has each partition.
+func (i *ingress) readers(ctx context.Context) (map[place]string, error) {
+	group, err := i.describeGroup(ctx, i.config.Group)
+	readers := map[place]string{}
+	for _, m := range group.Members {
+		assigned, ok := m.Assigned.AsConsumer()
+		if !ok {
+			continue
+		}
+		for _, t := range assigned.Topics {
+			for _, p := range t.Partitions {
+				readers[place{t.Topic, p}] = m.MemberID
+			}
+		}
+	}
+	return readers, err
+}
+
+// describeGroup returns a group, which has no members if it does not exist.
+func (i *ingress) describeGroup(ctx context.Context, name string) (kadm.DescribedGroup, error) {
+	groups, err := i.admin.DescribeGroups(ctx, name)
+	if group := groups[name]; !errors.Is(group.Err, kerr.GroupIDNotFound) {
+		return group, cmp.Or(err, group.Err)
+	}
+	return kadm.DescribedGroup{}, nil
+}

@@ -1,0 +1,113 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// assigned locates the partitions that a replay is given. It leaves out those of a forbidden topic.
+func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for topic, numbers := range offsets {
+		for n := range numbers {
+			to, err := r.locate(ctx, place{topic, n})
+			if forbidden(err) {
+				r.refused[topic] = err
+				delete(offsets, topic)
+				break
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%v: %w", place{topic, n}, err)
+			}
+			numbers[n] = kgo.NewOffset().At(to.Offset).WithEpoch(to.Epoch)
+		}
+	}
+	return offsets, nil
+}
+
+// locate continues at an operator's reset, or else at the later of the commit and the mark. Kafka
+// forgets the commit of a group that has no members, as this one has between replays.
+func (r *replay) locate(ctx context.Context, at place) (position, error) {
+	log, err := r.logOf(ctx, at)
+	if err != nil {
+		return nowhere, err
+	}
+	mark, err := r.takeMark(ctx, r.metadata.cluster, r.group, log, fsm.ReplayEpochs)
+	if err != nil {
+		return nowhere, err
+	}
+	commits, err := r.fetchCommits(ctx, r.group)
+	if err != nil {
+		return nowhere, err
+	}
+	c := r.commitOf(commits, at, log.topicID)
+	to := c.position
+	if c.by != outsider && mark.position().Offset > to.Offset {
+		to = mark.position()
+	}
+	if to, err = r.keepInHistory(ctx, log, to); err != nil {
+		return nowhere, err
+	}
+	if to, err = r.anchor(ctx, log, to, true); err != nil {
+		return nowhere, err
+	}
+	if err := mark.moveTo(ctx, to); err != nil {
+		return nowhere, err
+	}
+	r.marks[at] = mark
+	return to, r.commit(ctx, at, to) // replaces an operator's commit, so that it takes effect once
+}
+
+// logOf returns a partition's log with its current leader epoch.
+func (r *replay) logOf(ctx context.Context, at place) (*partitionLog, error) {
+	m, err := r.describe(ctx, at.topic)
+	if err != nil {
+		return nil, err
+	}
+	return r.partitionLog(m, at)
+}
+
+func (r *replay) commit(ctx context.Context, at place, to position) error {
+	return commitAs(ctx, r.member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
+}
+
+// saveReplayed copies the replay group's commits to its marks before Kafka forgets them. They are
+// ahead after a replay by an earlier release, and in a channel that was deleted and recreated. It
+// reports false if it must be repeated.
+func (i *ingress) saveReplayed(ctx context.Context) bool {
+	group := i.config.Group + replaySuffix
+	commits, err := i.fetchCommits(ctx, group)
+	if len(commits) == 0 || err != nil {
+		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
+	}
+	// Taking a mark would stop a replay that is running.
+	if !i.replaying.TryLock() {
+		return false
+	}
+	defer i.replaying.Unlock()
+	m, err := i.describe(ctx, i.letterTopics()...)
+	if described, undescribed := i.describeGroup(ctx, group); err != nil || undescribed != nil || len(described.Members) > 0 {
+		return false
+	}
+	for _, stored := range commits.Sorted() {
+		log, err := i.partitionLog(m, place{stored.Topic, stored.Partition})
+		if err != nil { // not a dead-letter topic that the channel can replay
+			continue
+		}
+		mark, err := i.takeMark(ctx, m.cluster, group, log, fsm.ReplayEpochs)
+		if c := i.commitOf(commits, log.at, log.topicID); err == nil && c.Offset > mark.position().Offset {
+			err = mark.moveTo(ctx, c.position)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return true
+}

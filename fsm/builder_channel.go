@@ -59,6 +59,9 @@ func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(Conne
 // AddAPIKey adds a key of the API. Names must ascend.
 func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDocument, r) }
 
+// AddKeyStores adds the list of a channel's key stores. Names must ascend.
+func (b *Builder) AddKeyStores(r DocumentRecord) error { return b.addPlain(KeyStoresDocument, r) }
+
 func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {
 	b.endChannel()
 	all := b.m.plain(kind)

@@ -113,6 +113,21 @@ func (m *Machine) withHolder(r Result, ch *channel, c *Command) Result {
 	return r
 }
 
+// readClaim serves [QueryClaim].
+func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
+	ch, ok := m.channels.Get(q.Name)
+	if !ok {
+		a.Code = CodeDocumentNotFound
+		return
+	}
+	if x, ok := ch.claims.byKey.Get(channelClaim{key: q.Key}); ok && nowMs < x.endMs() {
+		a.Claim = &ClaimInfo{Owner: x.owner, Settled: x.settled, LapsesInMs: max(0, x.lapsesAtMs-nowMs)}
+	}
+	if d, ok := m.keyStores.Get(q.Name); ok {
+		a.Documents = []DocumentInfo{d.info()}
+	}
+}
+
 // settleClaim turns the owner's claim into a remembered key, whose window
 // starts anew. Repeated, it changes nothing.
 func (m *Machine) settleClaim(c *Command) Result {

@@ -17,9 +17,10 @@ const (
 	ChannelDocument   DocumentKind = 1 // a channel, which remembers claims
 	ConnectorDocument DocumentKind = 2
 	APIKeyDocument    DocumentKind = 3 // what a key may do; its name is the key's digest
+	KeyStoresDocument DocumentKind = 4 // the stores that have the keys of the channel with the same name
 )
 
-func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= APIKeyDocument }
+func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= KeyStoresDocument }
 
 // document is configuration that the machine keeps for its owners and does not
 // look into. It is a value: a change makes another.
@@ -85,8 +86,11 @@ func (m *Machine) deleteDocument(c *Command) Result {
 
 // plain returns the documents of a kind that has nothing beside them.
 func (m *Machine) plain(kind DocumentKind) *btree.Map[string, document] {
-	if kind == APIKeyDocument {
+	switch kind {
+	case APIKeyDocument:
 		return m.apiKeys
+	case KeyStoresDocument:
+		return m.keyStores
 	}
 	return m.connectors
 }

@@ -40,7 +40,7 @@ func (c *Command) Adds() bool {
 	case OpSend, OpSendInOrder, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool:
 		return true
 	case OpPutDocument:
-		return c.Kind != APIKeyDocument
+		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument
 	case OpUpdateThisQueue:
 		return c.Metadata != nil
 	}

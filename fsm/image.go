@@ -23,6 +23,7 @@ func (m *Machine) Image() *Image {
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
 	c.channels, c.connectors, c.apiKeys, c.channelsDue = m.channels.Copy(), m.connectors.Copy(), m.apiKeys.Copy(), m.channelsDue.Copy()
+	c.keyStores = m.keyStores.Copy()
 	c.receipts = m.receipts.image()
 	return &Image{m: &c}
 }
@@ -209,6 +210,9 @@ func (i *Image) Connectors() iter.Seq[DocumentRecord] { return i.plain(Connector
 
 // APIKeys yields what is known of the API's keys, by digest.
 func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocument) }
+
+// KeyStores yields the documents that list each channel's key stores, by name.
+func (i *Image) KeyStores() iter.Seq[DocumentRecord] { return i.plain(KeyStoresDocument) }
 
 func (i *Image) plain(kind DocumentKind) iter.Seq[DocumentRecord] {
 	return func(yield func(DocumentRecord) bool) {

@@ -130,7 +130,9 @@ const (
 	QueryFind    QueryKind = 11 // Message -> Found
 	QueryFindKey QueryKind = 12 // Key, Limit (queues to look into), After -> Found, Next
 
-	lastQuery = QueryFindKey
+	QueryClaim QueryKind = 13 // no Spool; Name, Key -> Claim, Documents (the channel's KeyStoresDocument, if any)
+
+	lastQuery = QueryClaim
 )
 
 // Query asks for a part of the state.
@@ -164,6 +166,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.Kind == QueryClaim, q.Document == KeyStoresDocument:
+		return KeyStores
 	case q.Kind >= QueryJobs, q.Message != MessageID{}, q.Key != Fingerprint{}:
 		return Jobs
 	case q.Kind >= QuerySpool:
@@ -188,9 +192,10 @@ type Answer struct {
 	Revision     uint64       // see [Machine.Revision]
 	Documents    []DocumentInfo
 	Spools       []SpoolInfo
-	Jobs         []Job   `json:",omitempty"`
-	Found        []Found `json:",omitempty"`
-	Next         string  `json:",omitempty"` // where there are more queues: the last that was looked into
+	Jobs         []Job      `json:",omitempty"`
+	Found        []Found    `json:",omitempty"`
+	Next         string     `json:",omitempty"` // where there are more queues: the last that was looked into
+	Claim        *ClaimInfo `json:",omitempty"` // nil if the key is unknown
 
 	placed *Placed // where the payload is, if not here
 }
@@ -204,11 +209,18 @@ type DocumentInfo struct {
 	Claims      ClaimStats // of a channel
 }
 
+// ClaimInfo describes the claim on one of a channel's keys.
+type ClaimInfo struct {
+	Owner      Owner
+	Settled    bool
+	LapsesInMs int64 // 0 if the claim is settled or has lapsed
+}
+
 // Light reports whether the query costs little enough to be answered while the
 // machine is held. The others are for an [Image].
 func (q Query) Light() bool {
 	switch q.Kind {
-	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey:
+	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim:
 		return true
 	}
 	return false

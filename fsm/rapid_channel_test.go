@@ -39,9 +39,9 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 		c.Name = oneOf(t, "odd", "", "no spaces")
 	}
 	if c.Op == fsm.OpPutDocument || c.Op == fsm.OpDeleteDocument {
-		c.Kind = oneOf(t, "kind", fsm.ChannelDocument, fsm.ChannelDocument, fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument)
+		c.Kind = oneOf(t, "kind", fsm.ChannelDocument, fsm.ChannelDocument, fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument)
 		if seldom(t, "odd kind", 40) {
-			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 4)
+			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 5)
 		}
 		c.Version = oneOf[uint64](t, "version", 0, 0, 0, 1, 2, 3)
 		if c.Op == fsm.OpPutDocument {
@@ -129,8 +129,11 @@ func documentListings() []fsm.Query {
 
 func documentQueries() (queries []fsm.Query) {
 	for _, name := range append(documentNames, "missing") {
-		for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument} {
+		for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument} {
 			queries = append(queries, fsm.Query{Kind: fsm.QueryDocument, Document: kind, Name: name})
+		}
+		for _, key := range keys {
+			queries = append(queries, fsm.Query{Kind: fsm.QueryClaim, Name: name, Key: key})
 		}
 	}
 	return queries

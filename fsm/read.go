@@ -16,6 +16,9 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 	case QueryDocument, QueryDocuments:
 		m.readDocuments(&q, &a)
 		return a
+	case QueryClaim:
+		m.readClaim(nowMs, &q, &a)
+		return a
 	case QuerySpool:
 		m.readSpool(&q, &a)
 		return a

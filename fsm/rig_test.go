@@ -134,6 +134,9 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	for d := range image.APIKeys() {
 		check(b.AddAPIKey(d))
 	}
+	for d := range image.KeyStores() {
+		check(b.AddKeyStores(d))
+	}
 	for r := range image.Receipts() {
 		check(b.AddReceipt(r))
 	}

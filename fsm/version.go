@@ -59,6 +59,10 @@ const (
 	// ReplayEpochs adds leader epochs to the marks of Kafka replays. An earlier node would move such
 	// a mark without its epoch.
 	ReplayEpochs Version = 28
+
+	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also gives each channel_call its own
+	// key in a forwarded key header.
+	KeyStores Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].
@@ -92,6 +96,9 @@ func (c *Command) Needs() Version {
 	}
 	if c.options() != 0 {
 		v = max(v, DeliveryOptions)
+	}
+	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
+		v = max(v, KeyStores)
 	}
 	switch c.Op {
 	case OpSendInOrder:

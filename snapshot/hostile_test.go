@@ -403,6 +403,8 @@ func recode(records []byte) (again []byte, ok bool) {
 			again = appendChannelClaim(again, d.channelClaim())
 		case recordConnector:
 			again = appendConnector(again, d.document())
+		case recordKeyStores:
+			again = appendKeyStores(again, d.document())
 		case recordAPIKey:
 			again = appendAPIKey(again, d.document())
 		case recordMark:

@@ -23,6 +23,8 @@ const (
 	recordMark = 9 // of a channel, from version 3 on
 
 	recordReceipt = 10 // from version 4 on
+
+	recordKeyStores = 11 // from version 5 on
 )
 
 // The log versions whose queue settings each format version added. Pausing is part of a queue's state.
@@ -224,6 +226,10 @@ func appendConnector(dst []byte, d fsm.DocumentRecord) []byte {
 
 func appendAPIKey(dst []byte, d fsm.DocumentRecord) []byte {
 	return appendDocument(append(dst, recordAPIKey), d)
+}
+
+func appendKeyStores(dst []byte, d fsm.DocumentRecord) []byte {
+	return appendDocument(append(dst, recordKeyStores), d)
 }
 
 func appendEnd(dst []byte, n counts, version uint32) []byte {

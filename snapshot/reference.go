@@ -245,7 +245,7 @@ func (d *decoder) skip(kind byte) {
 		d.mark()
 	case recordReceipt:
 		d.receipt()
-	case recordConnector, recordAPIKey:
+	case recordConnector, recordAPIKey, recordKeyStores:
 		d.document()
 	default:
 		d.fail()

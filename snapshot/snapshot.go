@@ -139,6 +139,11 @@ func writeDocuments(out *blockWriter, img *fsm.Image, n *counts) {
 		out.buf = appendAPIKey(out.buf, d)
 		n.documents++
 	}
+	for d := range img.KeyStores() {
+		out.room(len(d.Document))
+		out.buf = appendKeyStores(out.buf, d)
+		n.documents++
+	}
 }
 
 // Read reads r to its end, and builds a new state machine from what [Write] wrote. The error is
@@ -261,7 +266,8 @@ func (r *restore) records(payload []byte) error {
 	d := decoder{b: payload, version: r.version, files: &r.files}
 	for len(d.b) > 0 {
 		kind := d.byte()
-		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 {
+		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||
+			kind == recordKeyStores && r.version < 5 {
 			return fmt.Errorf("a record of kind %d, which does not belong here", kind)
 		}
 		r.last = kind
@@ -293,6 +299,8 @@ func follows(kind, last byte) bool {
 	case recordConnector:
 		return last >= recordSpool && last <= recordConnector || last == recordMark
 	case recordAPIKey:
+		return last >= recordSpool && last < recordReceipt
+	case recordKeyStores:
 		return last >= recordSpool && last != recordReceipt
 	case recordReceipt:
 		return last >= recordSpool
@@ -327,6 +335,9 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordAPIKey:
 		r.n.documents++
 		return add(r.to, (*fsm.Builder).AddAPIKey, d, (*decoder).document)
+	case recordKeyStores:
+		r.n.documents++
+		return add(r.to, (*fsm.Builder).AddKeyStores, d, (*decoder).document)
 	case recordReceipt:
 		r.n.receipts++
 		return add(r.to, (*fsm.Builder).AddReceipt, d, (*decoder).receipt)

@@ -297,6 +297,23 @@ func TestAPIKeysAreSaved(t *testing.T) {
 	}
 }
 
+func TestKeyStoresAreSaved(t *testing.T) {
+	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 9_000}
+	f.index = f.m.AppliedIndex()
+	f.apply(fsm.AdoptRules(fsm.KeyStores, false))
+	for _, kind := range []fsm.DocumentKind{fsm.KeyStoresDocument, fsm.APIKeyDocument} {
+		f.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: kind, Name: "in", Payload: string(rune('0' + kind))})
+	}
+	got, err := snapshot.Read(bytes.NewReader(write(t, f.m)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer := got.Read(f.nowMs, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.KeyStoresDocument, Name: "in"})
+	if got.Hash() != f.m.Hash() || len(answer.Documents) != 1 || answer.Documents[0].Document != "4" {
+		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), answer.Documents)
+	}
+}
+
 // refuse requires Read to report the bytes as damaged.
 func refuse(t *testing.T, data []byte, what string) {
 	t.Helper()

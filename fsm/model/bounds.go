@@ -112,7 +112,8 @@ func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 	if !name.MatchString(c.Name) {
 		return false
 	}
-	kind := c.Kind == fsm.ChannelDocument || c.Kind == fsm.ConnectorDocument || c.Kind == fsm.APIKeyDocument
+	kind := c.Kind == fsm.ChannelDocument || c.Kind == fsm.ConnectorDocument || c.Kind == fsm.APIKeyDocument ||
+		c.Kind == fsm.KeyStoresDocument && m.rules >= 28
 	switch c.Op {
 	case fsm.OpPutDocument:
 		return kind && len(c.Payload) <= 65_536

@@ -250,6 +250,25 @@ func (m *Model) Document(q fsm.Query) fsm.Answer {
 	return fsm.Answer{Revision: m.revision, Documents: []fsm.DocumentInfo{d.info()}}
 }
 
+// readClaim answers QueryClaim.
+func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
+	d := m.documentNamed(fsm.ChannelDocument, q.Name)
+	if d == nil {
+		return fsm.Answer{Code: fsm.CodeDocumentNotFound}
+	}
+	if i := d.find(q.Key); i >= 0 {
+		c := d.claims[i]
+		a.Claim = &fsm.ClaimInfo{Owner: c.owner, Settled: c.settled}
+		if !c.settled && c.lapsesAtMs > m.nowMs {
+			a.Claim.LapsesInMs = c.lapsesAtMs - m.nowMs
+		}
+	}
+	if stores := m.documentNamed(fsm.KeyStoresDocument, q.Name); stores != nil {
+		a.Documents = []fsm.DocumentInfo{stores.info()}
+	}
+	return a
+}
+
 // Documents answers QueryDocuments.
 func (m *Model) Documents(q fsm.Query) fsm.Answer {
 	a := fsm.Answer{Revision: m.revision}

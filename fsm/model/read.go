@@ -18,6 +18,8 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.Document(q)
 	case q.Kind == fsm.QueryDocuments:
 		return m.Documents(q)
+	case q.Kind == fsm.QueryClaim:
+		return m.readClaim(q)
 	case m.spool == nil:
 		return fsm.Answer{Code: fsm.CodeSpoolNotFound}
 	case q.Kind == fsm.QuerySpool:

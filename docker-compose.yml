@@ -23,8 +23,8 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # A graceful shutdown transfers leadership and closes the log.
-  stop_grace_period: 30s
+  # A graceful shutdown waits for channel deliveries. Allow 60 s more than the longest timeout_ms.
+  stop_grace_period: 90s
   healthcheck:
     test: ["CMD", "/spoolraft", "healthcheck"]
     interval: 5s

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/propagation"
@@ -39,6 +41,13 @@ type Env struct {
 	// Memory is the store of channels that keep their keys in this process, or nil. A channel
 	// with another store still honors its keys there; see [Channel.HandOver].
 	Memory *MemoryStore
+	// Replicated is the cluster's own store, or nil. It takes the successes that another store
+	// fails to settle, if the channel consults [OtherStores.Cluster].
+	Replicated Store
+
+	// unsettled maps the channelKey of each success that waits for its store to its holder. It
+	// outlives a channel's configuration.
+	unsettled sync.Map
 }
 
 // Delivery is a request to a channel, whatever it came by. The three functions
@@ -52,8 +61,6 @@ type Delivery struct {
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(most int) error // validates the rest of the request, and sets Body, which has no more bytes than that
-
-	signingKey []byte // that verified the signature
 }
 
 // passedOn is what the steps get.
@@ -74,6 +81,7 @@ type Channel struct {
 	limiter *limiter
 	slots   slots
 	unended unended
+	others  OtherStores
 }
 
 // New returns a channel. The store may be nil where the configuration has no
@@ -86,8 +94,6 @@ func New(name string, c *Config, store Store, env *Env) *Channel {
 // validation, deduplication, concurrency) and then the workflow, and returns the
 // last body. The error is a [*Refusal], or what a check returned.
 func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, ch.config.Timeout)
-	defer cancel()
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = w3c.Extract(ctx, propagation.HeaderCarrier(d.Header))
 	}
@@ -97,6 +103,9 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 		defer func() { endSpan(span, err) }()
 	}
 	if ch.config.Signature != nil && d.Record == nil {
+		if ch.isChallenge(d) {
+			return nil, ch.respondToChallenge(d)
+		}
 		if err := ch.expectSignature(d); err != nil {
 			return nil, err
 		}
@@ -130,28 +139,41 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	if err != nil {
 		return nil, err
 	}
-	l := ch.newLoad(d, key)
-	if key == "" {
-		err = ch.process(ctx, l, 0)
-		return l.body, err
+	var c Claim
+	if key != "" {
+		c = ch.newClaim(d, key)
+		if err := ch.checkElsewhere(ctx, c); err != nil {
+			return nil, err
+		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, ch.config.Timeout)
+	defer cancel()
+	l := ch.newLoad(d, key)
+	switch atomic, ok := ch.store.(AtomicStore); {
+	case key == "":
+		err = ch.process(ctx, l, 0)
+	case ok && ch.onlyEnqueues():
+		err = ch.appendAtOnce(ctx, atomic, c, l)
+	default:
+		err = ch.processClaimed(ctx, c, l)
+	}
+	if codings := l.headers[contentEncoding]; len(codings) > 0 && err == nil {
+		d.Answer.set(contentEncoding, strings.Join(codings, ", "))
+	}
+	return l.body, err
+}
+
+func (ch *Channel) newClaim(d *Delivery, key string) Claim {
 	c := Claim{Channel: ch.name, Key: fsm.FingerprintOf(key)}
 	if d.Record != nil {
 		c.Owner, c.recurs = d.Record.Owner, true
-	} else {
-		c.Owner = ch.env.NewOwner()
-		if ch.config.Deduplication.CompareBody {
-			c.Owner = withBody(c.Owner, d.Body)
-		}
+		return c
 	}
-	if err := ch.checkInherited(c); err != nil {
-		return nil, err
+	c.Owner = ch.env.NewOwner()
+	if ch.config.Deduplication.CompareBody {
+		c.Owner = withBody(c.Owner, d.Body)
 	}
-	if atomic, ok := ch.store.(AtomicStore); ok && ch.onlyEnqueues() {
-		return ch.appendAtOnce(ctx, atomic, c, l)
-	}
-	err = ch.processClaimed(ctx, c, l)
-	return l.body, err
+	return c
 }
 
 func (ch *Channel) limitRate() error {
@@ -185,15 +207,15 @@ func (ch *Channel) Unchecked() bool {
 
 // appendAtOnce claims, appends and settles in one step. Where the store can't
 // answer the queue can't either, so that there is nothing to proceed to.
-func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) ([]byte, error) {
+func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
-		return nil, overloaded()
+		return overloaded()
 	}
 	defer ch.slots.give()
 	to := ch.config.Steps[0].Enqueue
 	m, err := ch.message(to, l)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ctx, span := ch.startSend(ctx, to)
 	decision, err := store.ClaimAndAppend(ctx, c, ch.terms(), m)
@@ -201,21 +223,21 @@ func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim,
 	var step *StepError
 	switch {
 	case errors.As(err, &step):
-		return nil, failed(step)
+		return failed(step)
 	case errors.Is(err, errRemoved):
-		return nil, NotFound()
+		return NotFound()
 	case errors.Is(err, fsm.ErrNotApplied), errors.Is(err, fsm.ErrClosed):
 		ch.storeFailed(err)
-		return nil, storeDown(err)
+		return storeDown(err)
 	case err != nil:
 		ch.storeFailed(err)
-		return nil, unconfirmed(err)
+		return unconfirmed(err)
 	}
 	if refusal := ch.refusalOf(c, decision); refusal != nil {
-		return nil, refusal
+		return refusal
 	}
 	ch.observe(EventSettled)
-	return l.body, nil
+	return nil
 }
 
 // refusal counts a store's decision, and is nil where the delivery goes on.

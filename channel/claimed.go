@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -119,11 +120,17 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			ch.observe(EventLost)
 			as = remembered
 			continue
-		case errors.Is(err, ErrClaimLost): // a repeat has the key now, and may release it
+		case !errors.Is(err, ErrClaimLost):
+			ch.storeFailed(err)
+		}
+		if as != released && ch.settleInCluster(ctx, c) {
+			ch.endLater(c, as)
+			return nil
+		}
+		if errors.Is(err, ErrClaimLost) { // a repeat has the key now, and may release it
 			ch.endLater(c, as)
 			return err
 		}
-		ch.storeFailed(err)
 		select {
 		case <-time.After(endRetry):
 		case <-ctx.Done():
@@ -188,6 +195,9 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	if len(u.waiting) >= maxUnended {
 		return
 	}
+	if as != released {
+		ch.env.unsettled.Store(channelKey{c.Channel, c.Key}, cmp.Or(c.SettledAs, c.Owner))
+	}
 	u.waiting = append(u.waiting, unendedClaim{c, as, ch.env.Now().Add(matters)})
 	if u.tellers < maxTellers {
 		u.tellers++
@@ -198,11 +208,14 @@ func (ch *Channel) endLater(c Claim, as ending) {
 // tellEnds works off what waits, beside others that do.
 func (ch *Channel) tellEnds(ctx context.Context) {
 	for wait := endRetry; ; {
-		next, ok := ch.unended.take(ch.env.Now())
+		next, ok := ch.unended.take()
 		if !ok {
 			return
 		}
-		if ch.tellEnd(ctx, next) {
+		if !ch.env.Now().Before(next.until) || ch.tellEnd(ctx, next) {
+			if next.as != released {
+				ch.env.unsettled.Delete(channelKey{next.claim.Channel, next.claim.Key})
+			}
 			wait = endRetry
 			continue
 		}
@@ -236,15 +249,13 @@ func (ch *Channel) tellEnd(ctx context.Context, c unendedClaim) (over bool) {
 	return over
 }
 
-// take returns the next end that makes a difference. Who finds none tells no more.
-func (u *unended) take(now time.Time) (next unendedClaim, ok bool) {
+// take returns the next end. If there is none, the calling worker must exit.
+func (u *unended) take() (next unendedClaim, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for len(u.waiting) > 0 {
+	if len(u.waiting) > 0 {
 		next, u.waiting = u.waiting[0], u.waiting[1:]
-		if now.Before(next.until) {
-			return next, true
-		}
+		return next, true
 	}
 	u.waiting = nil
 	u.tellers--

@@ -3,6 +3,7 @@ package channel
 import (
 	"encoding/hex"
 	"fmt"
+	"mime"
 	"net/http"
 	"net/textproto"
 	"slices"
@@ -44,9 +45,10 @@ func (p *parser) forwardHeaders(at string, raw []byte) []string {
 type load struct {
 	body        []byte
 	contentType string      // "" if unknown
-	headers     http.Header // the forwarded headers
+	headers     http.Header // the forwarded headers, and the Content-Encoding of the body
 	group       string      // "" for none
 	key         string      // "" for none
+	keyHeader   string      // the forwarded header that holds the key; "" for none
 	quoteKey    bool        // servers get the key as a quoted string
 	fromRecord  bool        // no client waits for a response
 	answer      *Answer
@@ -65,14 +67,53 @@ func (ch *Channel) newLoad(d *Delivery, key string) *load {
 		l.failOnNoResponse = ch.config.Kafka != nil && ch.config.Kafka.FailOnNoResponse
 	}
 	for _, name := range ch.config.ForwardHeaders {
-		if values := d.Header[name]; len(values) > 0 {
-			if l.headers == nil {
-				l.headers = http.Header{}
-			}
-			l.headers[name] = values
+		l.setHeader(name, d.Header[name])
+	}
+	if l.fromRecord && d.Record.Whole != nil { // the encoding applies only to the value inside
+		l.setEncoding(nil)
+	} else {
+		l.setEncoding(d.Header[contentEncoding])
+	}
+	if key != "" && ch.adopted(fsm.KeyStores) {
+		if name := ch.config.Deduplication.Header; l.headers[name] != nil && !ch.config.Signature.describesEvent(name) {
+			l.keyHeader = name
 		}
 	}
 	return l
+}
+
+// setHeader sets a forwarded header, or removes it if there are no values.
+func (l *load) setHeader(name string, values []string) {
+	switch {
+	case len(values) == 0:
+		delete(l.headers, name)
+	case l.headers == nil:
+		l.headers = http.Header{name: values}
+	default:
+		l.headers[name] = values
+	}
+}
+
+// setEncoding records the content codings of the body. Some senders put a character set into
+// that header, which servers would reject as an unknown coding.
+func (l *load) setEncoding(codings []string) {
+	if len(codings) == 1 && slices.Contains([]string{"", "identity", "utf-8", "utf8"}, strings.ToLower(codings[0])) {
+		codings = nil
+	}
+	l.setHeader(contentEncoding, codings)
+}
+
+// replaceKey changes the key, also in its forwarded header, until restore is called.
+func (l *load) replaceKey(key string) (restore func()) {
+	ownKey, ownValues := l.key, l.headers[l.keyHeader]
+	l.key = key
+	if l.keyHeader != "" {
+		l.setHeader(l.keyHeader, []string{l.keyValue()})
+	}
+	return func() {
+		l.key = ownKey
+		l.setHeader(l.keyHeader, ownValues)
+	}
 }
 
 // groupOf turns any bytes into a group name. Bytes that are not a valid name are hashed.
@@ -86,15 +127,21 @@ func groupOf(name []byte) string {
 
 // replaceBody installs a server's response as the body, and drops or updates the forwarded
 // headers that described the previous one.
-func (l *load) replaceBody(body []byte, mediaType string) {
+func (l *load) replaceBody(body []byte, response http.Header) {
+	mediaType := response.Get(contentType)
 	l.body, l.contentType = body, mediaType
 	for name := range l.headers {
 		switch {
 		case name == contentType && mediaType != "":
 			l.headers[name] = []string{mediaType}
-		case name == contentType, name == "Content-Encoding", isSignatureHeader(name):
+		case name == contentType, isSignatureHeader(name):
 			delete(l.headers, name)
 		}
+	}
+	if len(body) > 0 {
+		l.setEncoding(response[contentEncoding])
+	} else {
+		l.setEncoding(nil)
 	}
 }
 
@@ -114,11 +161,15 @@ func (l *load) forwardTo(r *http.Request) {
 // can read the queue could otherwise replay the delivery.
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
+	keepType := neededToDecode(l.contentType)
 	// A webhook channel of an earlier version has default headers before queues can store them.
-	if len(l.headers) == 0 && l.group == "" || !ch.adopted(fsm.ChannelOptions) {
+	if len(l.headers) == 0 && l.group == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}
 	attributes := make(map[string]string, len(l.headers))
+	if keepType {
+		attributes["content-type"] = strings.ToValidUTF8(l.contentType, "\uFFFD")
+	}
 	for name, values := range l.headers {
 		if !isSignatureHeader(name) {
 			attributes[strings.ToLower(name)] = strings.ToValidUTF8(strings.Join(values, ", "), "\uFFFD")
@@ -132,6 +183,15 @@ func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 		return m, tooLarge(MaxBodyBytes - m.Envelope.Len())
 	}
 	return m, nil
+}
+
+// neededToDecode reports whether a media type has a parameter without which the body cannot be read.
+func neededToDecode(mediaType string) bool {
+	if !strings.Contains(mediaType, ";") {
+		return false
+	}
+	_, parameters, _ := mime.ParseMediaType(mediaType)
+	return parameters["boundary"] != "" || !slices.Contains([]string{"", "utf-8", "utf8", "us-ascii"}, strings.ToLower(parameters["charset"]))
 }
 
 // adopted reports whether the cluster has adopted a log version.

@@ -13,15 +13,12 @@ func (ch *Channel) inherits() bool {
 	return ch.env.Memory != nil && ch.store != nil && ch.store != Store(ch.env.Memory)
 }
 
-// checkInherited rejects a claim whose key has not been handed over yet.
-func (ch *Channel) checkInherited(c Claim) error {
+// lookUpInherited finds a key that has not been handed over yet.
+func (ch *Channel) lookUpInherited(ctx context.Context, c Claim) (Decision, error) {
 	if !ch.inherits() {
-		return nil
+		return Decision{Verdict: Claimed}, nil
 	}
-	if d := ch.env.Memory.peek(c); d.Verdict != Claimed {
-		return ch.refusalOf(c, d)
-	}
-	return nil
+	return ch.env.Memory.Lookup(ctx, c)
 }
 
 // HandOver moves the keys that the channel kept in [Env.Memory] to its present store. It
@@ -34,7 +31,7 @@ func (ch *Channel) HandOver(ctx context.Context) {
 		}
 		moved := 0
 		for _, k := range keys {
-			done, err := ch.handOverKey(ctx, k)
+			done, err := settleIn(ctx, ch.store, k.claim, (k.left + time.Second - 1).Truncate(time.Second))
 			if err != nil {
 				break
 			}
@@ -50,17 +47,4 @@ func (ch *Channel) HandOver(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// handOverKey settles a key in the channel's store for the rest of its window.
-func (ch *Channel) handOverKey(ctx context.Context, k settledKey) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	window := (k.left + time.Second - 1).Truncate(time.Second)
-	d, err := ch.store.Claim(ctx, k.claim, Terms{Window: window, Lapse: lapseMargin})
-	if err != nil || d.Verdict != Claimed {
-		return d.Verdict == Duplicate, err
-	}
-	err = ch.store.Settle(ctx, k.claim, window)
-	return err == nil, err
 }

@@ -137,10 +137,12 @@ func TestTheStandardWebhooksLibrary(t *testing.T) {
 	r := l.rig("standard-webhooks", "webhook-id")
 	signed := l.checkEvent(r, body)
 
-	challenge := webhook(signed, body)
-	challenge.Header.Set("Webhook-Challenge", "Y2hhbGxlbmdl")
-	r.ok(challenge)
-	l.run("prove", "Y2hhbGxlbmdl", challenge.Answer.Header)
+	for _, headers := range []http.Header{signed, {}} {
+		challenge := webhook(headers, body)
+		challenge.Header.Set("Webhook-Challenge", "Y2hhbGxlbmdl")
+		r.ok(challenge)
+		l.run("prove", "Y2hhbGxlbmdl", challenge.Answer.Header)
+	}
 	if r.runs != 1 {
 		t.Errorf("%d runs", r.runs)
 	}

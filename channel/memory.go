@@ -124,15 +124,15 @@ func (s *MemoryStore) Forget(channel string) {
 	delete(s.channels, channel)
 }
 
-// peek returns the decision that a claim would get, without making the claim.
-func (s *MemoryStore) peek(c Claim) Decision {
+// Lookup implements [ReadableStore].
+func (s *MemoryStore) Lookup(_ context.Context, c Claim) (Decision, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.now()
 	if was, known := s.live(c, now); known {
-		return was.decide(c, now)
+		return was.decide(c, now), nil
 	}
-	return Decision{Verdict: Claimed}
+	return Decision{Verdict: Claimed}, nil
 }
 
 // settledKey is a settled key and the rest of its window.

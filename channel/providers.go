@@ -21,6 +21,7 @@ type signatureForm struct {
 	// read parses the value of the signature header, followed by those of the covered ones.
 	read          func(values []string) (s signed, ok bool)
 	encodedSecret bool // the secret is whsec_ and base64
+	challenges    bool // the provider may verify the endpoint with challengeHeader
 	handshake     func(d *Delivery) (response []byte, ok bool)
 }
 
@@ -48,7 +49,7 @@ var signatureForms = map[string]signatureForm{
 	},
 	"standard-webhooks": {
 		since: fsm.ChannelOptions, headers: []string{"Webhook-Signature"}, covered: []string{"Webhook-Id", "Webhook-Timestamp"},
-		read: readStandard, encodedSecret: true, handshake: standardChallenge,
+		read: readStandard, encodedSecret: true, challenges: true,
 	},
 	"stripe": {since: fsm.ChannelSettings, headers: []string{"Stripe-Signature"}, read: readStripe},
 	"svix": {
@@ -60,6 +61,12 @@ var signatureForms = map[string]signatureForm{
 // forwarded returns the headers that a channel of this form forwards by default.
 func (f signatureForm) forwarded() []string {
 	return slices.Concat([]string{contentType}, f.event, f.covered, f.headers)
+}
+
+// describesEvent reports whether the provider sets a header. Such a header names the event and
+// may be signed, so it is forwarded unchanged. A nil signature has none.
+func (s *Signature) describesEvent(name string) bool {
+	return s != nil && slices.Contains(signatureForms[s.Form].forwarded(), name)
 }
 
 func isSignatureHeader(name string) bool {
@@ -133,15 +140,4 @@ func slackChallenge(d *Delivery) ([]byte, bool) {
 	}
 	d.Answer.set(contentType, "text/plain")
 	return []byte(request.Challenge), true
-}
-
-// standardChallenge responds to the endpoint verification extension of Standard Webhooks.
-func standardChallenge(d *Delivery) ([]byte, bool) {
-	challenge := d.Header.Get("Webhook-Challenge")
-	if challenge == "" {
-		return nil, false
-	}
-	proof := sign(sign(d.signingKey, []byte("wev-v1")), []byte(challenge))
-	d.Answer.set("Webhook-Challenge-Response", "v1,"+base64.StdEncoding.EncodeToString(proof))
-	return nil, true
 }

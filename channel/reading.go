@@ -75,7 +75,7 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 		return []error{overloaded()}
 	}
 	defer r.ch.slots.give()
-	cs, refused := r.commands(ds)
+	cs, refused := r.commands(ctx, ds)
 	errs := make([]error, 0, len(ds))
 	for n, o := range r.ch.env.DoAll(ctx, cs) {
 		err := r.outcome(&cs[n], o)
@@ -95,7 +95,7 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 }
 
 // commands are those of the deliveries up to the first that a guard refuses.
-func (r *Reading) commands(ds []*Delivery) (cs []fsm.Command, refused error) {
+func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Command, refused error) {
 	cs = make([]fsm.Command, 0, len(ds))
 	after, to := r.next, r.ch.config.Steps[0].Enqueue
 	for _, d := range ds {
@@ -115,7 +115,11 @@ func (r *Reading) commands(ds []*Delivery) (cs []fsm.Command, refused error) {
 		}
 		c := fsm.Command{}
 		if key != "" {
-			c = *command(fsm.OpMarkAndSend, Claim{Key: fsm.FingerprintOf(key), Owner: d.Record.Owner}, r.ch.terms().Window)
+			claim := r.ch.newClaim(d, key)
+			if err := r.ch.adoptKey(ctx, claim); err != nil {
+				return cs, err
+			}
+			c = *command(fsm.OpMarkAndSend, claim, r.ch.terms().Window)
 		}
 		c.Op, c.Name, c.Source, c.Generation, c.After, c.Offset = fsm.OpMarkAndSend, r.ch.name, r.source, r.generation, after, uint64(d.Record.Offset)
 		c.Spool, c.Queue, c.DelaySeconds, c.Payload, c.Envelope = m.Spool, m.Queue, m.DelaySeconds, string(m.Body), m.Envelope

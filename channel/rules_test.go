@@ -430,3 +430,19 @@ func TestRule7EverythingElseOfTheCalledChannelHolds(t *testing.T) {
 		r.refused(keyed(), 502, "step_failed")
 	})
 }
+
+func TestDenyFindsASuccessThatOnlyItsNodeKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const deny = `"deduplication": {"header": "Idempotency-Key", "on_backend_error": "deny"}`
+		r := newRig(t, deny, httpStep)
+		r.server = func(*http.Request) (int, string) { r.store.err = errors.New("down"); return 200, "" }
+		r.refused(keyed("k"), 500, "operation_unconfirmed")
+		r.store.Store, r.store.err = channel.NewMemoryStore(r.clock.Now), nil
+		r.server = func(*http.Request) (int, string) { return 200, "" }
+		r.add("in", deny, httpStep)
+		r.refused(keyed("k"), 409, "duplicate")
+		r.catchUp()
+		r.clock.Advance(time.Hour)
+		r.ok(keyed("k"))
+	})
+}

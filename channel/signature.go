@@ -16,6 +16,8 @@ const (
 	// signatureTolerance is how far the timestamp of a signature may be from the node's clock.
 	signatureTolerance = 5 * time.Minute
 	maxSecrets         = 8 // of a signature
+
+	challengeHeader = "Webhook-Challenge"
 )
 
 // Signature authenticates webhook senders, which sign the body instead of presenting an
@@ -133,17 +135,45 @@ func (ch *Channel) expectSignature(d *Delivery) error {
 		}
 	}
 	d.Read = nil
-	d.Authenticate = func() (err error) {
-		d.signingKey, err = ch.config.Signature.check(got, d.Body)
+	d.Authenticate = func() error {
+		_, err := ch.config.Signature.check(got, d.Body)
 		return err
 	}
 	return ch.checkBody(d.Body)
 }
 
+// isChallenge reports whether a request is an endpoint verification of Standard Webhooks.
+func (ch *Channel) isChallenge(d *Delivery) bool {
+	return signatureForms[ch.config.Signature.Form].challenges && d.Header.Get(challengeHeader) != ""
+}
+
+// respondToChallenge proves that the channel has the secret. The extension asks for a response
+// even without a valid signature, which is safe because the proof uses a key of its own. The
+// secret is the one that signed the request, or else the last.
+func (ch *Channel) respondToChallenge(d *Delivery) error {
+	d.Webhook = true
+	if d.Read != nil {
+		if err := d.Read(ch.config.MaxBodyBytes); err != nil {
+			return err
+		}
+	}
+	s := ch.config.Signature
+	got, _ := s.read(d.Header, ch.env.Now()) // on failure it has no codes, and matches no secret
+	key, err := s.check(got, d.Body)
+	if err != nil {
+		if key, _ = s.key(s.Secrets[len(s.Secrets)-1]); key == nil {
+			return err
+		}
+	}
+	proof := sign(sign(key, []byte("wev-v1")), []byte(d.Header.Get(challengeHeader)))
+	d.Answer.set("Webhook-Challenge-Response", "v1,"+base64.StdEncoding.EncodeToString(proof))
+	return nil
+}
+
 // handshake returns the response to an authenticated delivery by which the provider tests
 // the URL. Such a delivery is not an event and runs no steps.
 func (ch *Channel) handshake(d *Delivery) (response []byte, ok bool) {
-	if d.signingKey == nil {
+	if ch.config.Signature == nil || d.Record != nil {
 		return nil, false
 	}
 	if respond := signatureForms[ch.config.Signature.Form].handshake; respond != nil {

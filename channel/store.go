@@ -40,6 +40,7 @@ type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
 	Holder     fsm.Owner // of a Duplicate or InFlight key; zero if the store does not say
+	Lapsed     bool      // a lookup found another owner's lapsed claim; not every store reports it
 }
 
 // ErrClaimLost says that a settle or release changed nothing, since the claim is
@@ -58,6 +59,14 @@ type Store interface {
 	Settle(ctx context.Context, c Claim, window time.Duration) error
 	// Release frees the key, unless it is settled.
 	Release(ctx context.Context, c Claim) error
+}
+
+// ReadableStore is a store that can be checked without a change. A channel needs that of the
+// stores that it has left.
+type ReadableStore interface {
+	Store
+	// Lookup returns the decision that a claim would get.
+	Lookup(ctx context.Context, c Claim) (Decision, error)
 }
 
 // EvictingStore is a store that may drop keys before their window ends.

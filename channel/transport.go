@@ -17,6 +17,9 @@ type RemoteStore interface {
 	Close() error
 }
 
+// ErrAccessDenied means that a store rejects the connector's credentials or one of its commands.
+var ErrAccessDenied = errors.New("access was denied")
+
 // OpenStore connects to the store at a connector's URL, which may hold a secret. It
 // fails unless the store has answered within ctx. The error is shown to people: it
 // says what is wrong, without the URL's secrets.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrKeysOfOthers says that a store may be right, but takes no keys that are no channel's.
-var ErrKeysOfOthers = errors.New("the store accepts only the keys of certain channels")
+var ErrKeysOfOthers = errors.New("the store's user may not access the keys of this channel")
 
 // Try has a store claim, settle and release keys that are no channel's, and returns
 // what is wrong with it: one that answers can be full nonetheless, or take no changes.
@@ -29,6 +29,7 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Settle(ctx, kept, terms.Window) },
 		func() error { return claim(kept, Duplicate) },
 		func() error { return claim(freed, Claimed) },
+		func() error { return claim(Claim{Key: freed.Key, Owner: kept.Owner}, InFlight) },
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {

@@ -19,7 +19,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-const contentType = "Content-Type"
+const (
+	contentType     = "Content-Type"
+	contentEncoding = "Content-Encoding"
+)
 
 // bodyOmitted is set on the response to a delivery that succeeded although the last
 // server's response body could not be read.
@@ -78,8 +81,9 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 	case s.HTTP != nil:
 		return ch.request(ctx, s.HTTP, l)
 	default:
-		defer func(own string) { l.key = own }(l.key)
-		l.key = ch.keyForCall(step, l.key)
+		if key := ch.keyForCall(step, l); key != l.key {
+			defer l.replaceKey(key)()
+		}
 		return ch.call(ctx, s.Call, l, depth+1)
 	}
 }
@@ -126,10 +130,11 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	}
 	var body []byte
 	body, l.unread = l.readBody(response)
-	l.replaceBody(body, response.Header.Get(contentType))
+	l.replaceBody(body, response.Header)
 	*l.answer = s.Answer.of(response)
 	if l.unread != nil {
 		l.answer.Header.Del(contentType)
+		l.answer.Header.Del(contentEncoding)
 		l.answer.set(bodyOmitted, "true")
 	}
 	return nil
@@ -198,14 +203,14 @@ func withURL(err error, text string) error {
 	return err
 }
 
-// keyForCall returns the key that a channel_call hands to the called channel's HTTP steps.
+// keyForCall returns the key that a channel_call hands to the called channel's steps.
 // Only one user of a key gets it unchanged: this channel's own HTTP steps if they send it,
 // and otherwise the first call. Every other call gets a key derived from its position.
 // All nodes must agree on that key, so derivation begins when the cluster adopts it.
-func (ch *Channel) keyForCall(step int, key string) string {
-	steps := ch.config.Steps
+func (ch *Channel) keyForCall(step int, l *load) string {
+	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||
-		slices.ContainsFunc(steps, func(s Step) bool { return s.HTTP != nil && s.HTTP.KeyHeader != "" })
+		slices.ContainsFunc(steps, func(s Step) bool { return s.HTTP != nil && (s.HTTP.KeyHeader != "" || l.keyHeader != "") })
 	if key == "" || !taken || !ch.adopted(fsm.ChannelOptions) {
 		return key
 	}

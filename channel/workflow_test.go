@@ -273,3 +273,61 @@ func TestAttributesCountTowardTheSizeOfAMessage(t *testing.T) {
 		t.Errorf("outcome %d with %d messages", got, len(r.queued))
 	}
 }
+
+func TestAForwardedKeyHeaderDiffersForEachCall(t *testing.T) {
+	const send, call = `{"http": {"url": "http://server/"}}`, `{"channel_call": {"channel": "item"}}`
+	for steps, original := range map[string]int{call + "," + call: 0, send + "," + call: 0, call + "," + send: 1} {
+		r := newRig(t, dedup, `"forward_headers": ["idempotency-key"]`, `"steps": [`+steps+`]`)
+		r.add("item", `"steps": [{"http": {"url": "http://server/", "key_header": "K"}}, {"enqueue": {"queue": "q"}}]`)
+		var keys []string
+		r.server = func(q *http.Request) (int, string) {
+			keys = append(keys, q.Header.Get("Idempotency-Key"))
+			if own := q.Header.Get("K"); own != "" && own != keys[len(keys)-1] {
+				t.Errorf("%s: one request has two keys: %v", steps, q.Header)
+			}
+			return 200, ""
+		}
+		r.ok(keyed("a"))
+		if len(keys) != 2 || keys[original] != "a" || keys[1-original] == "a" || keys[1-original] == "" {
+			t.Errorf("%s: the server gets the keys %q", steps, keys)
+		}
+		if got := r.queued[len(r.queued)-1].Envelope.Attributes()["idempotency-key"]; got != keys[1-original] {
+			t.Errorf("%s: the last message has the key %q", steps, got)
+		}
+	}
+}
+
+func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
+	const enqueue = `{"enqueue": {"queue": "q"}}`
+	gzipped := http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"application/json; charset=utf-8"}}
+	for name, c := range map[string]struct {
+		delivery channel.Delivery
+		response string // the server's Content-Encoding
+		want     string // the first message, the request, the second message and the response
+	}{
+		"request":  {channel.Delivery{Header: gzipped}, "", "map[content-encoding:gzip] [gzip] map[] []"},
+		"response": {channel.Delivery{}, "br", "map[] [] map[content-encoding:br] [br]"},
+		"record":   {channel.Delivery{Header: gzipped, Record: &channel.Record{}}, "", "map[content-encoding:gzip] [gzip] map[] []"},
+		"envelope": {channel.Delivery{Header: gzipped, Record: &channel.Record{Whole: []byte("{}")}}, "", "map[] [] map[] []"},
+		"charset":  {channel.Delivery{Header: http.Header{"Content-Encoding": {"UTF-8"}, "Content-Type": {"text/plain; charset=utf-16"}}}, "", "map[content-type:text/plain; charset=utf-16] [] map[] []"},
+		"boundary": {channel.Delivery{Header: http.Header{"Content-Type": {"multipart/mixed; boundary=x"}}}, "", "map[content-type:multipart/mixed; boundary=x] [] map[] []"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var request []string
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				request = q.Header["Content-Encoding"]
+				w.Header().Set("Content-Encoding", c.response)
+				_, _ = io.WriteString(w, "response")
+			}))
+			defer server.Close()
+			r := newRig(t, `"steps": [`+enqueue+`, {"channel_call": {"channel": "inner"}}, `+enqueue+`]`)
+			r.add("inner", `"steps": [{"http": {"url": "`+server.URL+`"}}]`)
+			r.env.HTTP = server.Client()
+			r.ok(&c.delivery)
+			got := fmt.Sprint(r.queued[0].Envelope.Attributes(), request, r.queued[1].Envelope.Attributes(), c.delivery.Answer.Header["Content-Encoding"])
+			if got != c.want {
+				t.Errorf("got  %s\nwant %s", got, c.want)
+			}
+		})
+	}
+}

@@ -91,8 +91,8 @@ spec:
       # Service links would add SPOOLRAFT_ variables, which the node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # A graceful shutdown transfers leadership and closes the log.
-      terminationGracePeriodSeconds: 30
+      # A graceful shutdown waits for channel deliveries. Allow 60 s more than the longest timeout_ms.
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -39,7 +39,7 @@ func (c *call) bodyLimit() (most int64, what string) {
 		return wire.MaxBodyBytes, "body"
 	case bodyPayload:
 		if c.maxBodyBytes > 0 {
-			return min(c.maxBodyBytes, c.s.maxPayloadBytes), "payload"
+			return c.maxBodyBytes, "payload"
 		}
 		return c.s.maxPayloadBytes, "payload"
 	default:

@@ -195,6 +195,9 @@ func channelStatus(c *call) *problem {
 	return nil
 }
 
+// keyRulesLink accompanies errors about a key, as the Idempotency-Key draft asks.
+const keyRulesLink = `<https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#retry-a-delivery>; rel="describedby"; type="text/html"`
+
 var origins = http.NewCrossOriginProtection()
 
 // deliver gives the request to a channel, whose guards make the checks that other
@@ -244,6 +247,9 @@ func deliver(c *call) *problem {
 		c.outcome = outcomeDuplicate
 		_ = c.answerBody(http.StatusOK, typePayload, repeat.Message+"\n")
 		return nil
+	}
+	if repeat != nil && (repeat.Kind == channel.KindBadKey || repeat.Kind == channel.KindKeyReused || repeat.Status == http.StatusConflict) {
+		c.set("Link", keyRulesLink)
 	}
 	if err != nil {
 		return problemOfDelivery(err)

@@ -331,3 +331,26 @@ func TestPutThatCannotBeReadBack(t *testing.T) {
 		})
 	}
 }
+
+func TestMaxBodyBytesMayExceedThePayloadLimit(t *testing.T) {
+	t.Parallel()
+	c := newChannelServer(t, func(config *Config) { config.MaxPayloadBytes = 4 })
+	c.put(t, `, "max_body_bytes": 8`)
+	wantStatus(t, do(c, "POST", testDelivery, "12345678"), 200)
+	wantProblem(t, do(c, "POST", testDelivery, "123456789"), 413, "payload_too_large")
+}
+
+func TestErrorsAboutAKeyLinkToTheGuide(t *testing.T) {
+	t.Parallel()
+	c := newChannelServer(t)
+	wantStatus(t, do(c, "PUT", testChannel, `{"deduplication": {"header": "K", "compare_body": true}, "steps": [{"http": {"url": "`+c.steps+`"}}]}`), 200)
+	for _, request := range []struct {
+		key, body string
+		status    int
+	}{{"k", "a", 200}, {"k", "a", 409}, {"k", "b", 422}, {"", "a", 400}} {
+		w := do(c, "POST", testDelivery, request.body, "K", request.key)
+		if linked := w.Header().Get("Link") == keyRulesLink; w.Code != request.status || linked != (w.Code != 200) {
+			t.Errorf("%+v gives %d with %v", request, w.Code, w.Header())
+		}
+	}
+}

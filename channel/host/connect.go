@@ -27,31 +27,21 @@ type connection struct {
 
 	evictions atomic.Pointer[evictions] // nil if the store has not reported any
 
-	users sync.RWMutex // held to read by each delivery
-	ended bool
+	gate // a connection that is being closed has already been replaced
 }
 
-// enter reports whether the store can be used, until exit. One that is about to be
-// closed was replaced already.
-func (c *connection) enter() bool {
-	if !c.users.TryRLock() {
-		return false
+// setHealth records the result of the latest test of the store.
+func (c *connection) setHealth(err error) {
+	if err != nil {
+		c.wrong.Store(&err)
+	} else {
+		c.wrong.Store(nil)
 	}
-	if c.ended {
-		c.users.RUnlock()
-		return false
-	}
-	return true
 }
-
-func (c *connection) exit() { c.users.RUnlock() }
 
 // end closes the store after its last delivery.
 func (c *connection) end() {
-	c.users.Lock()
-	defer c.users.Unlock()
-	if !c.ended {
-		c.ended = true
+	if c.shut() {
 		_ = c.close()
 	}
 }
@@ -62,6 +52,10 @@ type link struct {
 	version uint64 // of the connector's document
 	cancel  context.CancelFunc
 	h       *Host
+	probe   func(context.Context, channel.Store) error // tests the store
+	tried   chan struct{}                              // closed when the first attempt to connect has ended
+	// connector is set for a previous store. It is the name of a connector that still leads there, or "".
+	connector atomic.Value
 
 	mu   sync.Mutex
 	conn *connection // nil: none yet
@@ -72,6 +66,17 @@ func (l *link) state() (*connection, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.conn, l.err
+}
+
+// failure returns the latest error of the link, or nil if it works or has not been tried.
+func (l *link) failure() error {
+	conn, err := l.state()
+	if conn != nil {
+		if wrong := conn.wrong.Load(); wrong != nil {
+			return *wrong
+		}
+	}
+	return err
 }
 
 // end gives the link up. What it is connected to is closed when no delivery uses
@@ -103,10 +108,8 @@ func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 			kept[d.Name] = was
 			continue
 		}
-		ctx, cancel := context.WithCancel(context.Background())
-		l := &link{version: d.Version, cancel: cancel, h: h}
-		kept[d.Name] = l
-		h.ending.Go(func() { l.dial(ctx, c, open) })
+		kept[d.Name] = h.startLink(c, open, probeWrites)
+		kept[d.Name].version = d.Version
 	}
 	for name, was := range h.links {
 		if kept[name] != was {
@@ -117,10 +120,19 @@ func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 	return replaced
 }
 
+func (h *Host) startLink(c *channel.Connector, open channel.OpenStore, probe func(context.Context, channel.Store) error) *link {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &link{cancel: cancel, h: h, probe: probe, tried: make(chan struct{})}
+	h.ending.Go(func() { l.dial(ctx, c, open) })
+	return l
+}
+
+func probeWrites(ctx context.Context, s channel.Store) error { return channel.Try(ctx, s, newOwner) }
+
 // dial tries until it is connected.
 func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.OpenStore) {
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
-		store, err := guarded(l.h, func() (channel.RemoteStore, error) { return openStore(ctx, c, open) })
+		store, err := guarded(l.h, func() (channel.RemoteStore, error) { return l.openStore(ctx, c, open) })
 		var conn *connection
 		if err == nil {
 			conn = &connection{store: store, close: store.Close}
@@ -129,6 +141,9 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 		l.mu.Lock()
 		l.conn, l.err = conn, err
 		l.mu.Unlock()
+		if wait == firstRetry {
+			close(l.tried)
+		}
 		if err == nil && ctx.Err() != nil { // given up meanwhile
 			l.conn.end()
 			return
@@ -146,23 +161,25 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 	}
 }
 
+var errNoSecret = errors.New("the URL is incomplete")
+
 // unfitError is of a store that answers and does not keep keys.
 type unfitError struct{ error }
 
 func (e unfitError) Unwrap() error { return e.error }
 
-func openStore(ctx context.Context, c *channel.Connector, open channel.OpenStore) (channel.RemoteStore, error) {
+func (l *link) openStore(ctx context.Context, c *channel.Connector, open channel.OpenStore) (channel.RemoteStore, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	address, err := c.Address()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errNoSecret, err)
 	}
 	store, err := open(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	if err = channel.Try(ctx, store, newOwner); err != nil {
+	if err = l.probe(ctx, store); err != nil {
 		_ = store.Close()
 		return nil, unfitError{err}
 	}
@@ -179,14 +196,10 @@ func (l *link) lookAfter(ctx context.Context, c *connection) {
 			return
 		}
 		try, cancel := context.WithTimeout(ctx, openTimeout)
-		err := channel.Try(try, c.store, newOwner)
+		err := l.probe(try, c.store)
 		c.checkEvictions(try)
 		cancel()
-		if err != nil {
-			c.wrong.Store(&err)
-		} else {
-			c.wrong.Store(nil)
-		}
+		c.setHealth(err)
 	}
 }
 
@@ -225,6 +238,10 @@ func (h *Host) storeOf(d *channel.Deduplication) (*connection, trouble) {
 	switch {
 	case conn != nil || err == nil:
 		return conn, trouble{}
+	case errors.Is(err, channel.ErrAccessDenied):
+		return nil, trouble{fmt.Sprintf("its connector %s has wrong credentials or lacks a permission", name), err.Error()}
+	case errors.Is(err, errNoSecret):
+		return nil, trouble{fmt.Sprintf("its connector %s needs a secret that this node lacks", name), err.Error()}
 	case errors.As(err, &unfit):
 		return nil, trouble{fmt.Sprintf("its connector %s cannot store keys", name), reachable(err)}
 	default:

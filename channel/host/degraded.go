@@ -35,6 +35,9 @@ func (x *hosted) degraded() (reason, detail string) {
 	if x.channel == nil || x.conn == nil {
 		return "", ""
 	}
+	if reason, detail := x.previousFailure(); reason != "" && x.conn.wrong.Load() == nil {
+		return reason, detail
+	}
 	if f := x.failure.Load(); f != nil && time.Since(f.at) < failureLasts {
 		detail = reachable(f.err)
 	} else if wrong := x.conn.wrong.Load(); wrong != nil {

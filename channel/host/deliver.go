@@ -65,6 +65,10 @@ func (h *Host) throughAll(ctx context.Context, r *channel.Reading, ds []*channel
 }
 
 func (h *Host) deliver(ctx context.Context, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
+	if !h.running.enter() {
+		return nil, shuttingDown()
+	}
+	defer h.running.exit()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)()
@@ -130,6 +134,12 @@ func (h *Host) called(name string) (*channel.Channel, bool) {
 func unknownWebhook() *channel.Refusal {
 	r := quarantined()
 	r.Message = "This node has no loaded webhook channel with this name. Nothing was processed. Check the channel's name in the URL. If the channel was just created, retry after the time in Retry-After."
+	return r
+}
+
+func shuttingDown() *channel.Refusal {
+	r := quarantined()
+	r.Message = "This node is shutting down. Nothing was processed. Retry at another node."
 	return r
 }
 

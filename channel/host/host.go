@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,8 +63,11 @@ type Host struct {
 
 	table atomic.Pointer[table]
 	// By name, the loop's own. A connector that can't be read is nil.
-	connectors map[string]*channel.Connector
-	links      map[string]*link
+	connectors    map[string]*channel.Connector
+	links         map[string]*link
+	previousLinks map[location]*link // to the stores that channels have left
+
+	running gate // admits deliveries until [Host.Drain]
 
 	ownCall sync.Once // to warn of
 
@@ -87,12 +92,13 @@ type table struct {
 // Start begins to load the channels that are configured.
 func Start(config Config) *Host {
 	h := &Host{config: config, links: make(map[string]*link), wake: make(chan struct{}, 1), stop: make(chan struct{}), memory: channel.NewMemoryStore(time.Now)}
+	h.previousLinks = make(map[location]*link)
 	h.metrics = newMetrics(h)
 	h.replicated = &connection{store: channel.NewReplicatedStore(config.Node)}
 	h.inMemory = &connection{store: h.memory}
 	h.env = channel.Env{
 		Now: time.Now, NewOwner: newOwner, HTTP: stepClient(&h.config), Append: channel.Append(config.Node), DoAll: config.Node.DoAll, Rules: config.Node.Rules,
-		Channel: h.called, Observe: h.observe, Tracer: config.Tracer, Memory: h.memory,
+		Channel: h.called, Observe: h.observe, Tracer: config.Tracer, Memory: h.memory, Replicated: h.replicated.store,
 		Later: func(run func(context.Context)) { h.later.Go(func() { run(h.laterCtx) }) },
 	}
 	h.table.Store(&table{replaced: make(chan struct{})})
@@ -111,11 +117,13 @@ func newOwner() (o fsm.Owner) {
 // run loads the channels, and does so again whenever something has changed.
 func (h *Host) run() {
 	for {
-		channels, changed := h.config.Node.Documents(fsm.ChannelDocument)
+		// Histories come first, so that none is newer than the configuration it is compared with.
+		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
+		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)
 		replaced := h.connect(connectors)
 		var again <-chan time.Time // one timer, however often channels are loaded
-		if due := h.load(channels); !due.IsZero() {
+		if due := h.load(channels, h.newRecorder(histories)); !due.IsZero() {
 			again = time.After(time.Until(due))
 		}
 		for _, l := range replaced {
@@ -141,25 +149,35 @@ func (h *Host) rouse() {
 
 // load replaces the table. Channels that stay as they were are kept. It returns when one
 // is to be tried again, if any is.
-func (h *Host) load(documents []fsm.DocumentInfo) (due time.Time) {
+func (h *Host) load(documents []fsm.DocumentInfo, histories *recorder) (due time.Time) {
 	old := h.table.Load()
 	now := &table{channels: make(map[string]*hosted, len(documents)), replaced: make(chan struct{})}
+	dueBy := func(t time.Time) {
+		if !t.IsZero() && (due.IsZero() || t.Before(due)) {
+			due = t
+		}
+	}
+	linksInUse := make(map[location]*link)
 	for _, d := range documents {
 		was := old.channels[d.Name]
 		config := parse(d, was)
+		history := histories.update(d.Name, config)
+		previous := h.connectPrevious(history, linksInUse)
 		next := h.plan(d, config)
+		next.generation = history.Generation
 		same := was != nil && was.plan.same(next)
 		x := was
 		if !same || was.channel == nil && !time.Now().Before(was.tryAgain) {
-			x = h.newHosted(d.Name, next, config)
+			x = h.newHosted(d.Name, next, config, previous)
 			if same && x.channel == nil {
 				x.since = was.since
 			}
 			h.tell(was, x)
 		}
 		now.channels[d.Name] = x
-		if !x.tryAgain.IsZero() && (due.IsZero() || x.tryAgain.Before(due)) {
-			due = x.tryAgain
+		dueBy(x.tryAgain)
+		for _, s := range previous {
+			dueBy(s.until)
 		}
 	}
 	h.table.Store(now)
@@ -178,7 +196,26 @@ func (h *Host) load(documents []fsm.DocumentInfo) (due time.Time) {
 			h.metrics.forget(name)
 		}
 	}
+	for at, l := range h.previousLinks {
+		if linksInUse[at] == nil {
+			l.end()
+		}
+	}
+	h.previousLinks = linksInUse
+	if histories.dropUnused(); histories.failed {
+		dueBy(time.Now().Add(firstRetry))
+	}
 	return due
+}
+
+// Drain rejects new deliveries and waits for the running ones, which their channels' timeouts
+// bound. It reports whether there were any.
+func (h *Host) Drain() (waited bool) {
+	if waited = h.running.busy(); waited {
+		h.config.Logger.Info("the shutdown waits for running channel deliveries")
+	}
+	h.running.shut()
+	return waited
 }
 
 // Close ends the loading, then the ingresses, and then, where ctx is over or nobody
@@ -186,7 +223,8 @@ func (h *Host) load(documents []fsm.DocumentInfo) (due time.Time) {
 func (h *Host) Close(ctx context.Context) {
 	close(h.stop)
 	h.loop.Wait()
-	for _, l := range h.links {
+	links := slices.AppendSeq(slices.Collect(maps.Values(h.links)), maps.Values(h.previousLinks))
+	for _, l := range links {
 		l.cancel()
 	}
 	for _, x := range h.table.Load().channels {
@@ -198,7 +236,7 @@ func (h *Host) Close(ctx context.Context) {
 	defer time.AfterFunc(laterTimeout, h.stopLater).Stop()
 	h.later.Wait()
 	h.stopLater()
-	for _, l := range h.links {
+	for _, l := range links {
 		l.end()
 	}
 	h.ending.Wait()

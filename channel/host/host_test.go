@@ -27,15 +27,17 @@ const patience = time.Minute
 // node is a machine of its own, as one member of a cluster.
 type node struct {
 	t       *testing.T
-	alone   bool
+	alone   atomic.Bool
 	mu      sync.Mutex
 	m       *fsm.Machine
 	changed chan struct{}
 }
 
 func newNode(t *testing.T, alone bool) *node {
-	n := &node{t: t, alone: alone, m: fsm.New(), changed: make(chan struct{})}
+	n := &node{t: t, m: fsm.New(), changed: make(chan struct{})}
+	n.alone.Store(alone)
 	n.do(fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
+	n.do(fsm.AdoptRules(fsm.LastVersion, false))
 	n.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
 	return n
 }
@@ -70,7 +72,7 @@ func (n *node) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 func (n *node) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.m.Image().Read(q), nil
+	return n.m.ImageAt(time.Now().UnixMilli()).Read(q), nil
 }
 
 func (n *node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
@@ -79,10 +81,15 @@ func (n *node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan stru
 	return n.m.Image().Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments}).Documents, n.changed
 }
 
-func (n *node) Rules() fsm.Version { return 0 }
-func (n *node) Alone() bool        { return n.alone }
-func (n *node) ClusterID() string  { return "c" }
-func (n *node) Upgraded() bool     { return false }
+func (n *node) Rules() fsm.Version {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.m.Rules()
+}
+
+func (n *node) Alone() bool       { return n.alone.Load() }
+func (n *node) ClusterID() string { return "c" }
+func (n *node) Upgraded() bool    { return false }
 
 // remote is a redis that can be away.
 type remote struct {
@@ -207,7 +214,7 @@ func TestRule8AChannelThatCannotKeepItsPromisesIsQuarantinedWithItsReason(t *tes
 		"wrong type":  {`{"type": "mail", "backend": "raft"}`, "not a valid key store"},
 		"memory":      {`{"type": "cache", "backend": "memory"}`, "memory of one node"},
 		"unreachable": {`{"type": "cache", "backend": "redis", "url": "redis://h:1"}`, "is unreachable"},
-		"no secret":   {`{"type": "cache", "backend": "redis", "url": "${SPOOLRAFT_SECRET_NOT_SET}"}`, "is unreachable"},
+		"no secret":   {`{"type": "cache", "backend": "redis", "url": "${SPOOLRAFT_SECRET_NOT_SET}"}`, "needs a secret"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

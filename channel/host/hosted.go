@@ -17,6 +17,8 @@ type plan struct {
 	conn    *connection // nil: none is needed, or there is none
 	trouble trouble     // with its connector
 	loading bool        // the connector is being tried for the first time
+
+	generation uint64 // of its [storeHistory]
 }
 
 // same compares what decides, and not in what words a connector fails.
@@ -31,6 +33,7 @@ type hosted struct {
 	name       string
 	config     *channel.Config  // nil: this version does not understand it
 	channel    *channel.Channel // nil: quarantined, or loading
+	previous   []previousStore
 	since      time.Time
 	ingress    channel.Ingress // nil: deliveries come over HTTP alone
 	ingressErr error
@@ -69,8 +72,8 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 }
 
 // newHosted loads a channel, or quarantines it.
-func (h *Host) newHosted(name string, p plan, config *channel.Config) *hosted {
-	x := &hosted{plan: p, name: name, config: config, since: time.Now()}
+func (h *Host) newHosted(name string, p plan, config *channel.Config, previous []previousStore) *hosted {
+	x := &hosted{plan: p, name: name, config: config, previous: previous, since: time.Now()}
 	if config == nil || p.loading || p.trouble.reason != "" && p.conn == nil {
 		return x
 	}
@@ -79,6 +82,9 @@ func (h *Host) newHosted(name string, p plan, config *channel.Config) *hosted {
 		store = p.conn.store
 	}
 	ch := channel.New(name, config, store, &h.env)
+	if config.Deduplication != nil {
+		ch.Consult(h.otherStores(x))
+	}
 	if config.Kafka != nil {
 		if x.ingress, x.ingressErr = h.consume(name, config, ch, x); x.ingressErr != nil {
 			x.tryAgain = time.Now().Add(lastRetry)
@@ -97,7 +103,7 @@ func (h *Host) consume(name string, config *channel.Config, ch *channel.Channel,
 	in := channel.Intake{Channel: name, Node: h.config.Name, Logger: h.config.Logger.With("channel", name), HTTP: h.env.HTTP, Concurrency: config.MaxConcurrency, Deliver: func(ctx context.Context, d *channel.Delivery) ([]byte, error) {
 		return h.through(ctx, x.conn, ch, d)
 	}}
-	in.ForwardHeaders = config.ForwardHeaders
+	in.ForwardHeaders = append([]string{"Content-Encoding"}, config.ForwardHeaders...)
 	if ch.ReadsOnce() {
 		in.Read, in.DeliverAll = ch.Read, h.throughAll
 	}

@@ -32,24 +32,39 @@ var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABAS
 
 var errOneOfMany = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
 
-// refusals are what servers answer that keep no keys, for people.
-var refusals = []struct {
-	answer  string
+// permissions are the commands that a channel cannot work without. The reference lists them too.
+const permissions = "GET, SET, DEL, PTTL, EVAL and EVALSHA on the keys " + prefix + "*, and SELECT for a database other than 0"
+
+var (
+	errCredentials = fmt.Errorf("%w: check the user and the password in the connector's URL", channel.ErrAccessDenied)
+	errPermissions = fmt.Errorf("%w: the Redis user needs permission for %s", channel.ErrAccessDenied, permissions)
+)
+
+// explanations translate the errors of a server that responds but cannot store keys. The first
+// match applies.
+var explanations = []struct {
+	reply   string
 	meaning error
 }{
 	{"READONLY ", errors.New("the Redis server is a replica and rejects writes: connect to its primary")},
 	{"OOM ", errors.New("the Redis server's memory is full")},
 	{"MISCONF ", errors.New("the Redis server rejects writes because it cannot save to disk")},
+	{"WRONGPASS ", errCredentials},
+	{"NOAUTH ", errCredentials},
 	{"NOPERM No permissions to access a key", channel.ErrKeysOfOthers},                         // since Redis 7
 	{"NOPERM this user has no permissions to access one of the keys", channel.ErrKeysOfOthers}, // before
-	{"NOPERM ", errors.New("the Redis user needs permission for GET, SET, DEL, PTTL, EVAL and EVALSHA on the keys " + prefix + "*")},
+	{"NOPERM ", errPermissions},
+	{"The user executing the script can't", errPermissions}, // up to Redis 7.0
+	{"ACL failure in script", errPermissions},
+	{"DB index is out of range", errors.New("the Redis server has no database with the number in the connector's URL")},
 	{"CLUSTERDOWN ", errors.New("the Redis Cluster is not complete")},
+	{"MOVED ", errOneOfMany},
 }
 
 func explained(err error) error {
-	for _, r := range refusals {
-		if strings.Contains(err.Error(), r.answer) {
-			return fmt.Errorf("%w (%w)", r.meaning, err)
+	for _, e := range explanations {
+		if strings.Contains(err.Error(), e.reply) {
+			return fmt.Errorf("%w (%w)", e.meaning, err)
 		}
 	}
 	return err
@@ -83,9 +98,14 @@ func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
 	return s, nil
 }
 
-// greet finds out who answers.
+// greet checks that the server responds, accepts the user and holds all keys. The user needs no
+// permission for PING or CLUSTER INFO.
 func (s *store) greet(ctx context.Context) error {
-	if err := s.client.Ping(ctx).Err(); err != nil {
+	switch err := s.client.Ping(ctx).Err(); {
+	case err == nil, strings.Contains(err.Error(), "NOPERM ") && strings.Contains(err.Error(), "'ping'"):
+	case errors.As(err, new(redis.Error)):
+		return explained(err)
+	default:
 		return fmt.Errorf("the Redis server does not respond: %w", err)
 	}
 	if info, err := s.client.ClusterInfo(ctx).Result(); err == nil && masters(info) > 1 {
@@ -125,16 +145,21 @@ func (s *store) Close() error { return s.client.Close() }
 // known of it, and REST is how many milliseconds of that are left when it
 // lapses, or "settled".
 
-// claim returns 0 for a claim, -1 for a duplicate, and otherwise the milliseconds until the
-// other claim lapses. The key's holder follows.
-var claim = redis.NewScript(`
+// rejectTaken begins the scripts claim and lookup. They return 0 for a free key, -1 for a
+// duplicate, and otherwise the milliseconds until the other claim lapses. The key's holder follows.
+const rejectTaken = `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if rest == 'settled' then return {-1, owner} end
 if owner and owner ~= ARGV[1] then
   local wait = redis.call('PTTL', KEYS[1]) - rest
   if wait > 0 then return {wait, owner} end
-end
+end`
+
+var claim = redis.NewScript(rejectTaken + `
 redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[2], 'PX', ARGV[3])
+return {0, ''}`)
+
+var lookup = redis.NewScript(rejectTaken + `
 return {0, ''}`)
 
 // settle and release answer 0 where the claim is not its owner's.
@@ -152,7 +177,15 @@ return redis.call('DEL', KEYS[1])`)
 // Claim implements [channel.Store].
 func (s *store) Claim(ctx context.Context, c channel.Claim, t channel.Terms) (channel.Decision, error) {
 	known := max(t.Window, t.Lapse)
-	reply, err := s.run(ctx, claim, c, (known - t.Lapse).Milliseconds(), known.Milliseconds())
+	return decision(s.run(ctx, claim, c, (known - t.Lapse).Milliseconds(), known.Milliseconds()))
+}
+
+// Lookup implements [channel.ReadableStore]. It also works on a replica and on a full server.
+func (s *store) Lookup(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+	return decision(s.run(ctx, lookup, c))
+}
+
+func decision(reply any, err error) (channel.Decision, error) {
 	if err != nil {
 		return channel.Decision{}, err
 	}

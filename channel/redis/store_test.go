@@ -63,6 +63,7 @@ type rig struct {
 	store   *store
 	channel *channel.Channel
 	lost    string // what a delivery gives whose key another took while it ran
+	repeat  string // what a repeat of that delivery gives
 	step    func()
 	runs    int
 	env     *channel.Env
@@ -77,10 +78,10 @@ func (r *rig) RoundTrip(q *http.Request) (*http.Response, error) {
 }
 
 func newRig(t *testing.T, policy string) *rig {
-	r := &rig{T: t, server: redistest.Start(t), step: func() {}, status: 200}
+	r := &rig{T: t, server: redistest.Start(t), step: func() {}, status: 200, repeat: channel.KindInFlight}
 	r.store = open(t, r.server)
 	if policy == "deny" {
-		r.lost = channel.KindUnconfirmed
+		r.lost, r.repeat = channel.KindUnconfirmed, channel.KindDuplicate
 	}
 	c, err := channel.Parse([]byte(fmt.Sprintf(`{"deduplication": {"header": "Key", "window_secs": 3600, "on_backend_error": %q},
 		"steps": [{"http": {"url": "http://server/"}}]}`, policy)))
@@ -162,7 +163,7 @@ func TestAFlushedServerForgets(t *testing.T) {
 			r.claimByAnother("b", channel.Claimed)
 		}
 		r.deliver("b", r.lost, 3)
-		r.deliver("b", "in_flight", 3)
+		r.deliver("b", r.repeat, 3)
 	})
 }
 
@@ -174,7 +175,7 @@ func TestAKeyThatExpiresInMidRunIsNotSettledOverAnothers(t *testing.T) {
 			r.claimByAnother("a", channel.Claimed)
 		}
 		r.deliver("a", r.lost, 1)
-		r.deliver("a", "in_flight", 1)
+		r.deliver("a", r.repeat, 1)
 		r.step = func() { advance(r.T, r.store, time.Hour) }
 		r.deliver("b", "", 2)
 		r.deliver("b", "duplicate", 2)

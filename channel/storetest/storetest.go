@@ -83,6 +83,24 @@ var suite = map[string]func(r *run){
 		r.Advance(r.Tick)
 		r.claim(by(bob), channel.Claimed)
 	},
+	"a lookup predicts a claim and changes nothing": func(r *run) {
+		store, ok := r.Store.(channel.ReadableStore)
+		if !ok {
+			return
+		}
+		lookup := func(c channel.Claim, want channel.Verdict) {
+			r.Helper()
+			if d, err := store.Lookup(r.Context(), c); err != nil || d.Verdict != want {
+				r.Errorf("a lookup gives %+v, %v; want verdict %d", d, err, want)
+			}
+		}
+		lookup(by(bob), channel.Claimed)
+		r.claim(by(alice), channel.Claimed)
+		lookup(by(alice), channel.Claimed)
+		lookup(by(bob), channel.InFlight)
+		r.settle(by(alice), nil)
+		lookup(by(bob), channel.Duplicate)
+	},
 	"an owner knows its own claim": func(r *run) {
 		r.claim(by(alice), channel.Claimed)
 		r.claim(by(alice), channel.Claimed)

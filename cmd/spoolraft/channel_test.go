@@ -3,10 +3,13 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -36,4 +39,46 @@ func TestAChannelCallsItsOwnCluster(t *testing.T) {
 			t.Errorf("with %q allowed the message is stored %v: %s %v", allowed, stored, a.body, err)
 		}
 	}
+}
+
+func TestAGracefulShutdownFinishesASlowDelivery(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	m := &member{t: t, id: "n1", data: filepath.Join(t.TempDir(), "n1"), http: parts.FreeAddress(t)}
+	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+	running, finish := make(chan struct{}), make(chan struct{})
+	step := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
+		close(running)
+		select {
+		case <-finish:
+		case <-q.Context().Done():
+		}
+	}))
+	defer step.Close()
+	m.awaitReady()
+	m.put("/v1/channels/slow", `{"deduplication": {"header": "K", "on_backend_error": "deny"}, "timeout_ms": 120000, "steps": [{"http": {"url": "`+step.URL+`"}}]}`)
+	delivered := make(chan error, 1)
+	go func() {
+		q, _ := http.NewRequestWithContext(t.Context(), "POST", "http://"+m.http+"/v1/channels/slow/deliver", nil)
+		q.Header = http.Header{"Authorization": {"Bearer any"}, "K": {"k"}}
+		response, err := http.DefaultClient.Do(q) // the usual client's timeout is too short
+		if err == nil {
+			if response.Body.Close(); response.StatusCode != http.StatusOK {
+				err = fmt.Errorf("status %d", response.StatusCode)
+			}
+		}
+		delivered <- err
+	}()
+	select {
+	case <-running:
+	case err := <-delivered:
+		t.Fatalf("the delivery ended before its step: %v", err)
+	}
+	_ = m.proc.cmd.Process.Signal(syscall.SIGTERM)
+	await.Until(t, "the shutdown waits for the delivery", func() bool { return strings.Contains(m.proc.stderr.String(), "waits for running channel deliveries") })
+	close(finish)
+	if err := <-delivered; err != nil {
+		t.Errorf("the delivery gives %v", err)
+	}
+	await.Until(t, "the node exits", func() bool { return !m.proc.running() })
 }

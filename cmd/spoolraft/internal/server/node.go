@@ -28,11 +28,13 @@ import (
 )
 
 const (
-	// resignTimeout, drainTimeout and leaveTimeout are together less than the 30 s after
-	// which supervisors kill. Docker by itself does after 10: by then another node leads.
+	// These timeouts add up to less than 30 s, and a running channel delivery adds its own. The
+	// files in deploy allow 90 s. Docker's default is 10 s, and by then another node leads.
 	resignTimeout = 4 * time.Second
-	// drainTimeout bounds how long calls and deliveries under way may take to end.
+	// drainTimeout bounds how long requests other than channel deliveries may take to end.
 	drainTimeout = 10 * time.Second
+	// responseTimeout is the time left for the responses and Kafka commits of the last deliveries.
+	responseTimeout = 2 * time.Second
 	// leaveTimeout bounds the closing of the log.
 	leaveTimeout = 10 * time.Second
 )
@@ -148,8 +150,15 @@ func (n *node) stop() error {
 	resigning, resigned := context.WithTimeout(context.Background(), resignTimeout)
 	n.cluster.Resign(resigning)
 	resigned()
-	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	defer time.AfterFunc(drainTimeout, func() {
+		// A delivery that is cut off would run again, although its step may have succeeded.
+		if n.channels.Drain() {
+			time.Sleep(responseTimeout)
+		}
+		cancel()
+	}).Stop()
 	if err := shutdown(ctx, n.http); err != nil {
 		n.logger.Warn("requests were still in flight when the API closed", "error", err)
 		for _, s := range n.http {

@@ -35,10 +35,11 @@ key in the --config file (node-id: n1), in that order of precedence. Logs are wr
 standard error as JSON.
 
 SIGTERM and SIGINT start a graceful shutdown: the node transfers leadership, stops
-accepting requests, ends long polls and closes its log. A second signal exits immediately,
-which also loses no acknowledged data. Key and certificate files are reloaded within
-seconds of a change, or on SIGHUP. A node that was removed from its cluster exits with
-code 6, and does so again if it is restarted on the same directory.
+accepting requests, ends long polls, finishes running channel deliveries and closes its
+log. A second signal exits immediately, which also loses no acknowledged data. Key and
+certificate files are reloaded within seconds of a change, or on SIGHUP. A node that was
+removed from its cluster exits with code 6, and does so again if it is restarted on the
+same directory.
 
 A node stays within --memory. While a node is full, the cluster rejects sends but continues
 to serve receives and acknowledgements. GOGC defaults to 75.

@@ -1,0 +1,40 @@
+package host
+
+import "sync"
+
+// gate admits any number of deliveries until it is shut.
+type gate struct {
+	users  sync.RWMutex // each delivery holds the read lock
+	isShut bool
+}
+
+// enter reports whether the delivery may proceed. If so, the caller must call exit.
+func (g *gate) enter() bool {
+	if !g.users.TryRLock() {
+		return false
+	}
+	if g.isShut {
+		g.users.RUnlock()
+		return false
+	}
+	return true
+}
+
+func (g *gate) exit() { g.users.RUnlock() }
+
+// busy reports whether a delivery is inside. It may turn one away, so call it only before shut.
+func (g *gate) busy() bool {
+	if !g.users.TryLock() {
+		return true
+	}
+	g.users.Unlock()
+	return false
+}
+
+// shut rejects new deliveries and waits for the others. It reports whether the gate was open.
+func (g *gate) shut() (wasOpen bool) {
+	g.users.Lock()
+	defer g.users.Unlock()
+	wasOpen, g.isShut = !g.isShut, true
+	return wasOpen
+}

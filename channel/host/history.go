@@ -1,0 +1,143 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	// recordTimeout bounds how long a change of a history delays the loading of channels.
+	recordTimeout = 2 * time.Second
+	// settleMargin is added to a store's retention, for deliveries that settle after a change.
+	settleMargin = time.Minute
+)
+
+// location identifies a key store, whichever connector names it.
+type location struct {
+	Backend string `json:"backend"`
+	URL     string `json:"url,omitempty"` // secrets in it are references
+}
+
+var credentials = regexp.MustCompile(`://.*@`)
+
+// same reports whether two locations differ at most in their credentials.
+func (l location) same(o location) bool {
+	return l.Backend == o.Backend && credentials.ReplaceAllString(l.URL, "://") == credentials.ReplaceAllString(o.URL, "://")
+}
+
+// storeHistory lists the stores that may have keys of a channel. It is replicated as a
+// [fsm.KeyStoresDocument], so its JSON form must stay compatible.
+type storeHistory struct {
+	Generation  uint64         `json:"generation"` // the number of changes of store
+	Current     location       `json:"current"`
+	RetentionMs int64          `json:"retentionMs"` // the longest time for which Current may keep a key
+	Previous    []retiredStore `json:"previous,omitempty"`
+}
+
+type retiredStore struct {
+	location
+	UntilMs int64 `json:"untilMs"` // when its last key expires
+}
+
+func (s retiredStore) until() time.Time { return time.UnixMilli(s.UntilMs) }
+
+// parseHistory returns an empty history if the document is empty.
+func parseHistory(document string) (s storeHistory) {
+	_ = json.Unmarshal([]byte(document), &s)
+	return s
+}
+
+// using returns the history of a channel that now keeps its keys in l.
+func (s storeHistory) using(l location, retention time.Duration, now time.Time) storeHistory {
+	if s.Current != (location{}) && !s.Current.same(l) {
+		s.Previous = slices.DeleteFunc(slices.Clone(s.Previous), func(p retiredStore) bool { return p.same(l) || p.until().Before(now) })
+		if s.Current.Backend != channel.BackendMemory { // the channel copies those keys instead
+			s.Previous = append(s.Previous, retiredStore{s.Current, now.UnixMilli() + s.RetentionMs})
+		}
+		s.Generation++
+		s.RetentionMs = 0
+	}
+	s.Current, s.RetentionMs = l, max(s.RetentionMs, retention.Milliseconds())
+	return s
+}
+
+// locationOf returns the store that a channel is configured to use. It reports false if there is none.
+func (h *Host) locationOf(config *channel.Config) (location, bool) {
+	switch {
+	case config == nil || config.Deduplication == nil:
+		return location{}, false
+	case config.Deduplication.Connector != "":
+		c := h.connectors[config.Deduplication.Connector]
+		if c == nil {
+			return location{}, false
+		}
+		return location{c.Backend, c.URL}, true
+	case h.config.InMemory && h.config.Node.Alone():
+		return location{Backend: channel.BackendMemory}, true
+	}
+	return location{Backend: channel.BackendRaft}, true
+}
+
+// recorder keeps the replicated histories up to date during one load. Every node tries, and
+// the version of the document lets one of them succeed.
+type recorder struct {
+	h      *Host
+	stored map[string]fsm.DocumentInfo // the histories that update has not seen yet
+	failed bool                        // a write must be tried again later
+}
+
+func (h *Host) newRecorder(histories []fsm.DocumentInfo) *recorder {
+	r := &recorder{h: h, stored: make(map[string]fsm.DocumentInfo, len(histories))}
+	for _, d := range histories {
+		r.stored[d.Name] = d
+	}
+	return r
+}
+
+// update returns a channel's history, and replicates it if it has changed. The result is right
+// even if the write fails.
+func (r *recorder) update(name string, config *channel.Config) storeHistory {
+	stored := r.stored[name]
+	delete(r.stored, name)
+	history := parseHistory(stored.Document)
+	l, ok := r.h.locationOf(config)
+	if !ok {
+		return history
+	}
+	history = history.using(l, config.Deduplication.Window+config.Timeout+settleMargin, time.Now())
+	if document, _ := json.Marshal(history); string(document) != stored.Document {
+		r.write(fsm.Command{Op: fsm.OpPutDocument, Name: name, Version: stored.Version, Payload: string(document)})
+	}
+	return history
+}
+
+// dropUnused deletes the histories of deleted channels.
+func (r *recorder) dropUnused() {
+	for name, d := range r.stored {
+		r.write(fsm.Command{Op: fsm.OpDeleteDocument, Name: name, Version: d.Version})
+	}
+}
+
+func (r *recorder) write(c fsm.Command) {
+	node := r.h.config.Node
+	if r.failed || node.Rules() < fsm.KeyStores {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)
+	defer cancel()
+	c.Kind = fsm.KeyStoresDocument
+	if c.Version == 0 { // such a write is unconditional, and this node may be behind
+		a, err := node.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: c.Kind, Name: c.Name})
+		if r.failed = err != nil; r.failed || a.Code == fsm.CodeOK {
+			return
+		}
+	}
+	result, err := node.Do(ctx, &c)
+	r.failed = err != nil || result.Code != fsm.CodeOK && result.Code != fsm.CodeVersionConflict
+}

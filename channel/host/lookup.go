@@ -1,0 +1,182 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+var unclaimed = channel.Decision{Verdict: channel.Claimed}
+
+// previousStore is a store that a channel has left, and checks until its keys have expired.
+type previousStore struct {
+	until time.Time
+	link  *link // nil for the replicated store
+}
+
+// connectPrevious returns the previous stores of a history, and adds their links to inUse.
+func (h *Host) connectPrevious(history storeHistory, inUse map[location]*link) (stores []previousStore) {
+	for _, s := range history.Previous {
+		open := h.config.Stores[s.Backend]
+		switch {
+		case !time.Now().Before(s.until()):
+		case s.Backend == channel.BackendRaft:
+			stores = append(stores, previousStore{until: s.until()})
+		case open != nil:
+			l := h.previousLinks[s.location]
+			if l == nil {
+				l = h.startLink(&channel.Connector{Backend: s.Backend, URL: s.URL}, open, probeLookup)
+				h.previousLinks[s.location] = l
+			}
+			l.connector.Store(h.connectorAt(s.location))
+			inUse[s.location] = l
+			stores = append(stores, previousStore{s.until(), l})
+		}
+	}
+	return stores
+}
+
+// connectorAt returns the first name of a connector that leads to a store, or "".
+func (h *Host) connectorAt(l location) (first string) {
+	for name, c := range h.connectors {
+		if c != nil && l == (location{c.Backend, c.URL}) && (first == "" || name < first) {
+			first = name
+		}
+	}
+	return first
+}
+
+func lookUpIn(ctx context.Context, s channel.Store, c channel.Claim) (channel.Decision, error) {
+	readable, ok := s.(channel.ReadableStore)
+	if !ok {
+		return unclaimed, errors.New("the store cannot look up keys")
+	}
+	return readable.Lookup(ctx, c)
+}
+
+// probeLookup tests a previous store, which need not accept writes.
+func probeLookup(ctx context.Context, s channel.Store) error {
+	if _, err := lookUpIn(ctx, s, channel.Claim{}); !errors.Is(err, channel.ErrKeysOfOthers) {
+		return err
+	}
+	return nil
+}
+
+// otherStores returns the lookups that a channel makes before it claims a key.
+func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
+	if x.config.Deduplication.Deny {
+		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+			return h.lookUpInCluster(ctx, x, c)
+		}
+	}
+	if len(x.previous) > 0 {
+		others.Previous = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+			return h.lookUpPrevious(ctx, x, c)
+		}
+	}
+	return others
+}
+
+// lookUpInCluster reads a key at the leader. It also rejects the delivery if the channel has
+// moved to a store that this node does not know yet.
+func (h *Host) lookUpInCluster(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
+	if h.config.Node.Rules() < fsm.KeyStores {
+		return unclaimed, nil
+	}
+	a, err := h.config.Node.Read(ctx, fsm.Query{Kind: fsm.QueryClaim, Name: c.Channel, Key: c.Key})
+	switch {
+	case err != nil:
+		return unclaimed, fmt.Errorf("the replicated store cannot be read: %w", err)
+	case a.Code == fsm.CodeDocumentNotFound:
+		return unclaimed, channel.NotFound()
+	case len(a.Documents) > 0 && parseHistory(a.Documents[0].Document).Generation > x.generation:
+		return unclaimed, storeChanged()
+	case a.Claim == nil, a.Claim.Owner == c.Owner && !a.Claim.Settled:
+		return unclaimed, nil
+	case a.Claim.Settled:
+		return channel.Decision{Verdict: channel.Duplicate, Holder: a.Claim.Owner}, nil
+	case a.Claim.LapsesInMs > 0:
+		return channel.Decision{Verdict: channel.InFlight, Holder: a.Claim.Owner, RetryAfter: time.Duration(a.Claim.LapsesInMs) * time.Millisecond}, nil
+	}
+	return channel.Decision{Verdict: channel.Claimed, Lapsed: true}, nil
+}
+
+func storeChanged() *channel.Refusal {
+	return &channel.Refusal{
+		Status: 503, Kind: channel.KindStoreDown, RetryAfter: time.Second,
+		Message: "This node is switching the channel to another key store. Nothing was processed. Retry with the same key after the time in Retry-After.",
+	}
+}
+
+// lookUpPrevious reads a key in the channel's previous stores. It skips one that fails, unless
+// the channel requires it.
+func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
+	for _, s := range x.previous {
+		d, err := unclaimed, error(nil)
+		switch {
+		case !time.Now().Before(s.until):
+		case s.link == nil && !x.config.Deduplication.Deny: // under deny, every delivery reads the cluster anyway
+			d, _ = h.lookUpInCluster(ctx, x, c)
+		case s.link == nil:
+		case x.requires(s):
+			if d, err = s.link.lookUp(ctx, c); err != nil {
+				return d, fmt.Errorf("its previous key store: %w", err)
+			}
+		case s.link.failure() == nil:
+			d, err = s.link.lookUp(ctx, c)
+		}
+		if err == nil && d.Verdict != channel.Claimed {
+			return d, nil
+		}
+	}
+	return unclaimed, nil
+}
+
+// requires reports whether deliveries are rejected while a previous store fails. An operator
+// gives up such a store by changing or deleting its connector, as after a failover.
+func (x *hosted) requires(s previousStore) bool {
+	return x.config.Deduplication.Deny && s.link.connector.Load() != ""
+}
+
+// lookUp reads a key once the first attempt to connect has ended, and records the store's health.
+func (l *link) lookUp(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+	select {
+	case <-l.tried:
+	case <-ctx.Done():
+		return unclaimed, ctx.Err()
+	}
+	conn, err := l.state()
+	if err != nil {
+		return unclaimed, err
+	}
+	if !conn.enter() {
+		return unclaimed, fsm.ErrClosed
+	}
+	defer conn.exit()
+	d, err := lookUpIn(ctx, conn.store, c)
+	conn.setHealth(err)
+	return d, err
+}
+
+// previousFailure describes a previous store that fails. The reason is "" if none does.
+func (x *hosted) previousFailure() (reason, detail string) {
+	for _, s := range x.previous {
+		if s.link == nil || !time.Now().Before(s.until) {
+			continue
+		}
+		err := s.link.failure()
+		if err == nil {
+			continue
+		}
+		reason = "its previous key store is failing: repeats of the keys there are not detected"
+		detail = fmt.Sprintf("%s; its keys matter until %s", reachable(err), s.until.UTC().Format(time.RFC3339))
+		if x.requires(s) {
+			return fmt.Sprintf("its previous key store is failing: deliveries with a key are rejected until it works or the connector %s is deleted", s.link.connector.Load()), detail
+		}
+	}
+	return reason, detail
+}

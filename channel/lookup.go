@@ -1,0 +1,122 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// lapseGrace is how long a delivery waits before it takes over a lapsed claim. After an outage,
+// the claim's owner may be about to settle it, and retries every lastEndRetry.
+const lapseGrace = 4 * lastEndRetry
+
+// Lookup returns the decision that a claim would get, without making the claim.
+type Lookup func(ctx context.Context, c Claim) (Decision, error)
+
+// OtherStores are the places besides a channel's own store that may know a key. An error from
+// either rejects the delivery. Each is optional.
+type OtherStores struct {
+	// Cluster reads the replicated store, which has the keys that could not be settled elsewhere.
+	Cluster Lookup
+	// Previous reads the stores that the channel has used within its window.
+	Previous Lookup
+}
+
+// Consult makes the channel check other stores before it claims a key. Call it before the
+// first delivery.
+func (ch *Channel) Consult(others OtherStores) { ch.others = others }
+
+// checkElsewhere rejects a claim whose key is settled or in flight outside the channel's store.
+func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
+	d, err := ch.lookUp(ctx, c, ch.lookUpUnsettled, ch.lookUpInherited, ch.others.Cluster, ch.others.Previous)
+	switch {
+	case err != nil:
+		return err
+	case d.Verdict != Claimed:
+		return ch.refusalOf(c, d)
+	case d.Lapsed:
+		select {
+		case <-time.After(lapseGrace):
+		case <-ctx.Done():
+			return storeDown(ctx.Err())
+		}
+	}
+	return nil
+}
+
+// adoptKey copies a key that is settled in an earlier store to the channel's own. It is for a
+// [Reading], whose position passes a duplicate only if the replicated store has its key.
+func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
+	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
+	switch {
+	case err != nil || d.Verdict == Claimed:
+		return err
+	case d.Verdict == InFlight:
+		return ch.refusal(d)
+	}
+	if _, err = settleIn(ctx, ch.store, c, ch.terms().Window); err != nil {
+		return storeDown(err)
+	}
+	return nil
+}
+
+// lookUp returns the first decision that rejects the claim, if any does. The error is a [*Refusal].
+func (ch *Channel) lookUp(ctx context.Context, c Claim, lookups ...Lookup) (Decision, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	lapsed := false
+	for _, lookup := range lookups {
+		if lookup == nil {
+			continue
+		}
+		d, err := lookup(ctx, c)
+		if _, refused := errors.AsType[*Refusal](err); err != nil && !refused {
+			ch.storeFailed(err)
+			err = storeDown(err)
+		}
+		if err != nil || d.Verdict != Claimed {
+			return d, err
+		}
+		lapsed = lapsed || d.Lapsed
+	}
+	return Decision{Verdict: Claimed, Lapsed: lapsed}, nil
+}
+
+// channelKey identifies a key among those of all channels.
+type channelKey struct {
+	channel string
+	key     fsm.Fingerprint
+}
+
+// lookUpUnsettled finds a success of this node that no store may know yet.
+func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
+	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
+		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil
+	}
+	return Decision{Verdict: Claimed}, nil
+}
+
+// settleInCluster records a success that the channel's own store has not accepted, and reports
+// whether every node will now find it.
+func (ch *Channel) settleInCluster(ctx context.Context, c Claim) bool {
+	cluster := ch.env.Replicated
+	if cluster == nil || cluster == ch.store || ch.others.Cluster == nil || !ch.adopted(fsm.KeyStores) {
+		return false
+	}
+	done, _ := settleIn(ctx, cluster, c, ch.terms().Window)
+	return done
+}
+
+// settleIn claims and settles a key, and reports whether the store now has it as settled.
+func settleIn(ctx context.Context, s Store, c Claim, window time.Duration) (done bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	d, err := s.Claim(ctx, c, Terms{Window: window, Lapse: lapseMargin})
+	if err != nil || d.Verdict != Claimed {
+		return d.Verdict == Duplicate, err
+	}
+	err = s.Settle(ctx, c, window)
+	return err == nil, err
+}

@@ -12,10 +12,10 @@ import (
 
 const maxPassedHeaders = 32
 
-// PassedAnswer makes the response of a step's server the response to the delivery, with
-// its status and these headers.
+// PassedAnswer configures an http step to pass its server's status and some headers on to the
+// client.
 type PassedAnswer struct {
-	Headers []string // canonical
+	Headers []string // canonical header names
 	// FinalStatuses are the 3xx and 4xx statuses that complete a delivery instead of failing it.
 	FinalStatuses []int
 }

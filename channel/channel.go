@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// lapseMargin is added to a channel's timeout, for the settle after a run that
-	// took all of it.
+	// lapseMargin is added to a channel's timeout, so that a run that uses the whole timeout
+	// can still settle its key.
 	lapseMargin  = 10 * time.Second
 	maxKeyBytes  = 256
 	maxCallDepth = 8
 )
 
-// Env is what channels need of the world.
+// Env holds the dependencies that all channels of a node share.
 type Env struct {
 	Now      func() time.Time
 	NewOwner func() fsm.Owner
 	HTTP     *http.Client
 	Append   func(ctx context.Context, m Message) error
-	// DoAll has commands carried out in their order, in as few entries of the log as can be.
+	// DoAll applies commands in order, in as few log entries as possible.
 	DoAll   func(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Rules   func() fsm.Version                 // that the cluster has adopted
-	Channel func(name string) (*Channel, bool) // for channel_call
-	// Observe counts. The error is of an EventStoreError. nil: nobody does.
+	Rules   func() fsm.Version                 // returns the log version that the cluster has adopted
+	Channel func(name string) (*Channel, bool) // finds the target of a channel_call
+	// Observe counts an event. The error is set only for EventStoreError. Observe may be nil.
 	Observe func(channel string, e Event, err error)
-	Tracer  trace.Tracer // nil: no delivery is traced
-	// Later runs what is left to do for deliveries that have their answers, until its
-	// context is over.
+	Tracer  trace.Tracer // nil disables tracing
+	// Later runs a function in the background, for work that remains after a delivery's
+	// response. The function must return when its context ends.
 	Later func(run func(context.Context))
 	// Memory is the store of channels that keep their keys in this process, or nil. A channel
 	// with another store still honors its keys there; see [Channel.HandOver].
@@ -45,25 +45,25 @@ type Env struct {
 	// fails to settle, if the channel consults [OtherStores.Cluster].
 	Replicated Store
 
-	// unsettled maps the channelKey of each success that waits for its store to its holder. It
-	// outlives a channel's configuration.
+	// unsettled holds the successful deliveries that no store has settled yet. It maps a
+	// channelKey to the key's holder, and survives changes to a channel's configuration.
 	unsettled sync.Map
 }
 
-// Delivery is a request to a channel, whatever it came by. The three functions
-// belong to the transport; nil passes.
+// Delivery is a request to a channel, over any transport. The transport supplies the three
+// check functions, and a nil function accepts every delivery.
 type Delivery struct {
-	Header       http.Header // with the key, unless there is a record; the type of the body and the trace go on from it
-	Record       *Record     // of a transport that finds the key otherwise; nil: none
+	Header       http.Header // holds the content type, the trace context and, unless Record is set, the key
+	Record       *Record     // nil for an HTTP delivery
 	Body         []byte
-	Answer       Answer // that [Channel.Deliver] has for a transport that answers
+	Answer       Answer // the response's status and headers, which [Channel.Deliver] sets
 	Webhook      bool   // set before Read is called if a signature authenticates the delivery
 	Authenticate func() error
 	CheckOrigin  func() error
-	Read         func(most int) error // validates the rest of the request, and sets Body, which has no more bytes than that
+	Read         func(most int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
 }
 
-// passedOn is what the steps get.
+// passedOn returns the body that the first step receives.
 func (d *Delivery) passedOn() []byte {
 	if d.Record != nil && d.Record.Whole != nil {
 		return d.Record.Whole
@@ -84,8 +84,7 @@ type Channel struct {
 	others  OtherStores
 }
 
-// New returns a channel. The store may be nil where the configuration has no
-// deduplication.
+// New returns a channel. The store may be nil if the configuration has no deduplication.
 func New(name string, c *Config, store Store, env *Env) *Channel {
 	return &Channel{name: name, config: c, store: store, env: env, limiter: newLimiter(c.RateLimit), slots: newSlots(c.MaxConcurrency)}
 }
@@ -115,7 +114,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	}
 	if d.Authenticate != nil {
 		if err := d.Authenticate(); err != nil {
-			ch.limiter.giveBack() // strangers use up nobody's limit
+			ch.limiter.giveBack() // unauthenticated requests do not count toward the limit
 			return nil, err
 		}
 	}
@@ -198,15 +197,16 @@ func (ch *Channel) onlyEnqueues() bool {
 	return len(ch.config.Steps) == 1 && ch.config.Steps[0].Enqueue != nil
 }
 
-// Unchecked reports whether deliveries are processed where the store can't answer.
+// Unchecked reports whether the channel processes deliveries while its store is unavailable.
 func (ch *Channel) Unchecked() bool {
 	_, atomic := ch.store.(AtomicStore)
 	dedup := ch.config.Deduplication
 	return dedup == nil || !dedup.Deny && !(atomic && ch.onlyEnqueues())
 }
 
-// appendAtOnce claims, appends and settles in one step. Where the store can't
-// answer the queue can't either, so that there is nothing to proceed to.
+// appendAtOnce claims the key, appends the message and settles the key in one log entry. The
+// policy for store errors does not apply, because the queue is unavailable whenever the store
+// is.
 func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()
@@ -240,7 +240,7 @@ func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim,
 	return nil
 }
 
-// refusal counts a store's decision, and is nil where the delivery goes on.
+// refusal counts a store's decision. It returns nil if the delivery may run.
 func (ch *Channel) refusal(d Decision) error {
 	switch d.Verdict {
 	case Duplicate:
@@ -255,19 +255,19 @@ func (ch *Channel) refusal(d Decision) error {
 	}
 }
 
-// Event is something that happened to a claim, to be counted.
+// Event is something that happened to a claim. Metrics count events.
 type Event uint8
 
-// The events.
+// These are the events.
 const (
 	EventClaimed   Event = iota
 	EventDuplicate       // a repeat of a settled key
-	EventInFlight        // a repeat of a key that another delivery has
+	EventInFlight        // a repeat of a key that another delivery holds
 	EventSettled
 	EventReleased
 	EventLost       // the store no longer had the claim when its delivery ended
-	EventStoreError // the store did not answer
-	EventUnchecked  // a delivery was processed all the same
+	EventStoreError // a request to the store failed
+	EventUnchecked  // a delivery ran although the store had failed
 	EventCount
 )
 

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// storeTimeout bounds what a delivery waits for its store, once at a time.
+	// storeTimeout bounds each wait of a delivery for its store.
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxUnended bounds the ends of claims that wait for their store. Beyond it claims
-	// lapse, and keys are forgotten.
+	// maxPendingEnds limits the settlements and releases that wait for a channel's store.
+	// Further ones are dropped, so their claims lapse and their keys are forgotten.
 	maxUnended = 10_000
-	maxTellers = 8 // of a channel, that tell its store of them at once
+	maxTellers = 8 // the number of goroutines per channel that retry them
 )
 
-// processClaimed runs the workflow between a claim and its end.
+// processClaimed claims the key, runs the workflow, and then settles or releases the key.
 func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	decision, mayHold, err := ch.claim(ctx, c)
 	switch {
@@ -40,7 +40,7 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	}
 	done := false
 	defer func() {
-		if !done { // also where a step panics
+		if !done { // this includes a step that panics
 			_ = ch.end(ctx, c, released, storeTimeout)
 		}
 	}()
@@ -54,8 +54,8 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	return nil
 }
 
-// processUnchecked runs the workflow although the store did not answer. As soon as it
-// does, it learns of what succeeded, so that a repeat runs only while it has to.
+// processUnchecked runs the workflow although the store has failed. A success is written to the
+// store as soon as it recovers, so that repeats run only during the outage.
 func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, l *load) error {
 	ch.observe(EventUnchecked)
 	done := false
@@ -72,8 +72,9 @@ func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, 
 	return err
 }
 
-// claim claims the key. Where its outcome is unknown it is asked for again, which the
-// owner may: mostly a leader has just died. After an error the claim may hold or not.
+// claim claims the key. If the outcome is unknown, usually because a leader has just died, it
+// tries once more, which is safe for the same owner. After an error, mayHold reports whether
+// the store may have the claim.
 func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -93,18 +94,18 @@ func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool
 	return d, mayHold, err
 }
 
-// ending is what becomes of a claim.
+// ending is the way in which a claim ends.
 type ending uint8
 
 const (
 	released   ending = iota
 	settled           // the delivery succeeded
-	remembered        // it succeeded without a claim, so the key must be claimed before it is settled
+	remembered        // the delivery succeeded without a claim, so the key must be claimed before it is settled
 )
 
-// end settles or releases a claim, also when the delivery's time is over. Both can be
-// repeated, and are while the store does not answer, as when its leader has just died.
-// The delivery waits for that no longer than it is told.
+// end settles or releases a claim, even if the delivery's timeout has passed. Both operations
+// are idempotent, so end retries them while the store fails, for example during an election.
+// After the given time, the retries continue in the background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -140,8 +141,8 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 	}
 }
 
-// tryEnd reports whether nothing is left to do for a claim. That can come with an error, if
-// there was no claim to release or the store is closed.
+// tryEnd makes one attempt to end a claim, and reports whether no further attempt is needed. It
+// can return true with an error if there was no claim to release or the store is closed.
 func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, err error) {
 	if as == remembered {
 		d, err := ch.store.Claim(ctx, c, ch.terms())
@@ -150,7 +151,7 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 			return errors.Is(err, errRemoved) || errors.Is(err, fsm.ErrClosed), err
 		case d.Verdict == Duplicate:
 			return true, nil
-		case d.Verdict == InFlight: // with a repeat that may fail, and free the key
+		case d.Verdict == InFlight: // a repeat holds the key, but it may fail and release it
 			return false, ErrClaimLost
 		}
 	}
@@ -166,7 +167,7 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 	return err == nil || as == released && errors.Is(err, ErrClaimLost) || errors.Is(err, fsm.ErrClosed), err
 }
 
-// unended are the ends of claims that their store has yet to hear of.
+// pendingEnds is the queue of settlements and releases that the store has not accepted yet.
 type unended struct {
 	mu      sync.Mutex
 	waiting []unendedClaim
@@ -176,18 +177,19 @@ type unended struct {
 type unendedClaim struct {
 	claim Claim
 	as    ending
-	until time.Time // from then on it makes no difference
+	until time.Time // after this time, the claim or key would have expired anyway
 }
 
-// endLater has the store told of a claim's end as soon as it answers. It leaves a claim
-// whose owner comes again: by then a release could free the key under its next attempt.
+// endLater retries the end of a claim in the background. It does not release the claim of a
+// record, because the record's next attempt has the same owner and a late release would free
+// its key.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
 	}
 	matters := ch.terms().Lapse
 	if as != released {
-		as, matters = remembered, ch.terms().Window // it may have lost the claim by then
+		as, matters = remembered, ch.terms().Window // the store may have lost the claim by then
 	}
 	u := &ch.unended
 	u.mu.Lock()
@@ -205,7 +207,7 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	}
 }
 
-// tellEnds works off what waits, beside others that do.
+// retryEnds processes pending ends until none is left. Several goroutines may run it at once.
 func (ch *Channel) tellEnds(ctx context.Context) {
 	for wait := endRetry; ; {
 		next, ok := ch.unended.take()
@@ -229,8 +231,9 @@ func (ch *Channel) tellEnds(ctx context.Context) {
 	}
 }
 
-// tellEnd reports whether there is no more to tell of a claim. By now the channel may be
-// configured anew, and its store another one: that is where a repeat is looked up.
+// retryEnd makes one attempt to end a claim, and reports whether no further attempt is needed.
+// It uses the channel's current store, because the configuration may have changed and repeats
+// are checked there.
 func (ch *Channel) tellEnd(ctx context.Context, c unendedClaim) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {
@@ -242,7 +245,7 @@ func (ch *Channel) tellEnd(ctx context.Context, c unendedClaim) (over bool) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	over, err := now.tryEnd(ctx, c.claim, c.as)
-	if errors.Is(err, fsm.ErrClosed) { // its node ends, unless the store was replaced just now
+	if errors.Is(err, fsm.ErrClosed) { // the node is shutting down, unless the store has just been replaced
 		next, _ := ch.env.Channel(ch.name)
 		return next == now
 	}
@@ -262,7 +265,7 @@ func (u *unended) take() (next unendedClaim, ok bool) {
 	return unendedClaim{}, false
 }
 
-// putBack has an end wait behind the others, which it may have nothing to do with.
+// putBack moves an end to the back of the queue, so that it does not block unrelated ones.
 func (u *unended) putBack(c unendedClaim) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

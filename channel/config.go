@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Bounds of a configuration, inclusive, and its defaults.
+// These are the defaults and inclusive limits of a configuration.
 const (
 	DefaultWindowSeconds = 300
 	MaxWindowSeconds     = fsm.MaxClaimWindowSeconds
@@ -25,24 +25,25 @@ const (
 	maxTextBytes   = 2_048
 )
 
-// Config is a channel as its users write it.
+// Config is a channel's parsed configuration.
 type Config struct {
-	Deduplication  *Deduplication // nil: no delivery is checked
+	Deduplication  *Deduplication // nil disables deduplication
 	Steps          []Step
 	Timeout        time.Duration
-	MaxConcurrency int        // 0: no limit
-	RateLimit      *RateLimit // nil: no limit
+	MaxConcurrency int        // 0 means no limit
+	RateLimit      *RateLimit // nil means no limit
 	MaxBodyBytes   int
-	Signature      *Signature    // of deliveries over HTTP; nil: these have a key of the API
-	Kafka          *KafkaIngress // nil: deliveries come over HTTP alone
+	Signature      *Signature    // authenticates HTTP deliveries; if nil, they need an API key
+	Kafka          *KafkaIngress // nil if the channel reads no Kafka topic
 	// ForwardHeaders are the canonical names of the headers that steps receive, including
 	// the defaults of the signature form.
 	ForwardHeaders []string
 
-	needs fsm.Version // that introduced its newest field
+	needs fsm.Version // the log version that introduced the newest field in use
 }
 
-// Needs is the version that brought what the configuration has, 0 for what each knows.
+// Needs returns the log version that the configuration requires, or 0 if every version supports
+// it.
 func (c *Config) Needs() fsm.Version {
 	if c.refers() {
 		return max(c.needs, fsm.ChannelSettings)
@@ -50,13 +51,13 @@ func (c *Config) Needs() fsm.Version {
 	return c.needs
 }
 
-// Deduplication says how repeats are told, and for how long.
+// Deduplication configures how a channel recognizes repeats, and for how long.
 type Deduplication struct {
-	Header    string // canonical; "": the member has the key
+	Header    string // the canonical header name, or "" if Member locates the key
 	Member    member
 	Window    time.Duration
-	Connector string // "": the default store
-	Deny      bool   // refuse, rather than proceed unchecked, where the store can't answer
+	Connector string // "" for the default store
+	Deny      bool   // reject deliveries while the store is unavailable, instead of processing them unchecked
 
 	// These options follow the IETF Idempotency-Key draft, and apply to HTTP deliveries.
 	Required    bool // a delivery without the header is rejected
@@ -67,7 +68,7 @@ type Deduplication struct {
 // RateLimit is a token bucket.
 type RateLimit struct{ PerSecond, Burst int }
 
-// Step is one of the three kinds of steps, the others nil.
+// Step is one step of a workflow. Exactly one of its fields is set.
 type Step struct {
 	Enqueue *EnqueueStep
 	HTTP    *HTTPStep
@@ -80,12 +81,12 @@ type EnqueueStep struct {
 	DelaySeconds uint32
 }
 
-// HTTPStep sends the body to a server, whose answer replaces it.
+// HTTPStep sends the body to a server and replaces it with the response body.
 type HTTPStep struct {
 	URL, Method string
-	KeyHeader   string // that takes the delivery's key, "": none
+	KeyHeader   string // the header that carries the delivery's key, or "" for none
 	Headers     map[string]string
-	Answer      *PassedAnswer // nil: only its body goes on
+	Answer      *PassedAnswer // if nil, only the response body is passed on
 }
 
 // CallStep runs another channel inside the process.
@@ -209,8 +210,8 @@ func isWebURL(s string) bool {
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// isFieldName reports whether s is a token, as RFC 9110 wants field names and
-// methods to be.
+// isFieldName reports whether s is a token, which RFC 9110 requires of header names and
+// methods.
 func isFieldName(s string) bool {
 	for i := range len(s) {
 		c := s[i]

@@ -147,7 +147,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestNewFieldsWaitForNodesThatKnowThem, whatever they say.
+// TestNewFieldsNeedTheirLogVersion checks that a field needs its version even if it has the
+// default value.
 func TestNewFieldsWaitForNodesThatKnowThem(t *testing.T) {
 	const kafka = `"ingress": {"kafka": {"brokers": ["k1:9092"], "topic": "orders", "group": "g", "attempts": 5`
 	for _, c := range []struct {

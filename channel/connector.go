@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// The backends of a connector.
+// These are the backends of a connector.
 const (
 	BackendRaft   = "raft"
 	BackendRedis  = "redis"
 	BackendMemory = "memory"
 )
 
-// Connector is a place for claims, as its users write it.
+// Connector is the parsed configuration of a key store.
 type Connector struct {
-	Type    string // "cache"
+	Type    string // always "cache"
 	Backend string
-	URL     string // of a redis; secrets in it are references like ${SPOOLRAFT_SECRET_REDIS}
+	URL     string // the Redis URL; its secrets are references such as ${SPOOLRAFT_SECRET_REDIS}
 }
 
 // ParseConnector reads a connector's configuration. The error is a [*ConfigError].
@@ -42,13 +42,13 @@ func ParseConnector(document []byte) (*Connector, error) {
 	return c, nil
 }
 
-// redisURL refuses what can be no address, and a secret that is written out, which
-// every node would store and show.
+// redisURL rejects an invalid URL. It also rejects a literal password, because every node would
+// store and display it.
 func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
-		return // all of it is a secret
+		return // the whole URL is a reference
 	}
-	secret := "x" // stands for one, and is nothing that was written out
+	secret := "x" // a placeholder for references, which must not occur in the text
 	for strings.Contains(text, secret) {
 		secret += "x"
 	}
@@ -62,8 +62,7 @@ func (p *parser) redisURL(text string) {
 	}
 }
 
-// Address is the URL with its secrets in place. The error names the variable that
-// is missing.
+// Address returns the URL with its secrets filled in. The error names a missing variable.
 func (c *Connector) Address() (string, error) {
 	if reference.FindString(c.URL) == c.URL {
 		return expand(c.URL, asIs)

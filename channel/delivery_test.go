@@ -51,7 +51,6 @@ func TestTheBodyFlowsThroughTheSteps(t *testing.T) {
 	}
 }
 
-// TestAStepAsItIsMeant: what people write is sent as servers want it.
 func TestAStepAsItIsMeant(t *testing.T) {
 	r := newRig(t, `"steps": [{"http": {"url": "http://server/?of=two lamps", "method": "put", "headers": {"host": "shop.example"}}}]`)
 	r.server = func(q *http.Request) (int, string) {
@@ -87,7 +86,7 @@ func TestARecordIsToldByItsKeyAndOwner(t *testing.T) {
 			t.Errorf("a foreign claim gives outcome %d, wait %v", outcome, wait)
 		}
 		r.server = func(*http.Request) (int, string) { return 200, "" }
-		r.ok(record(100)) // the same record, come again, knows its own claim
+		r.ok(record(100)) // a retry of the same record recognizes its own claim
 		return 200, ""
 	}
 	r.ok(record(100))
@@ -98,8 +97,8 @@ func TestARecordIsToldByItsKeyAndOwner(t *testing.T) {
 	r.ok(&channel.Delivery{Record: &channel.Record{}})
 }
 
-// TestARecordThatComesAgainKeepsItsClaim: each of its attempts has the same owner, so that
-// a release that comes late is one of the attempt after it.
+// All attempts of a record have the same owner, so a late release from one attempt would free
+// the key during the next.
 func TestARecordThatComesAgainKeepsItsClaim(t *testing.T) {
 	record := func(owner byte) *channel.Delivery {
 		return &channel.Delivery{Record: &channel.Record{Key: []byte("k"), Owner: fsm.Owner{owner}}}
@@ -195,8 +194,7 @@ func (unreachable) RoundTrip(*http.Request) (*http.Response, error) {
 	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 }
 
-// TestAQueueThatOutlastsTheTimeoutIsNoFaultOfTheDelivery: a cluster can be without a
-// leader for longer than a channel waits.
+// A cluster can be without a leader for longer than a channel's timeout.
 func TestAQueueThatOutlastsTheTimeoutIsNoFaultOfTheDelivery(t *testing.T) {
 	r := newRig(t, `"steps": [{"enqueue": {"queue": "q"}}]`, `"timeout_ms": 1`)
 	r.env.Append = channel.Append(blocked{})
@@ -213,7 +211,7 @@ func (blocked) Do(ctx context.Context, _ *fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, fsm.ErrNotApplied
 }
 
-// crowded is a cluster with a node that has no memory left.
+// fullCluster is a cluster with a node that has no memory left.
 type crowded struct{}
 
 func (crowded) Do(context.Context, *fsm.Command) (fsm.Result, error) {
@@ -255,7 +253,8 @@ func TestTheKeyTheTypeAndTheTraceGoToTheServer(t *testing.T) {
 	}
 }
 
-// TestAllOfARecordHasToFit, not its value alone: a body that no queue takes would hold up those behind.
+// The limit applies to the whole envelope and not only to the value. A body that no queue
+// accepts would block the records behind it.
 func TestAllOfARecordHasToFit(t *testing.T) {
 	r := newRig(t, `"max_body_bytes": 10`, `"steps": [{"enqueue": {"queue": "q"}}]`)
 	whole := func(size int) *channel.Delivery {
@@ -265,7 +264,7 @@ func TestAllOfARecordHasToFit(t *testing.T) {
 	r.refused(whole(11), 413, channel.KindTooLarge)
 }
 
-// TestATypeThatNoHeaderCanHoldStaysBehind: no request could be made with it.
+// net/http would reject a request with such a header.
 func TestATypeThatNoHeaderCanHoldStaysBehind(t *testing.T) {
 	r := newRig(t, httpStep)
 	r.server = func(q *http.Request) (int, string) {

@@ -41,7 +41,7 @@ func (p *parser) forwardHeaders(at string, raw []byte) []string {
 	return names
 }
 
-// load is what passes from step to step.
+// load is the state that passes from step to step.
 type load struct {
 	body        []byte
 	contentType string      // "" if unknown
@@ -162,7 +162,8 @@ func (l *load) forwardTo(r *http.Request) {
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType := neededToDecode(l.contentType)
-	// A webhook channel of an earlier version has default headers before queues can store them.
+	// A webhook channel forwards headers by default, but queues cannot store attributes until
+	// the cluster has adopted ChannelOptions.
 	if len(l.headers) == 0 && l.group == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}

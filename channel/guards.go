@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// limiter is a token bucket as a generic cell rate: fullAt is when it is full
-// again.
+// limiter is a token bucket, implemented with the generic cell rate algorithm. fullAt is the
+// time at which the bucket is full again.
 type limiter struct {
 	every time.Duration
 	burst int
@@ -22,7 +22,7 @@ func newLimiter(r *RateLimit) *limiter {
 	return &limiter{every: time.Second / time.Duration(r.PerSecond), burst: r.Burst}
 }
 
-// take takes a token, or says how long until there is one.
+// take takes a token and returns 0, or returns the time until a token is available.
 func (l *limiter) take(now time.Time) time.Duration {
 	if l == nil {
 		return 0
@@ -41,7 +41,7 @@ func (l *limiter) take(now time.Time) time.Duration {
 	return 0
 }
 
-// giveBack returns the token of a delivery that was none.
+// giveBack returns the token of a delivery that should not count toward the limit.
 func (l *limiter) giveBack() {
 	if l == nil {
 		return
@@ -51,7 +51,7 @@ func (l *limiter) giveBack() {
 	l.fullAt = l.fullAt.Add(-l.every)
 }
 
-// slots are how many deliveries may be processed at once. nil: any number.
+// slots is a semaphore that limits concurrent deliveries. A nil value has no limit.
 type slots chan struct{}
 
 func newSlots(n int) slots {

@@ -26,7 +26,7 @@ func TestKeysMoveFromMemoryToTheStoreWithTheRestOfTheirWindow(t *testing.T) {
 		r.clock.Advance(20 * time.Second)
 
 		handedOver := make(chan struct{})
-		r.server = func(*http.Request) (int, string) { // the store returns while a delivery runs
+		r.server = func(*http.Request) (int, string) { // the store recovers while a delivery runs
 			r.add("in", dedup, httpStep)
 			r.refused(keyed("0"), 409, "duplicate")
 			r.refused(keyed("running"), 409, "in_flight")
@@ -38,7 +38,7 @@ func TestKeysMoveFromMemoryToTheStoreWithTheRestOfTheirWindow(t *testing.T) {
 		r.ok(keyed("running"))
 		<-handedOver
 
-		r.env.Memory = nil // as after a restart
+		r.env.Memory = nil // simulate a restart
 		r.server = func(*http.Request) (int, string) { return 200, "" }
 		r.clock.Advance(39 * time.Second)
 		for i := range keys {

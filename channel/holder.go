@@ -57,8 +57,8 @@ func finalStatusIn(o fsm.Owner) int {
 	return status
 }
 
-// refusalOf counts a store's decision about a claim. It returns nil if the delivery may
-// run, and otherwise tells it what it needs to know about the key's holder.
+// refusalOf counts a store's decision about a claim. It returns nil if the delivery may run.
+// Otherwise the refusal reflects the body digest and final status of the key's holder.
 func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	refusal := ch.refusal(d)
 	if refusal == nil || c.recurs {

@@ -35,7 +35,7 @@ func TestAKeyThatIsReusedWithAnotherBodyIs422(t *testing.T) {
 		r.ok(withBody("earlier", "12 EUR"))
 		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate") // bodies are not compared by default
 		r.add("in", comparing, httpStep)
-		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate") // its body is not known
+		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate") // the first delivery stored no digest of its body
 
 		r.server = func(*http.Request) (int, string) {
 			r.refused(withBody("k", "12 EUR"), 409, "in_flight")

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// DefaultKafkaAttempts is how often a record is tried before it is a dead letter.
+// DefaultKafkaAttempts is the default number of attempts before a record becomes a dead letter.
 const DefaultKafkaAttempts = 5
 
 const (
@@ -26,49 +26,49 @@ const (
 	deadLetterSuffix = ".dead-letter"
 )
 
-// KafkaIngress is what a channel consumes of a Kafka cluster.
+// KafkaIngress configures the Kafka topics that a channel consumes.
 type KafkaIngress struct {
-	Brokers    []string // host:port
+	Brokers    []string // each is a host:port
 	TLS        *KafkaTLS
 	SASL       *KafkaSASL
 	Topics     []string
 	Group      string
-	Newest     bool   // a new group begins behind the last record, rather than with the first
-	HeaderOnly bool   // a record's own key is not that of its deduplication
-	Envelope   bool   // steps get all of a record, as JSON, rather than its value
+	Newest     bool   // a new group starts after the last record instead of at the first
+	HeaderOnly bool   // never use a record's own key for deduplication
+	Envelope   bool   // steps receive the whole record as JSON instead of its value
 	KeyAsGroup bool   // a record's own key is the group of its messages
-	DeadLetter string // topic that takes the records that fail, "": one for each topic
-	Attempts   int    // at a record, before it is one of them
+	DeadLetter string // the topic for failed records; "" for one per source topic
+	Attempts   int    // the number of attempts before a record becomes a dead letter
 
-	// FailOnNoResponse makes a request that a server leaves without a response one of those
-	// attempts. Otherwise the record waits.
+	// FailOnNoResponse counts a request that gets no response from its server as a failed
+	// attempt. Otherwise the record waits.
 	FailOnNoResponse bool
 }
 
-// KafkaTLS has brokers reached encrypted. All is PEM.
+// KafkaTLS configures TLS for connections to brokers. All values are in PEM format.
 type KafkaTLS struct {
-	CA               Secret // "": the authorities that the system trusts
-	Certificate, Key Secret // "": the node shows none
+	CA               Secret // "" for the system's CAs
+	Certificate, Key Secret // "" for no client certificate
 }
 
-// KafkaSASL says how a node signs in.
+// KafkaSASL configures how a node authenticates to brokers.
 type KafkaSASL struct {
 	Mechanism string
-	Username  string // for OAUTHBEARER the client's ID
+	Username  string // the client ID for OAUTHBEARER
 	Password  Secret
-	TokenURL  string      // of OAUTHBEARER: who gives tokens to clients
-	Scope     string      // what to ask there for
+	TokenURL  string      // the token endpoint for OAUTHBEARER
+	Scope     string      // the scope to request from the token endpoint
 	OAuth     *KafkaOAuth // nil if none of its settings is given
 }
 
 // KafkaOAuth holds further settings of OAUTHBEARER.
 type KafkaOAuth struct {
-	Audience   string            // to request from the token endpoint
-	CA         Secret            // of the token endpoint, in PEM; "" for the system's CAs
+	Audience   string            // the audience to request from the token endpoint
+	CA         Secret            // the token endpoint's CA in PEM format; "" for the system's CAs
 	Extensions map[string]string // SASL extensions, which are sent to the brokers with the token
 }
 
-// The mechanisms of SASL.
+// These are the supported SASL mechanisms.
 const (
 	SASLPlain       = "PLAIN"
 	SASLScramSHA256 = "SCRAM-SHA-256"
@@ -76,15 +76,15 @@ const (
 	SASLOAuthBearer = "OAUTHBEARER"
 )
 
-// Secret stands for a variable of each node's environment, as ${SPOOLRAFT_SECRET_KAFKA},
-// or for nothing.
+// Secret is a reference to an environment variable of each node, such as
+// ${SPOOLRAFT_SECRET_KAFKA}. It may be empty.
 type Secret string
 
-// Value is the variable's. The error names one that is missing.
+// Value returns the variable's value. The error names a missing variable.
 func (s Secret) Value() (string, error) { return expand(string(s), asIs) }
 
-// DeadLetterOf is the topic that takes the failed records of another, and never that
-// topic itself, in which they would fail for ever.
+// DeadLetterOf returns the dead-letter topic for a topic. It never returns the topic itself,
+// because its records would then fail in an endless loop.
 func (k *KafkaIngress) DeadLetterOf(topic string) string {
 	if k.DeadLetter != "" && k.DeadLetter != topic {
 		return k.DeadLetter
@@ -92,24 +92,24 @@ func (k *KafkaIngress) DeadLetterOf(topic string) string {
 	return topic[max(0, len(topic)+len(deadLetterSuffix)-maxTopicBytes):] + deadLetterSuffix
 }
 
-// KafkaStatus is how an ingress is, as its node sees it. The figures of topics are the
-// brokers' own, so that each node has the same.
+// KafkaStatus describes an ingress as its node sees it. The figures for whole topics come from
+// the brokers, so they are the same on every node.
 type KafkaStatus struct {
-	Lag      int64 // records of the node's own partitions that it has yet to commit; -1: not known
-	TopicLag int64 // the same of all partitions, whoever reads them
+	Lag      int64 // uncommitted records in this node's partitions; -1 if unknown
+	TopicLag int64 // uncommitted records in all partitions of the topics
 
-	UnreadPartitions  int // that no member of the group has, or whose lag this node cannot measure
-	WaitingPartitions int // of this node, whose next record cannot be located, fetched, delivered or dead-lettered yet
+	UnreadPartitions  int // partitions that no member of the group reads, or whose lag this node cannot measure
+	WaitingPartitions int // this node's partitions whose next record cannot be located, fetched, delivered or dead-lettered yet
 	MissingTopics     []string
-	ForbiddenTopics   []string // that the Kafka user has no permission for
+	ForbiddenTopics   []string // topics that the Kafka user may not access
 	BrokersAway       int
 
-	DeadLetters        uint64 // since the channel was loaded, as all that follow
-	DeadLetterFailures uint64 // attempts at one that Kafka did not take
+	DeadLetters        uint64 // this counter and the following ones start when the channel is loaded
+	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
-	LostUpdates        uint64 // records that were skipped for their own keys, with other bodies than the ones before
+	LostUpdates        uint64 // records skipped as duplicates of their record key although their value differed
 	DeletedRecords     uint64 // offsets that Kafka deleted before this node read them
-	LastError          string // "": none
+	LastError          string // "" if there has been none
 	LastErrorAt        time.Time
 }
 
@@ -180,7 +180,7 @@ func (p *parser) kafkaSASL(at string, raw []byte) *KafkaSASL {
 	return s
 }
 
-// The syntax of SASL extensions, from RFC 7628, section 3.1.
+// These patterns are the syntax of SASL extensions in RFC 7628, section 3.1.
 var (
 	extensionName  = regexp.MustCompile(`^[A-Za-z]+$`)
 	extensionValue = regexp.MustCompile(`^[ -~]+$`)
@@ -199,13 +199,14 @@ func (p *parser) extensions(at string, raw []byte) map[string]string {
 	return all
 }
 
-// isTokenURL refuses what every node would store, and name in its errors.
+// isTokenURL reports whether s is a web URL without credentials. Every node would store such
+// credentials and show them in errors.
 func isTokenURL(s string) bool {
 	u, err := url.Parse(s)
 	return err == nil && isWebURL(s) && u.User == nil && !slices.ContainsFunc(slices.Collect(maps.Keys(u.Query())), credential.MatchString)
 }
 
-// secret takes a reference alone: what is written out every node would store and show.
+// secret accepts only a reference, because every node would store and display a literal secret.
 func (p *parser) secret(to *Secret) func(at string, raw []byte) {
 	return func(at string, raw []byte) {
 		var text string
@@ -225,7 +226,7 @@ func (p *parser) flag(to *bool) func(at string, raw []byte) {
 	}
 }
 
-// texts reads an array of at least one text.
+// texts reads a non-empty array of strings.
 func (p *parser) texts(at string, raw []byte, most int, valid func(string) bool, what string) []string {
 	items := p.array(at, raw)
 	if len(items) < 1 || len(items) > most {

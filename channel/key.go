@@ -56,7 +56,8 @@ var (
 	unescaper    = strings.NewReplacer(`\\`, `\`, `\"`, `"`)
 )
 
-// keyValue returns the key as a header can carry it. A record's key can be any bytes.
+// keyValue returns the key as a valid header value. It escapes a record's key if necessary,
+// because that can contain any bytes.
 func (l *load) keyValue() string {
 	key := l.key
 	if !isFieldValue(key) || l.quoteKey && strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {

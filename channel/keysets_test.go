@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestAKeyIsOneEventInItsChannelOrQueueAlone: two that fill one queue may name different
-// events alike, and none of these is lost, whatever way it takes.
+// Two senders that feed one queue may use the same key for different events. Neither event may
+// be lost, whichever path it takes.
 func TestAKeyIsOneEventInItsChannelOrQueueAlone(t *testing.T) {
 	m := newMachine(t, newClock())
 	do := func(c fsm.Command) {

@@ -17,7 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
-// installing puts the packages of a requirements file into a directory, unless it exists.
+// installing is a script that installs the packages of a requirements file into a directory,
+// unless the directory exists.
 const installing = `[ -d "$2" ] && exit
 set -e
 "$1" -m venv "$3/venv"
@@ -75,8 +76,8 @@ func (l *library) run(action, body string, h http.Header) http.Header {
 	return h
 }
 
-// rig returns a channel of a form that has an old secret and the library's, and whose clock
-// is the real one.
+// rig returns a channel with the given signature form and the real clock. The channel has an
+// old secret and the library's secret.
 func (l *library) rig(form, key string) *rig {
 	l.Setenv("SPOOLRAFT_SECRET_OLD", "whsec_b2xk")
 	l.Setenv("SPOOLRAFT_SECRET_HOOK", l.secret)
@@ -86,8 +87,8 @@ func (l *library) rig(form, key string) *rig {
 	return r
 }
 
-// checkEvent delivers an event that the library signed, has the library verify what the
-// step's server receives, and then alters each signed part.
+// checkEvent delivers an event that the library signed, and lets the library verify the request
+// that the step's server receives. It then checks that altering any signed part fails.
 func (l *library) checkEvent(r *rig, body string) (signed http.Header) {
 	signed = l.run("sign", body, nil)
 	var forwarded http.Header

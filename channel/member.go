@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// member is where a JSON body has the key of its delivery, as $.data.object.id.
+// member is the path of a delivery's key in a JSON body, such as $.data.object.id.
 type member string
 
 const memberPrefix = "$."
@@ -19,7 +19,7 @@ func isMember(s string) bool {
 
 var integer = regexp.MustCompile(`^-?[0-9]+$`)
 
-// keyIn is a string, or an integer as it is written.
+// keyIn returns the key in a body. The key is a string, or the literal text of an integer.
 func (m member) keyIn(body []byte) (string, error) {
 	if !json.Valid(body) {
 		return "", m.bad("is missing because the body is not valid JSON")
@@ -33,7 +33,7 @@ func (m member) keyIn(body []byte) (string, error) {
 	case value == nil:
 		return "", m.bad("is missing")
 	case value[0] == '"':
-		_ = json.Unmarshal(value, &key) // it is valid
+		_ = json.Unmarshal(value, &key) // the body has been validated
 	case integer.Match(value):
 		key = string(value)
 	default:
@@ -52,8 +52,8 @@ func (m member) bad(what string) error {
 	}
 }
 
-// valueOf is that of an object's member, nil where there is none. Others are passed over one
-// by one, since a body can have any number.
+// valueOf returns the value of an object's member, or nil if it has none. It skips the other
+// members one at a time, because a body can have any number of them.
 func valueOf(object []byte, name string) (value []byte) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if first, _ := d.Token(); first != json.Delim('{') {
@@ -62,8 +62,8 @@ func valueOf(object []byte, name string) (value []byte) {
 	var passed json.RawMessage
 	for d.More() {
 		this, _ := d.Token()
-		_ = d.Decode(&passed) // all of it is valid
-		if this == name {     // of two, the last counts, as for whoever reads the body next
+		_ = d.Decode(&passed) // the body has been validated
+		if this == name {     // the last duplicate wins, as it does in most JSON parsers
 			value = bytes.Clone(passed)
 		}
 	}

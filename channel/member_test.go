@@ -11,7 +11,7 @@ import (
 
 func TestKeysInBodies(t *testing.T) {
 	for _, c := range []struct {
-		member, body, key string // "": it is refused
+		member, body, key string // key is "" if the delivery must be rejected
 	}{
 		{"$.id", `{"id": "evt_1"}`, "evt_1"},
 		{"$.id", `{"data": {"id": 1}, "ID": 2, "id": 12345678901234567890123}`, "12345678901234567890123"},
@@ -44,7 +44,7 @@ func TestKeysInBodies(t *testing.T) {
 				t.Errorf("the key of %s is %q", c.body, sent)
 			}
 			r.refused(d, 409, "duplicate")
-			r.clock.Advance(time.Hour) // and it is forgotten
+			r.clock.Advance(time.Hour) // let the key expire
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 // maxKeysInMemory is how many keys a process remembers for a channel.
 const maxKeysInMemory = 1_000_000
 
-// errNoRoom says that another key can't be remembered.
+// errNoCapacity means that the store cannot hold another key.
 var errNoRoom = fmt.Errorf("there is no room for another key (%w)", fsm.ErrNotApplied)
 
-// MemoryStore keeps claims in the process. It forgets them with it, so that it is for single
-// nodes only.
+// MemoryStore keeps claims in the process's memory. It loses them at exit and shares them with
+// no other node, so it suits only single-node clusters.
 type MemoryStore struct {
 	now func() time.Time
 
@@ -34,12 +34,12 @@ type memoryClaim struct {
 	settled    bool
 }
 
-// over reports whether nothing is known of the claim any more.
+// expired reports whether the store may forget the claim.
 func (c memoryClaim) over(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
-// decide says whether another claim may replace this live one.
+// decide returns the decision for another claim on the key of this live one.
 func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	switch {
 	case c.settled:
@@ -50,7 +50,7 @@ func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	return Decision{Verdict: Claimed}
 }
 
-// NewMemoryStore returns an empty store with that clock.
+// NewMemoryStore returns an empty store that uses the given clock.
 func NewMemoryStore(now func() time.Time) *MemoryStore {
 	return &MemoryStore{now: now, channels: map[string]map[memoryKey]memoryClaim{}}
 }
@@ -77,7 +77,7 @@ func (s *MemoryStore) Claim(_ context.Context, c Claim, t Terms) (Decision, erro
 	return Decision{Verdict: Claimed}, nil
 }
 
-// room makes room for a claim by forgetting what is over.
+// makeSpace drops expired claims if the map is full, and reports whether another claim fits.
 func room(claims map[memoryKey]memoryClaim, now time.Time) bool {
 	if len(claims) >= maxKeysInMemory {
 		for key, c := range claims {
@@ -117,7 +117,7 @@ func (s *MemoryStore) Release(_ context.Context, c Claim) error {
 	return nil
 }
 
-// Forget drops what is remembered of a channel that is gone.
+// Forget drops the keys of a deleted channel.
 func (s *MemoryStore) Forget(channel string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +169,7 @@ func (s *MemoryStore) drop(c Claim) {
 	delete(s.channels[c.Channel], memoryKey(c.Key))
 }
 
-// live returns a claim of which something is still known.
+// live returns the stored claim on a key, and reports whether it exists and has not expired.
 func (s *MemoryStore) live(c Claim, now time.Time) (memoryClaim, bool) {
 	was, ok := s.channels[c.Channel][memoryKey(c.Key)]
 	return was, ok && !was.over(now)

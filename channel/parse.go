@@ -11,23 +11,23 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ConfigError says what is wrong with a configuration, and where.
+// ConfigError describes an invalid field of a configuration.
 type ConfigError struct {
-	Path string // as $.steps[0].http.url
+	Path string // for example $.steps[0].http.url
 	What string
 }
 
 func (e *ConfigError) Error() string { return e.Path + ": " + e.What }
 
-// fields are an object's, each with what reads its value.
+// fields maps each field name of an object to the function that reads its value.
 type fields map[string]func(at string, raw []byte)
 
-// parser reads JSON field by field: unlike package json alone, it refuses what
-// is unknown, given twice or differs in case, and knows where it is. The first
-// failure stays in err.
+// parser reads JSON field by field and tracks the current path. Unlike encoding/json, it
+// rejects unknown fields, duplicate fields and names in the wrong case. It keeps the first
+// error in err.
 type parser struct {
 	err   error
-	needs fsm.Version // that introduced the newest field read so far
+	needs fsm.Version // the log version that introduced the newest field read so far
 }
 
 // since marks a field that a log version introduced. Older nodes reject the field even if
@@ -36,7 +36,7 @@ func (p *parser) since(v fsm.Version, read func(at string, raw []byte)) func(at 
 	return func(at string, raw []byte) { p.require(v); read(at, raw) }
 }
 
-// new marks a field that came with [fsm.ChannelSettings].
+// new marks a field that [fsm.ChannelSettings] introduced.
 func (p *parser) new(read func(at string, raw []byte)) func(at string, raw []byte) {
 	return p.since(fsm.ChannelSettings, read)
 }
@@ -64,7 +64,7 @@ func (p *parser) object(at string, raw []byte, known fields, required ...string)
 	}
 }
 
-// members gives each member of an object to read, and returns their names.
+// members calls read for each member of an object, and returns their names.
 func (p *parser) members(at string, raw []byte, read func(name, at string, raw []byte)) map[string]bool {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {

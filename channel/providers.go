@@ -15,12 +15,12 @@ import (
 // signatureForm describes the webhooks of a provider. All header names are canonical.
 type signatureForm struct {
 	since   fsm.Version
-	headers []string // can hold the signature; the first one that is present counts
-	covered []string // are signed along with the body
-	event   []string // describe the event
+	headers []string // headers that can hold the signature; the first one present is used
+	covered []string // headers that are signed along with the body
+	event   []string // headers that describe the event
 	// read parses the value of the signature header, followed by those of the covered ones.
 	read          func(values []string) (s signed, ok bool)
-	encodedSecret bool // the secret is whsec_ and base64
+	encodedSecret bool // the secret is whsec_ followed by base64
 	challenges    bool // the provider may verify the endpoint with challengeHeader
 	handshake     func(d *Delivery) (response []byte, ok bool)
 }
@@ -36,7 +36,7 @@ var signatureForms = map[string]signatureForm{
 		event: []string{
 			"X-Shopify-Topic", "X-Shopify-Sub-Topic", "X-Shopify-Name", "X-Shopify-Shop-Domain", "X-Shopify-Api-Version",
 			"X-Shopify-Webhook-Id", "X-Shopify-Event-Id", "X-Shopify-Triggered-At", "X-Shopify-Test",
-			// Deliveries of Shopify Events use these instead.
+			// Deliveries of Shopify Events use these headers instead.
 			"Shopify-Topic", "Shopify-Action", "Shopify-Handle", "Shopify-Resource-Id", "Shopify-Shop-Domain", "Shopify-Api-Version",
 			"Shopify-Webhook-Id", "Shopify-Event-Id", "Shopify-Triggered-At",
 		},

@@ -7,29 +7,30 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ErrReplaced says that a source goes on without this reading: mostly another node reads it.
+// ErrReplaced means that a reading has lost its source, usually because another node has taken
+// it over.
 var ErrReplaced = errors.New("another node has taken over the partition")
 
-// Reading is a source of records that this node reads, such as a partition of a topic. The
-// log entry that stores a record's message also holds how far the source was read, so that
-// each record counts once, whoever reads it and however often it comes. It is for one caller
-// at a time.
+// Reading is this node's read of a source of records, such as a Kafka partition. The log entry
+// that stores a record's message also stores the position in the source. Each record therefore
+// counts once, even if it is read again or by another node. A Reading is not safe for
+// concurrent use.
 type Reading struct {
 	ch         *Channel
 	source     fsm.Fingerprint
 	generation uint64
-	next       uint64 // the offset behind the last record that is done
+	next       uint64 // the offset after the last processed record
 }
 
-// ReadsOnce reports whether the channel can have a [Reading]: its only step is to enqueue, and
-// its keys, if it has any, are beside the queues.
+// ReadsOnce reports whether the channel can use a [Reading]. That requires a single enqueue
+// step, and either the replicated store or no deduplication.
 func (ch *Channel) ReadsOnce() bool {
 	_, beside := ch.store.(*ReplicatedStore)
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
 }
 
-// Read takes a source over. The error is an [fsm.BehindError] until the cluster knows of
-// sources, without any wait.
+// Read takes over a source. It returns an [fsm.BehindError] immediately if the cluster has not
+// adopted [fsm.Marks].
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
 	if ch.env.Rules() < fsm.Marks {
 		return nil, &fsm.BehindError{}
@@ -40,10 +41,11 @@ func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, 
 	return r, err
 }
 
-// Next is the offset from which on records are not done yet.
+// Next returns the offset of the first unprocessed record.
 func (r *Reading) Next() int64 { return int64(r.next) }
 
-// MoveTo has the source go on at another offset, be it before records that are done.
+// MoveTo sets the position in the source. The offset may lie before records that were already
+// processed.
 func (r *Reading) MoveTo(ctx context.Context, offset int64) error {
 	_, err := r.move(ctx, fsm.Command{Generation: r.generation, After: r.next, Offset: uint64(offset)})
 	if err == nil {
@@ -66,8 +68,9 @@ func (r *Reading) move(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return o.Result, nil
 }
 
-// Deliver is [Channel.Deliver] for records that come behind each other, in one go. It ends
-// with the first that is not done, and returns what became of each up to there.
+// Deliver is like [Channel.Deliver] for a batch of consecutive records. It stops at the first
+// record that is not processed, and returns the result of each record up to and including that
+// one.
 func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 	ctx, cancel := context.WithTimeout(ctx, r.ch.config.Timeout)
 	defer cancel()
@@ -81,7 +84,7 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 		err := r.outcome(&cs[n], o)
 		errs = append(errs, err)
 		if outcome, _ := OutcomeOf(err); outcome != Settled && outcome != SettledBefore {
-			for range cs[n+1:] { // they come again
+			for range cs[n+1:] { // these records will be delivered again
 				r.ch.limiter.giveBack()
 			}
 			return errs
@@ -94,7 +97,8 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 	return errs
 }
 
-// commands are those of the deliveries up to the first that a guard refuses.
+// commands returns a command for each delivery before the first one that a guard rejects, and
+// that rejection.
 func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Command, refused error) {
 	cs = make([]fsm.Command, 0, len(ds))
 	after, to := r.next, r.ch.config.Steps[0].Enqueue
@@ -130,7 +134,8 @@ func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Comman
 	return cs, nil
 }
 
-// outcome is the error of a delivery, as that of [Channel.Deliver], or [ErrReplaced].
+// outcome converts a command's outcome to the error that [Channel.Deliver] would return, or to
+// [ErrReplaced].
 func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 	keyed := c.WindowSeconds > 0
 	switch code := o.Result.Code; {
@@ -143,7 +148,8 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 		return ErrReplaced
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
-	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}): // or done before
+	// a keyed result without an ID means that the record was processed earlier
+	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:
 		decision, _ := decide(o.Result)

@@ -20,7 +20,7 @@ func (m *machine) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// reader is a channel that reads a source, into the queue "q".
+// reader is a channel that reads a source into the queue "q".
 type reader struct {
 	*testing.T
 	m       *machine
@@ -48,7 +48,8 @@ func newReader(t *testing.T, fields ...string) *reader {
 	return r
 }
 
-// records are some with these keys from an offset on, "" for none.
+// records returns consecutive records with the given keys, starting at offset. An empty key
+// means that the record has none.
 func records(offset int64, keys ...string) (all []*channel.Delivery) {
 	for n, key := range keys {
 		d := &channel.Delivery{Body: []byte("body"), Record: &channel.Record{Offset: offset + int64(n)}}
@@ -60,7 +61,7 @@ func records(offset int64, keys ...string) (all []*channel.Delivery) {
 	return all
 }
 
-// want expects the outcomes of a delivery, and how many messages there are then.
+// want delivers a batch, and checks its outcomes and the total number of messages afterwards.
 func (r *reader) want(ds []*channel.Delivery, messages uint64, outcomes ...channel.Outcome) {
 	r.Helper()
 	var got []channel.Outcome
@@ -89,18 +90,18 @@ func TestAReadingTellsRepeatsOfKeys(t *testing.T) {
 	if !slices.Equal(r.events, want) {
 		t.Errorf("events %v, want %v", r.events, want)
 	}
-	r.m.clock.Advance(time.Hour) // over the window
+	r.m.clock.Advance(time.Hour) // let the window pass
 	r.want(records(0, "a"), 3, channel.Settled)
 }
 
-// TestAReadingEndsWithTheFirstRecordThatIsNotDone, and goes on from there.
+// The test also checks that the reading continues from that record.
 func TestAReadingEndsWithTheFirstRecordThatIsNotDone(t *testing.T) {
 	t.Run("too large", func(t *testing.T) {
 		r := newReader(t, `"max_body_bytes": 4`)
 		ds := records(0, "", "", "")
 		ds[1].Body = []byte("larger")
 		r.want(ds, 1, channel.Settled, channel.FailedDelivery)
-		r.want(ds[2:], 2, channel.Settled) // once the other is a dead letter
+		r.want(ds[2:], 2, channel.Settled) // continue as if the large record had become a dead letter
 	})
 	t.Run("rate limit", func(t *testing.T) {
 		r := newReader(t, `"rate_limit": {"per_second": 1, "burst": 2}`)
@@ -155,7 +156,7 @@ func TestAnotherReadingReplacesTheOneBefore(t *testing.T) {
 	}
 }
 
-// TestWhichChannelsReadOnce: all that happens to a record has to be in one entry of the log.
+// A channel reads exactly once only if all effects of a record fit in one log entry.
 func TestWhichChannelsReadOnce(t *testing.T) {
 	m := newMachine(t, newClock())
 	beside, elsewhere := channel.NewReplicatedStore(m), channel.NewMemoryStore(m.clock.Now)

@@ -8,22 +8,22 @@ import (
 	"time"
 )
 
-// Refusal is why a delivery has no outcome. Its message is for people, and never
-// holds the key or an address. With a status below 500, 503 or 507 the workflow did
-// not run and never will for this delivery; with another it may have run in part.
+// Refusal describes why a delivery did not succeed. Its message is shown to the client, and
+// never contains the key or an address. If the status is 503, 507 or below 500, the workflow
+// did not run and never will for this delivery. With any other status, it may have run in part.
 type Refusal struct {
 	Status     int
 	Kind       string
 	Message    string
-	RetryAfter time.Duration // 0: none
-	Cause      error         // for whoever runs the channel, nil where the message says it all
+	RetryAfter time.Duration // 0 if the response has no Retry-After
+	Cause      error         // details for the operator; nil if the message is complete
 }
 
 func (r *Refusal) Error() string { return r.Kind + ": " + r.Message }
 
 func (r *Refusal) Unwrap() error { return r.Cause }
 
-// The kinds of refusals.
+// These are the kinds of refusals.
 const (
 	KindBadKey       = "invalid_dedup_key"
 	KindBadSignature = "invalid_signature"
@@ -42,9 +42,9 @@ const (
 	KindFinalStatus  = "final_status"
 )
 
-// StepError says that a step failed.
+// StepError reports that a step failed.
 type StepError struct {
-	Step int // from 0
+	Step int // the index of the step, from 0
 	Err  error
 }
 
@@ -52,36 +52,35 @@ func (e *StepError) Error() string { return fmt.Sprintf("step %d: %v", e.Step+1,
 
 func (e *StepError) Unwrap() error { return e.Err }
 
-// passingError is why a step failed that would have failed with any delivery, and
-// will not for ever.
+// temporaryError marks a step failure that is temporary and would affect any delivery.
 type passingError struct{ error }
 
 func (e passingError) Unwrap() error { return e.error }
 
 func passingf(format string, args ...any) error { return passingError{fmt.Errorf(format, args...)} }
 
-// passes reports whether what is behind an error is no fault of the delivery, in
-// whatever channel it was met.
+// isTemporary reports whether an error is temporary and not caused by the delivery. It also
+// examines errors from called channels.
 func passes(err error) bool {
 	var p passingError
 	var r *Refusal
-	return errors.As(err, &p) || errors.Is(err, context.Canceled) || // its node ends
+	return errors.As(err, &p) || errors.Is(err, context.Canceled) || // the node is shutting down
 		errors.As(err, &r) && (r.Status == 429 || r.Status == 503 || r.Kind == KindUnconfirmed || r.Kind == KindNotFound || passes(r.Cause))
 }
 
-// public is the error without what only whoever runs the channel should see.
+// public returns the error's text without the details that only an operator should see.
 func (e *StepError) public() string {
-	var transport *url.Error // names the server
+	var transport *url.Error // its text names the server
 	if errors.As(e.Err, &transport) {
 		return "the server did not respond"
 	}
 	return e.Err.Error()
 }
 
-// passing is for how long a refusal asks to wait where nobody knows how long.
+// defaultRetryAfter is the Retry-After of a refusal whose duration is unknown.
 const passing = time.Second
 
-// NotFound refuses a delivery to a channel that is not there.
+// NotFound returns the refusal for a channel that does not exist.
 func NotFound() *Refusal {
 	return &Refusal{
 		Status: 404, Kind: KindNotFound,
@@ -89,8 +88,8 @@ func NotFound() *Refusal {
 	}
 }
 
-// duplicate is 200 to senders of webhooks, who take anything else for a failure, and bring it
-// again until they give up on the channel.
+// duplicate returns the refusal for a settled key. Its status is 200 for webhooks, because
+// providers treat 409 as a failure and retry until they disable the endpoint.
 func (ch *Channel) duplicate() *Refusal {
 	status := 409
 	if ch.config.Signature != nil {
@@ -117,8 +116,8 @@ func rejectedBefore(status int) *Refusal {
 	}
 }
 
-// longestInFlight bounds for how long a repeat is asked to wait. Mostly the other
-// delivery ends long before its claim would lapse.
+// longestInFlight caps the Retry-After of an in-flight key. The other delivery usually ends
+// long before its claim would lapse.
 const longestInFlight = 2 * time.Second
 
 func inFlight(wait time.Duration) *Refusal {

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Proposer gets commands agreed on. The error is exactly one of
-// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], wrapped.
+// Proposer commits commands to the replicated log. Each error wraps exactly one of
+// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 type Proposer interface {
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 }
@@ -19,13 +19,13 @@ type Proposer interface {
 // ReplicatedStore keeps claims in the cluster's own state.
 type ReplicatedStore struct{ proposer Proposer }
 
-// NewReplicatedStore returns a store that proposes there.
+// NewReplicatedStore returns a store that sends its commands through p.
 func NewReplicatedStore(p Proposer) *ReplicatedStore { return &ReplicatedStore{p} }
 
 func command(op fsm.Op, c Claim, window time.Duration) *fsm.Command {
 	return &fsm.Command{
 		Op: op, Name: c.Channel, Key: c.Key, Owner: c.Owner, WindowSeconds: uint32(window / time.Second),
-		MaxKeys: math.MaxUint32, // what bounds them is the nodes' memory
+		MaxKeys: math.MaxUint32, // only the nodes' memory limits the number of keys
 	}
 }
 
@@ -40,7 +40,7 @@ func (s *ReplicatedStore) Claim(ctx context.Context, c Claim, t Terms) (Decision
 	return decide(r)
 }
 
-// decide turns the machine's answer to a claim into a decision.
+// decide converts the state machine's result for a claim to a decision.
 func decide(r fsm.Result) (Decision, error) {
 	switch r.Code {
 	case fsm.CodeOK:
@@ -70,7 +70,8 @@ func (s *ReplicatedStore) Release(ctx context.Context, c Claim) error {
 	return s.end(ctx, command(fsm.OpReleaseClaim, c, 0))
 }
 
-// end ends a claim. With its channel a claim is gone.
+// end applies a settlement or a release. The claim counts as lost if its channel has been
+// deleted.
 func (s *ReplicatedStore) end(ctx context.Context, cmd *fsm.Command) error {
 	r, err := s.proposer.Do(ctx, cmd)
 	switch {
@@ -99,7 +100,7 @@ func (s *ReplicatedStore) ClaimAndAppend(ctx context.Context, c Claim, t Terms, 
 	}
 }
 
-// Append returns what appends a message through p, for [Env].
+// Append returns a function for [Env.Append] that sends messages through p.
 func Append(p Proposer) func(ctx context.Context, m Message) error {
 	return func(ctx context.Context, m Message) error {
 		r, err := p.Do(ctx, &fsm.Command{
@@ -116,7 +117,7 @@ func Append(p Proposer) func(ctx context.Context, m Message) error {
 	}
 }
 
-// unsentMessage says what became of a message over which the cluster did not agree.
+// unsentMessage returns the step error for a message whose command was not confirmed.
 func unsentMessage(err error) error {
 	if errors.Is(err, fsm.ErrUnknown) {
 		return passingf("it is unknown whether the message was stored")
@@ -124,8 +125,8 @@ func unsentMessage(err error) error {
 	return passingf("the cluster cannot accept messages right now")
 }
 
-// refusedMessage says why a queue did not accept a message. The state of a queue or spool
-// is temporary, because it would reject any other message too.
+// refusedMessage returns the step error for a message that a queue rejected. An error about the
+// state of a queue or spool counts as temporary, because any other message would get it too.
 func refusedMessage(r *fsm.Result, m Message) error {
 	switch r.Code {
 	case fsm.CodeQueueNotFound, fsm.CodeSpoolNotFound:

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// clock is set by the test.
+// clock is a fake clock that the test advances.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -35,12 +35,13 @@ func (c *clock) Advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// machine proposes to a machine of its own, each command an entry.
+// machine is a Proposer that applies each command to a local state machine as its own log
+// entry.
 type machine struct {
 	mu    sync.Mutex
 	clock *clock
 	m     *fsm.Machine
-	err   error // in place of an answer
+	err   error // if set, Do returns this error instead of a result
 	ops   []fsm.Op
 }
 
@@ -91,24 +92,24 @@ func TestStores(t *testing.T) {
 	})
 }
 
-// countingStore counts what reaches a store, and fails where it is told to.
+// countingStore records the calls to a store, and can inject failures.
 type countingStore struct {
 	channel.Store
 	mu    sync.Mutex
 	calls []string
 	err   error
-	fails map[string]int // calls that fail yet, by their name
-	lost  int            // claims whose answers get lost yet
+	fails map[string]int // the number of remaining failures for each method
+	lost  int            // the number of claim responses that remain to be dropped
 }
 
-// fail has the next calls of a name get lost.
+// fail makes the next calls of a method return an error.
 func (s *countingStore) fail(call string, times int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fails = map[string]int{call: times}
 }
 
-// lose has the answers to the next claims get lost.
+// lose applies the next claims but drops their responses.
 func (s *countingStore) lose(claims int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +155,7 @@ func (s *countingStore) Release(ctx context.Context, c channel.Claim) error {
 	return errors.Join(s.count("release"), s.Store.Release(ctx, c))
 }
 
-// answer is what the steps' server does with a request.
+// stepServer is a fake server for http steps.
 type answer func(r *http.Request) (int, string)
 
 func (a answer) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -165,18 +166,18 @@ func (a answer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Header: http.Header{}, Request: r}, nil
 }
 
-// rig is a channel "in" over a memory store, whose steps' server the test is.
+// rig is a channel named "in" with a memory store. The test acts as the server of its steps.
 type rig struct {
 	*testing.T
 	clock    *clock
 	store    *countingStore
 	env      *channel.Env
 	channels map[string]*channel.Channel
-	rules    fsm.Version // that the cluster has adopted
-	runs     int         // requests to the server
+	rules    fsm.Version // the log version that the cluster has adopted
+	runs     int         // the number of requests to the server
 	server   answer
 	queued   []channel.Message
-	later    []func(context.Context) // what is left to do for deliveries that have their answers
+	later    []func(context.Context) // background work that the channel has scheduled
 }
 
 const (
@@ -217,7 +218,7 @@ func (r *rig) add(name string, fields ...string) {
 	r.channels[name] = channel.New(name, c, r.store, r.env)
 }
 
-// catchUp does what was left for later.
+// catchUp runs the scheduled background work.
 func (r *rig) catchUp() {
 	for _, run := range r.later {
 		run(r.Context())
@@ -225,7 +226,7 @@ func (r *rig) catchUp() {
 	r.later = nil
 }
 
-// keyed is a delivery with these values of its header.
+// keyed returns a delivery whose key header has the given values.
 func keyed(values ...string) *channel.Delivery {
 	return &channel.Delivery{Header: http.Header{"Idempotency-Key": values}, Body: []byte("body")}
 }

@@ -102,7 +102,8 @@ func TestRule2AClaimWhoseNodeDiedLapsesAfterTheTimeoutAndAMargin(t *testing.T) {
 	r := newRig(t, dedup, httpStep, `"timeout_ms": 20000`)
 	dead := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k"), Owner: fsm.Owner{99}}
 	r.server = func(*http.Request) (int, string) {
-		// What another node would see while this one runs, and after it died.
+		// Claim the key as another node would, first while this delivery runs and then after
+		// its claim has lapsed.
 		other := dead
 		other.Owner = fsm.Owner{98}
 		d, err := r.store.Store.Claim(t.Context(), other, channel.Terms{Window: time.Minute, Lapse: time.Second})
@@ -193,8 +194,7 @@ func TestRule2WhatWasProcessedUncheckedIsRememberedOnceTheStoreAnswers(t *testin
 	r.ok(keyed("failed"))
 }
 
-// TestRule2WhatWasProcessedUncheckedIsRememberedWhateverBecomesOfARepeat, and so is what
-// was processed after it.
+// The test also checks that the pending key does not block later unchecked successes.
 func TestRule2WhatWasProcessedUncheckedIsRememberedWhateverBecomesOfARepeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)
@@ -272,7 +272,7 @@ func TestRule4ALateReleaseOfAnOwnerThatLostItsClaimChangesNothing(t *testing.T) 
 	r.server = func(*http.Request) (int, string) {
 		r.server = func(*http.Request) (int, string) { return 200, "" }
 		r.clock.Advance(time.Hour)
-		r.ok(keyed("k")) // takes the key over and settles it
+		r.ok(keyed("k")) // a retry takes over the key and settles it
 		return 500, ""
 	}
 	r.refused(keyed("k"), 502, "step_failed")
@@ -289,7 +289,7 @@ func TestRule4TheWindowStartsAnewAtTheSettle(t *testing.T) {
 	r.ok(keyed("k"))
 }
 
-// replicated is a channel of one enqueue over a machine.
+// replicated returns a channel with a single enqueue step and the replicated store.
 func replicated(t *testing.T) (*channel.Channel, *machine) {
 	m := newMachine(t, newClock())
 	c, err := channel.Parse([]byte(`{` + dedup + `, "steps": [{"enqueue": {"queue": "q"}}]}`))

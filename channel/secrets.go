@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// SecretPrefix begins the name of every variable of the environment that a
-// configuration may refer to, so that whoever writes one can't read the others.
+// SecretPrefix is the prefix of the environment variables that a configuration may refer to. It
+// keeps the author of a configuration from reading other variables.
 const SecretPrefix = "SPOOLRAFT_SECRET_"
 
-// reference matches what stands for a secret.
+// reference matches a reference to a secret.
 var reference = regexp.MustCompile(`\$\{(` + SecretPrefix + `[A-Z0-9_]+)\}`)
 
-// expand puts the secrets into a text, as they have to be written there. The error names
-// the variable that is missing.
+// expand replaces each reference in a text with its secret, encoded by the given function. The
+// error names a missing variable.
 func expand(text string, written func(secret string) string) (string, error) {
 	if !strings.Contains(text, "${") {
 		return text, nil
@@ -42,18 +42,18 @@ func asIs(secret string) string { return secret }
 
 func inURL(secret string) string { return strings.ReplaceAll(url.QueryEscape(secret), "+", "%20") }
 
-// refers reports whether steps refer to secrets.
+// refersToSecrets reports whether any step refers to a secret.
 func (c *Config) refers() bool {
 	return slices.ContainsFunc(c.Steps, func(s Step) bool {
 		return s.HTTP != nil && (reference.MatchString(s.HTTP.URL) || slices.ContainsFunc(slices.Collect(maps.Values(s.HTTP.Headers)), reference.MatchString))
 	})
 }
 
-// credential matches names of headers and query parameters that have a secret.
+// credential matches the names of headers and query parameters that usually hold a secret.
 var credential = regexp.MustCompile(`(?i)^(proxy-)?authorization$|^cookie$|(api[-_]?key|token|secret|password)$`)
 
-// WrittenSecret finds a secret in the steps that is written out, so that every node would
-// store and show it. nil: there is none.
+// WrittenSecret returns an error if a step contains a literal secret, which every node would
+// store and display. Otherwise it returns nil.
 func (c *Config) WrittenSecret() *ConfigError {
 	const what = "must not be a literal secret: set an environment variable on every node and refer to it as ${" + SecretPrefix + "NAME}"
 	for i, s := range c.Steps {

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestStepsWithSecrets send them, and nobody is told what they are.
+// TestStepsWithSecrets checks that steps send secrets, and that errors never reveal them.
 func TestStepsWithSecrets(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_A", "a b/c")
 	r := newRig(t, `"steps": [{"http": {"url": "http://server/${SPOOLRAFT_SECRET_A}?k=${HOME}", "headers": {"Authorization": "Bearer ${SPOOLRAFT_SECRET_A}"}}}]`)
@@ -40,7 +40,7 @@ func TestWrittenSecrets(t *testing.T) {
 	} {
 		c, err := channel.Parse([]byte(`{"steps": [{"http": {` + step + `}}]}`))
 		if err != nil {
-			t.Errorf("%s: %v", step, err) // so that stored channels go on
+			t.Errorf("%s: %v", step, err) // Parse must accept literal secrets, so that stored channels keep working
 			continue
 		}
 		if wrong := c.WrittenSecret(); path == "" && wrong != nil || path != "" && (wrong == nil || wrong.Path != path) {

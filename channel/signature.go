@@ -15,7 +15,7 @@ import (
 const (
 	// signatureTolerance is how far the timestamp of a signature may be from the node's clock.
 	signatureTolerance = 5 * time.Minute
-	maxSecrets         = 8 // of a signature
+	maxSecrets         = 8 // per channel
 
 	challengeHeader = "Webhook-Challenge"
 )
@@ -158,7 +158,7 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 		}
 	}
 	s := ch.config.Signature
-	got, _ := s.read(d.Header, ch.env.Now()) // on failure it has no codes, and matches no secret
+	got, _ := s.read(d.Header, ch.env.Now()) // after an error, got has no codes and matches no secret
 	key, err := s.check(got, d.Body)
 	if err != nil {
 		if key, _ = s.key(s.Secrets[len(s.Secrets)-1]); key == nil {

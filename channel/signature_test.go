@@ -12,7 +12,7 @@ import (
 
 const signedByStripe = `"signature": {"form": "stripe", "secrets": ["${SPOOLRAFT_SECRET_NEXT}", "${SPOOLRAFT_SECRET_HOOK}"]}`
 
-// signedDelivery has its body read as late as one over HTTP.
+// signedDelivery returns a delivery whose body is read on demand, as it is over HTTP.
 func signedDelivery(header, value, body string) *channel.Delivery {
 	d := &channel.Delivery{Header: http.Header{}, Authenticate: func() error { return errors.New("it has no key") }}
 	d.Read = func(int) error { d.Body = []byte(body); return nil }
@@ -22,8 +22,8 @@ func signedDelivery(header, value, body string) *channel.Delivery {
 	return d
 }
 
-// TestSignaturesOfProviders has what GitHub's documentation gives as its example; the others
-// are openssl's.
+// TestSignaturesOfProviders uses the example from GitHub's documentation. The other signatures
+// were computed with openssl.
 func TestSignaturesOfProviders(t *testing.T) {
 	for _, c := range []struct{ form, secret, header, value, body string }{
 		{"github", "It's a Secret to Everybody", "X-Hub-Signature-256", "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17", "Hello, World!"},
@@ -71,7 +71,7 @@ func TestSignaturesThatAreRefused(t *testing.T) {
 		t.Errorf("%d runs, and the store saw %s", r.runs, r.store.log())
 	}
 
-	// A stranger's body comes slowly, and hinders nobody.
+	// An unauthenticated sender with a slow body must not block other deliveries.
 	slow := signedDelivery("Stripe-Signature", "t=1700000000,v1="+strings.Repeat("00", 32), body)
 	read := slow.Read
 	slow.Read = func(most int) error {

@@ -8,51 +8,52 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Claim names an owner's claim of a key in a channel's name.
+// Claim identifies an owner's claim on one of a channel's keys.
 type Claim struct {
 	Channel string
 	Key     fsm.Fingerprint
 	Owner   fsm.Owner
-	// SettledAs is the owner that a settle stores in place of Owner, unless it is zero.
+	// SettledAs replaces Owner in the store when the claim is settled, unless it is zero.
 	SettledAs fsm.Owner
 
-	recurs bool // its owner comes again, as a record does that failed
+	recurs bool // retries use the same owner, as they do for a Kafka record
 }
 
-// Terms say how long a claim counts.
+// Terms are the durations that apply to a claim.
 type Terms struct {
-	Window time.Duration // for which the key is remembered
-	Lapse  time.Duration // after which others may take a claim that was not settled
+	Window time.Duration // how long the key is remembered
+	Lapse  time.Duration // how long until another owner may take over an unsettled claim
 }
 
-// Verdict is what a store says of a claim.
+// Verdict is a store's response to a claim.
 type Verdict uint8
 
-// The verdicts.
+// These are the verdicts.
 const (
 	Claimed   Verdict = 1
 	Duplicate Verdict = 2 // the key is settled
-	InFlight  Verdict = 3 // another owner has it
+	InFlight  Verdict = 3 // another owner holds the key
 )
 
-// Decision is a verdict, and for InFlight how long until the other claim lapses.
+// Decision is a verdict with its details. For InFlight, RetryAfter is the time until the other
+// claim lapses.
 type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
-	Holder     fsm.Owner // of a Duplicate or InFlight key; zero if the store does not say
+	Holder     fsm.Owner // the owner of a Duplicate or InFlight key; zero if the store does not report it
 	Lapsed     bool      // a lookup found another owner's lapsed claim; not every store reports it
 }
 
-// ErrClaimLost says that a settle or release changed nothing, since the claim is
-// not its owner's, or not any more.
+// ErrClaimLost means that a settlement or release changed nothing, because the owner does not
+// hold the claim.
 var ErrClaimLost = errors.New("the claim no longer belongs to its owner")
 
-// errRemoved says that the channel is gone, of which its node has yet to hear.
+// errRemoved means that the channel has been deleted, although this node still runs it.
 var errRemoved = errors.New("the channel was deleted")
 
-// Store remembers claims. Every operation is atomic, and compares owners. An
-// error other than [ErrClaimLost] means that the store can't answer; the
-// operation may have happened nonetheless, unless it is [fsm.ErrNotApplied].
+// Store keeps claims. Every operation is atomic and compares owners. An error other than
+// [ErrClaimLost] means that the store is unavailable. The operation may still have taken
+// effect, unless the error is [fsm.ErrNotApplied].
 type Store interface {
 	Claim(ctx context.Context, c Claim, t Terms) (Decision, error)
 	// Settle keeps the key for a window from now.
@@ -61,8 +62,8 @@ type Store interface {
 	Release(ctx context.Context, c Claim) error
 }
 
-// ReadableStore is a store that can be checked without a change. A channel needs that of the
-// stores that it has left.
+// ReadableStore is a store that can look up a key without changing it. A channel needs this to
+// check its previous stores.
 type ReadableStore interface {
 	Store
 	// Lookup returns the decision that a claim would get.
@@ -83,16 +84,16 @@ type Evictions struct {
 	Warning  string // what an operator should change; "" for nothing
 }
 
-// Message is what an enqueue step appends.
+// Message is the message that an enqueue step appends.
 type Message struct {
 	EnqueueStep
 	Body     []byte
 	Envelope fsm.Envelope // the group and attributes
 }
 
-// AtomicStore is a store beside the queues: it claims, appends and settles at
-// once, or does nothing of it. The error is exactly one of [fsm.ErrNotApplied],
-// [fsm.ErrUnknown] and [fsm.ErrClosed], wrapped, or a [*StepError].
+// AtomicStore is a store that shares its state with the queues. It can claim a key, append a
+// message and settle the key in one atomic operation. The error is a [*StepError], or wraps
+// exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 type AtomicStore interface {
 	Store
 	ClaimAndAppend(ctx context.Context, c Claim, t Terms, m Message) (Decision, error)

@@ -14,10 +14,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// w3c is how a trace goes from one server to the next.
+// w3c propagates trace contexts in W3C headers.
 var w3c propagation.TraceContext
 
-// traceOf is ctx's trace as a message keeps it.
+// traceOf returns the trace context of ctx in the form that a message stores.
 func traceOf(ctx context.Context) fsm.TraceContext {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		return fsm.TraceContext{}
@@ -27,9 +27,8 @@ func traceOf(ctx context.Context) fsm.TraceContext {
 	return fsm.ParseTraceContext(carrier.Get("traceparent"))
 }
 
-// A delivery is traced where its caller's span is recorded, or as a record where the sampler says
-// so. Its steps have spans below: of a client where they call a server, of a producer where
-// they send a message.
+// An HTTP delivery is traced if its caller's span is sampled. For a record, the sampler
+// decides. Each http step has a client span, and each enqueue step has a producer span.
 
 // startRecord begins the span of a record's delivery.
 func (ch *Channel) startRecord(ctx context.Context, r *Record) (context.Context, trace.Span) {
@@ -43,7 +42,7 @@ func (ch *Channel) startRecord(ctx context.Context, r *Record) (context.Context,
 		))
 }
 
-// startSend begins the span of a step that enqueues, nil where nothing is traced.
+// startSend begins the span of an enqueue step. The span is nil if the delivery is not traced.
 func (ch *Channel) startSend(ctx context.Context, to *EnqueueStep) (context.Context, trace.Span) {
 	if !ch.traces(ctx) {
 		return ctx, nil
@@ -54,8 +53,8 @@ func (ch *Channel) startSend(ctx context.Context, to *EnqueueStep) (context.Cont
 	))
 }
 
-// startRequest begins the span of a step that calls a server, nil where nothing is traced. A URL
-// can hold a secret, so that the span names the server alone.
+// startRequest begins the span of an http step. The span is nil if the delivery is not traced.
+// It names only the server, because the URL can contain a secret.
 func (ch *Channel) startRequest(ctx context.Context, r *http.Request) (context.Context, trace.Span) {
 	if !ch.traces(ctx) {
 		return ctx, nil
@@ -73,7 +72,7 @@ func (ch *Channel) traces(ctx context.Context) bool {
 	return ch.env.Tracer != nil && trace.SpanContextFromContext(ctx).IsSampled()
 }
 
-// endSpan ends a span, if there is one. That a key is settled is no failure.
+// endSpan ends a span, which may be nil. A duplicate does not count as an error.
 func endSpan(span trace.Span, err error) {
 	if span == nil {
 		return

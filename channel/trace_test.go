@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestMessagesKeepTheTraceOfTheirDelivery in each of the ways in which a channel enqueues. Where the
-// node traces it, the message is of the step's span.
+// TestMessagesKeepTheTraceOfTheirDelivery covers each way in which a channel enqueues. If the
+// node traces the delivery, the message carries the step's span.
 func TestMessagesKeepTheTraceOfTheirDelivery(t *testing.T) {
 	const id, sender = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	for _, traced := range []bool{false, true} {

@@ -20,29 +20,29 @@ type RemoteStore interface {
 // ErrAccessDenied means that a store rejects the connector's credentials or one of its commands.
 var ErrAccessDenied = errors.New("access was denied")
 
-// OpenStore connects to the store at a connector's URL, which may hold a secret. It
-// fails unless the store has answered within ctx. The error is shown to people: it
-// says what is wrong, without the URL's secrets.
+// OpenStore connects to the store at a connector's URL, which may contain a secret. It fails
+// unless the store responds before ctx ends. The error is shown to operators, so it must not
+// contain the URL's secrets.
 type OpenStore func(ctx context.Context, url string) (RemoteStore, error)
 
-// Intake is a loaded channel as an ingress sees it. What an ingress brings passes
-// the channel's guards like a request does.
+// Intake is the interface of a loaded channel for an ingress. Records pass the same guards as
+// HTTP requests.
 type Intake struct {
 	Channel   string
 	Node      string
-	KeyHeader string // canonical; "": records have no key of their own
+	KeyHeader string // the canonical name of the key header; "" if no header holds a key
 	Logger    *slog.Logger
-	HTTP      *http.Client // calls only whom this node's channels may
+	HTTP      *http.Client // obeys this node's egress rules
 	// ForwardHeaders are the canonical names of the record headers to put in [Delivery.Header].
 	ForwardHeaders []string
-	// Concurrency is how many deliveries the channel takes at once, 0: any number.
+	// Concurrency is the channel's limit on concurrent deliveries, or 0 for no limit.
 	Concurrency int
-	// Deliver returns once the delivery has an outcome, see [OutcomeOf].
+	// Deliver returns once the delivery has an outcome. See [OutcomeOf].
 	Deliver func(ctx context.Context, d *Delivery) ([]byte, error)
-	// Read has this node, and no other, read a source of records from now on, each exactly
-	// once. Nil: the channel can't.
+	// Read makes this node the only reader of a source, and processes each of its records
+	// exactly once. It is nil if the channel does not support that.
 	Read func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
-	// DeliverAll is what Deliver is, for the records of a source that is read: [Reading.Deliver].
+	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
 	// Mark is like Read, but for any channel: the ingress moves the position itself. The default is Read.
@@ -56,56 +56,56 @@ type Intake struct {
 	HTTPWith func(config *tls.Config) *http.Client
 }
 
-// StartKafka begins to consume a topic for a channel, in the background. It fails
-// only over what waiting does not mend; a broker that is away is tried again.
+// StartKafka starts consuming a channel's topics in the background. It fails only for problems
+// that waiting cannot fix. The ingress retries unavailable brokers.
 type StartKafka func(config *KafkaIngress, in Intake) (Ingress, error)
 
-// Ingress brings deliveries to a channel of its own accord.
+// Ingress fetches deliveries for a channel from an external source.
 type Ingress interface {
 	Status() KafkaStatus
-	// Replay delivers the dead letters that are there, once each, until ctx is over or one
-	// has to wait. Those that fail again are dead letters again. It can be repeated at any time.
+	// Replay delivers each existing dead letter once, until ctx ends or a letter has to wait. A
+	// letter that fails again becomes a new dead letter. Replay can be repeated at any time.
 	Replay(ctx context.Context) Replayed
-	// Stop returns when no delivery is under way any more, and what had an outcome
-	// is committed. Once ctx is over it cuts deliveries off.
+	// Stop returns when all running deliveries have ended and their outcomes are committed. It
+	// cancels those deliveries when ctx ends.
 	Stop(ctx context.Context)
 }
 
-// Replayed is what became of dead letters.
+// Replayed is the result of a replay of dead letters.
 type Replayed struct {
 	Processed int
-	Repeats   int   // whose keys were processed since
-	Failed    int   // and are dead letters again
-	Remaining int64 // of those that were there at the beginning; -1: not known
-	Stopped   error // why there are any; nil: none are, or time ran out while it made progress
+	Repeats   int   // letters whose keys had been processed in the meantime
+	Failed    int   // letters that became dead letters again
+	Remaining int64 // letters from before the replay that are still left; -1 if unknown
+	Stopped   error // why letters are left; nil if none are, or if time ran out while the replay made progress
 }
 
-// Record is what a transport without HTTP headers says of a delivery.
+// Record describes a delivery that comes from a source of records instead of over HTTP.
 type Record struct {
-	Key    []byte    // nil: not checked
-	Owner  fsm.Owner // of its claim: the same record comes again as the same owner
-	Offset int64     // in its source
-	Topic  string    // that the source is of
-	Whole  []byte    // what steps get in place of the body, nil: the body
+	Key    []byte    // nil if the record is not deduplicated
+	Owner  fsm.Owner // the owner of the claim, which is the same for every attempt of a record
+	Offset int64     // the record's position in its source
+	Topic  string    // the topic that the source belongs to
+	Whole  []byte    // if not nil, steps receive this instead of the body
 	// Group names the ordered group of the record's messages; empty for none. Bytes that
 	// are not a valid group name are hashed.
 	Group []byte
 }
 
-// Outcome is what became of a delivery, for a transport that answers nobody.
+// Outcome is the result of a delivery, for a transport that has no client to respond to.
 type Outcome uint8
 
-// The outcomes.
+// These are the outcomes.
 const (
 	Settled        Outcome = 1 // the workflow succeeded
 	SettledBefore  Outcome = 2 // a repeat of a settled key; nothing ran
-	InFlightOther  Outcome = 3 // another delivery has the key and may fail yet: try again
-	RefusedForNow  Outcome = 4 // nothing of this is the delivery's fault: try again
-	FailedDelivery Outcome = 5 // the workflow failed, or can't take the delivery
+	InFlightOther  Outcome = 3 // another delivery holds the key and may still fail; retry
+	RefusedForNow  Outcome = 4 // a temporary problem that the delivery did not cause; retry
+	FailedDelivery Outcome = 5 // the workflow failed, or the channel rejects the delivery
 )
 
-// OutcomeOf reads the error of [Channel.Deliver], and how long to wait before trying
-// again, 0 where nobody knows.
+// OutcomeOf classifies the error of [Channel.Deliver]. It also returns how long to wait before
+// a retry, or 0 if that is unknown.
 func OutcomeOf(err error) (Outcome, time.Duration) {
 	var r *Refusal
 	switch {

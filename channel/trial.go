@@ -8,11 +8,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ErrKeysOfOthers says that a store may be right, but takes no keys that are no channel's.
+// ErrKeysOfOthers means that the store's user may access only the keys of certain channels. The
+// store may still work for those.
 var ErrKeysOfOthers = errors.New("the store's user may not access the keys of this channel")
 
-// Try has a store claim, settle and release keys that are no channel's, and returns
-// what is wrong with it: one that answers can be full nonetheless, or take no changes.
+// Try tests a store by claiming, settling and releasing keys that belong to no channel. A
+// connection test is not enough, because a store that responds can still be full or read-only.
 func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 	terms := Terms{Window: time.Minute, Lapse: time.Minute}
 	claim := func(c Claim, want Verdict) error {
@@ -33,7 +34,7 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {
-			return nil // each delivery shows
+			return nil // only a real delivery can test this store
 		} else if err != nil {
 			return err
 		}

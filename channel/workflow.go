@@ -35,8 +35,7 @@ var (
 	noResponseStatuses = []int{http.StatusRequestTimeout, http.StatusBadGateway, http.StatusGatewayTimeout}
 )
 
-// Answer is the status and headers that accompany the last body, as far as its step passes
-// them on.
+// Answer holds the status and headers that the client receives with the last body.
 type Answer struct {
 	Status int         // 2xx or a final status; 0 if it is not passed on
 	Header http.Header // nil for none
@@ -163,7 +162,7 @@ func (l *load) noResponse(err error) error {
 func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) error {
 	l.forwardTo(r)
 	w3c.Inject(ctx, propagation.HeaderCarrier(r.Header))
-	if l.contentType != "" && isFieldValue(l.contentType) { // that of a record can be any bytes
+	if l.contentType != "" && isFieldValue(l.contentType) { // a record's content type can contain any bytes
 		r.Header.Set(contentType, l.contentType)
 	}
 	if s.KeyHeader != "" && l.key != "" {
@@ -174,7 +173,7 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 		if err != nil {
 			return err
 		}
-		if strings.EqualFold(name, "Host") { // net/http takes it from elsewhere
+		if strings.EqualFold(name, "Host") { // net/http ignores Host in the header map
 			r.Host = value
 		}
 		r.Header.Set(name, value)
@@ -182,11 +181,11 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 	return nil
 }
 
-// readBody returns all of a response's body, or nothing.
+// readBody returns the whole body of a response, or an error and no body.
 func (l *load) readBody(r *http.Response) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, MaxBodyBytes+1))
 	switch {
-	case err != nil: // the error can name addresses
+	case err != nil: // the original error is omitted because it can contain addresses
 		return nil, l.noResponse(fmt.Errorf("the server responded with status %d, but the body of its response was cut off", r.StatusCode))
 	case len(body) > MaxBodyBytes:
 		return nil, fmt.Errorf("the server responded with status %d, but the body of its response is larger than %d bytes", r.StatusCode, MaxBodyBytes)
@@ -194,7 +193,7 @@ func (l *load) readBody(r *http.Response) ([]byte, error) {
 	return body, nil
 }
 
-// withURL makes an error name the URL without its secrets.
+// withURL replaces the URL in an error with the configured text, which contains no secrets.
 func withURL(err error, text string) error {
 	var e *url.Error
 	if errors.As(err, &e) {

@@ -77,7 +77,7 @@ func TestFailOnNoResponseBlamesARecordOnlyIfItReachedAServer(t *testing.T) {
 		return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
 	}
 	for name, c := range map[string]struct {
-		server http.HandlerFunc // nil: no connection is ever made
+		server http.HandlerFunc // nil if no connection is ever made
 		want   channel.Outcome
 	}{
 		"hangs":       {hang, channel.FailedDelivery},

@@ -14,16 +14,16 @@ import (
 
 const (
 	openTimeout = 5 * time.Second
-	lookEvery   = 10 * time.Second // at a store in use
+	lookEvery   = 10 * time.Second // the interval between tests of a connected store
 	firstRetry  = time.Second
 	lastRetry   = 30 * time.Second
 )
 
-// connection is a store in use.
+// connection is an open key store.
 type connection struct {
 	store channel.Store
-	close func() error          // nil: it is never closed
-	wrong atomic.Pointer[error] // what was, when it was tried last; nil: nothing
+	close func() error          // nil for a store that is never closed
+	wrong atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
 
 	evictions atomic.Pointer[evictions] // nil if the store has not reported any
 
@@ -46,10 +46,9 @@ func (c *connection) end() {
 	}
 }
 
-// link is a connector of a backend beyond this cluster: the connection, or the
-// attempts at one.
+// link manages the connection to an external store, including the attempts to establish it.
 type link struct {
-	version uint64 // of the connector's document
+	version uint64 // the version of the connector's document
 	cancel  context.CancelFunc
 	h       *Host
 	probe   func(context.Context, channel.Store) error // tests the store
@@ -58,8 +57,8 @@ type link struct {
 	connector atomic.Value
 
 	mu   sync.Mutex
-	conn *connection // nil: none yet
-	err  error       // of the last attempt
+	conn *connection // nil until the link is connected
+	err  error       // the error of the latest attempt to connect
 }
 
 func (l *link) state() (*connection, error) {
@@ -79,8 +78,7 @@ func (l *link) failure() error {
 	return err
 }
 
-// end gives the link up. What it is connected to is closed when no delivery uses
-// it any more.
+// end stops the link. Its connection is closed after the last delivery that uses it.
 func (l *link) end() {
 	l.cancel()
 	if c, _ := l.state(); c != nil {
@@ -88,15 +86,15 @@ func (l *link) end() {
 	}
 }
 
-// connect keeps a link for each connector that needs one, and returns those that
-// are not to be used any more.
+// connect maintains a link for each connector that needs one. It returns the links that are now
+// obsolete.
 func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 	h.connectors = make(map[string]*channel.Connector, len(documents))
 	kept := make(map[string]*link)
 	for _, d := range documents {
 		c, err := channel.ParseConnector([]byte(d.Document))
 		if err != nil {
-			h.connectors[d.Name] = nil // there, and of no use
+			h.connectors[d.Name] = nil // the connector exists but is invalid
 			continue
 		}
 		h.connectors[d.Name] = c
@@ -129,7 +127,7 @@ func (h *Host) startLink(c *channel.Connector, open channel.OpenStore, probe fun
 
 func probeWrites(ctx context.Context, s channel.Store) error { return channel.Try(ctx, s, newOwner) }
 
-// dial tries until it is connected.
+// dial retries until it is connected, and then monitors the connection until ctx ends.
 func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.OpenStore) {
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
 		store, err := guarded(l.h, func() (channel.RemoteStore, error) { return l.openStore(ctx, c, open) })
@@ -144,7 +142,7 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 		if wait == firstRetry {
 			close(l.tried)
 		}
-		if err == nil && ctx.Err() != nil { // given up meanwhile
+		if err == nil && ctx.Err() != nil { // the link was stopped during the attempt
 			l.conn.end()
 			return
 		}
@@ -163,7 +161,7 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 
 var errNoSecret = errors.New("the URL is incomplete")
 
-// unfitError is of a store that answers and does not keep keys.
+// unfitError marks the error of a store that responds but cannot keep keys.
 type unfitError struct{ error }
 
 func (e unfitError) Unwrap() error { return e.error }
@@ -186,8 +184,8 @@ func (l *link) openStore(ctx context.Context, c *channel.Connector, open channel
 	return store, nil
 }
 
-// lookAfter tries a store while it is in use. It can stop to keep keys and still answer,
-// and a channel may have no delivery for hours that would tell.
+// monitor tests a connected store periodically. A store can stop keeping keys while it still
+// responds, and a channel may have no delivery for hours that would reveal this.
 func (l *link) lookAfter(ctx context.Context, c *connection) {
 	for {
 		select {
@@ -203,12 +201,12 @@ func (l *link) lookAfter(ctx context.Context, c *connection) {
 	}
 }
 
-// trouble is why a channel can't use its connector: what everybody may know, and
-// what only whoever runs it should.
+// problem describes why a channel cannot use its connector. The reason is public, and the
+// detail is only for operators.
 type trouble struct{ reason, detail string }
 
-// storeOf finds the store of a channel's keys. Neither a connection nor a trouble:
-// the first attempt at one is under way.
+// storeOf returns the connection to a channel's key store. If it returns neither a connection
+// nor a problem, the first attempt to connect is still running.
 func (h *Host) storeOf(d *channel.Deduplication) (*connection, trouble) {
 	alone := h.config.Node.Alone()
 	name := d.Connector
@@ -249,7 +247,7 @@ func (h *Host) storeOf(d *channel.Deduplication) (*connection, trouble) {
 	}
 }
 
-// reachable is the error of an attempt, for people.
+// describe returns a readable description of a store's error.
 func reachable(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Sprintf("no response within %v", openTimeout)

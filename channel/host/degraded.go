@@ -6,17 +6,17 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// failureLasts is for how long a store counts as failing that failed a delivery, if
-// none tells otherwise.
+// failureLasts is how long a store counts as failing after an error, unless a claim succeeds
+// sooner.
 const failureLasts = time.Minute
 
-// failure is why a store did not take a claim.
+// failure is the latest error of a channel's store.
 type failure struct {
 	err error
 	at  time.Time
 }
 
-// observe is told what happens to the claims of this node's deliveries.
+// observe counts an event of a claim, and tracks whether the channel's store is failing.
 func (h *Host) observe(name string, e channel.Event, err error) {
 	h.metrics.observe(name, e)
 	x := h.table.Load().channels[name]
@@ -29,8 +29,8 @@ func (h *Host) observe(name string, e channel.Event, err error) {
 	}
 }
 
-// degraded says why a channel that accepts deliveries cannot deduplicate them as
-// configured. The reason is "" if it can.
+// degraded returns the reason why a loaded channel cannot deduplicate deliveries as configured,
+// or "" if it can.
 func (x *hosted) degraded() (reason, detail string) {
 	if x.channel == nil || x.conn == nil {
 		return "", ""
@@ -57,7 +57,7 @@ func (x *hosted) degraded() (reason, detail string) {
 	return "", ""
 }
 
-// tellDegraded logs each change in which channels are degraded or have a warning.
+// logDegraded logs whenever a channel becomes degraded, recovers or gets a warning.
 func (h *Host) tellDegraded() {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()

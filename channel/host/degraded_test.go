@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAStoreThatStopsToKeepKeysIsTold, also where no delivery would notice.
+// The failure must be reported even if the channel has no deliveries.
 func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -49,7 +49,8 @@ func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
 	})
 }
 
-// told waits for the store to be tried, and wants these reasons of both channels.
+// expectReasons waits for the next test of the store, and checks the reasons that both channels
+// report.
 func (r *rig) told(log *bytes.Buffer, allow, deny string) {
 	r.Helper()
 	time.Sleep(30 * time.Second)
@@ -65,7 +66,7 @@ func (r *rig) told(log *bytes.Buffer, allow, deny string) {
 	}
 }
 
-// TestTopicsThatCannotBeConsumedAreTriedInTheirTime, however often channels are loaded.
+// Reloading other channels must not cause extra attempts.
 func TestTopicsThatCannotBeConsumedAreTriedInTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, false)
@@ -91,7 +92,8 @@ func TestTopicsThatCannotBeConsumedAreTriedInTheirTime(t *testing.T) {
 	})
 }
 
-// TestADeliveryOutlivesTheKeysOfItsChannel, also where their store fails it after that.
+// A running delivery must finish if its channel stops deduplicating, even if the old store then
+// fails.
 func TestADeliveryOutlivesTheKeysOfItsChannel(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, false)
@@ -107,10 +109,10 @@ func TestADeliveryOutlivesTheKeysOfItsChannel(t *testing.T) {
 	if _, err := r.host.Deliver(t.Context(), "in", d); err != nil {
 		t.Error(err)
 	}
-	r.remote.full.Store(false) // for what is left to tell it
+	r.remote.full.Store(false) // let the pending settlement succeed
 }
 
-// TestWhyAStepFailsIsInTheLog, for who runs the channel, and once for many deliveries.
+// The operator gets one log line, however many deliveries fail.
 func TestWhyAStepFailsIsInTheLog(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }))
 	defer server.Close()

@@ -9,16 +9,17 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// findTimeout bounds the wait for a channel that this node is about to have.
+// findTimeout bounds the wait for a channel that this node is about to load.
 const findTimeout = 5 * time.Second
 
-// Deliver has a channel process a delivery, and returns the last body. The error is
-// a [*channel.Refusal], or what one of the delivery's functions returned.
+// Deliver passes a delivery to a channel and returns the last body. The error is a
+// [*channel.Refusal], or the error of one of the delivery's check functions.
 func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error) {
 	for {
 		x := h.table.Load().channels[name]
 		if x == nil || x.channel == nil {
-			// Only who may deliver learns what is there, or costs the cluster a read.
+			// Authenticate first, so that an unauthorized client cannot learn which channels
+			// exist or cause a read at the leader.
 			if signed := x != nil && x.config != nil && x.config.Signature != nil; d.Authenticate != nil && !signed {
 				err := d.Authenticate()
 				if err != nil && channel.HasSignature(d.Header) {
@@ -40,11 +41,12 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.tellStep(x, err)
 			return body, err
-		} // else it was replaced just now
+		} // otherwise the connection has just been replaced, so look the channel up again
 	}
 }
 
-// through is Deliver for an ingress, which belongs to one loading of its channel.
+// deliverRecord is like Deliver for an ingress, which is bound to one loaded instance of its
+// channel.
 func (h *Host) through(ctx context.Context, conn *connection, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
 	if conn != nil {
 		if !conn.enter() {
@@ -55,10 +57,10 @@ func (h *Host) through(ctx context.Context, conn *connection, ch *channel.Channe
 	return guarded(h, func() ([]byte, error) { return h.deliver(ctx, ch, d) })
 }
 
-// throughAll is through for the records of a source.
+// deliverRecords is like deliverRecord for a batch of records.
 func (h *Host) throughAll(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
 	errs, err := guarded(h, func() ([]error, error) { return r.Deliver(ctx, ds), nil })
-	if err != nil { // the first counts as failed, and is tried by itself
+	if err != nil { // after a panic, the first record counts as failed and is retried alone
 		return []error{err}
 	}
 	return errs
@@ -75,10 +77,11 @@ func (h *Host) deliver(ctx context.Context, ch *channel.Channel, d *channel.Deli
 	return ch.Deliver(ctx, d)
 }
 
-// stepPause is between lines about the failing steps of a channel.
+// stepLogInterval is the minimum time between log lines about a channel's failing steps.
 const stepPause = time.Minute
 
-// tellStep logs why a step failed. Who delivers is not told all of it: it names servers.
+// logStepFailure logs why a step failed. The client does not get the full error, because it
+// names servers.
 func (h *Host) tellStep(x *hosted, err error) {
 	var step *channel.StepError
 	last, now := x.stepTold.Load(), time.Now().UnixNano()
@@ -87,8 +90,8 @@ func (h *Host) tellStep(x *hosted, err error) {
 	}
 }
 
-// find waits for a channel that is being loaded, or that another node has and this
-// one is about to hear of.
+// find waits for a channel that is being loaded, or that exists at the leader but has not
+// reached this node yet.
 func (h *Host) find(ctx context.Context, name string) (*hosted, error) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -119,7 +122,7 @@ func (h *Host) find(ctx context.Context, name string) (*hosted, error) {
 	}
 }
 
-// called finds the channel of a channel_call.
+// called returns the target of a channel_call, if it is loaded.
 func (h *Host) called(name string) (*channel.Channel, bool) {
 	x := h.table.Load().channels[name]
 	if x == nil || x.channel == nil {

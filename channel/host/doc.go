@@ -1,12 +1,10 @@
-// Package host runs the configured channels on a node. It follows the replicated
-// documents, keeps the connections to their stores and the ingresses that bring
-// deliveries by themselves.
+// Package host runs the configured channels on a node. It follows the replicated documents, and
+// manages each channel's key stores and Kafka ingress.
 //
 // These invariants hold:
 //
-//   - A channel that can't keep its promises is quarantined, with its reason, and
-//     hinders no other. It loads by itself when the cause is gone.
-//   - What did not change stays as it is: a change of one channel interrupts no
-//     delivery, and no ingress, of another.
-//   - A store is closed after the last delivery that uses it.
+//   - A channel that cannot keep its guarantees is quarantined with a reason, and affects no
+//     other channel. It loads automatically once the cause is gone.
+//   - A change to one channel interrupts no delivery or ingress of another.
+//   - A store is closed only after the last delivery that uses it.
 package host

@@ -19,19 +19,20 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// MarkHeader is on what http steps send to servers that nobody has named. By it a cluster
-// tells its own channels' calls, whatever stands between.
+// MarkHeader is added to the requests of http steps, unless the server is in the allowlist. It
+// lets a cluster recognize requests from its own channels, even behind a proxy.
 const MarkHeader = "Spoolraft-Channel"
 
-// Egress are the servers that the http steps of channels may call. Where none is named
-// these are all, but for link-local addresses and the cluster itself.
+// Egress is the allowlist of servers that http steps may call. An empty list allows every
+// server except link-local addresses and the cluster itself.
 type Egress struct {
 	text     string
-	hosts    []string // as host or host:port
+	hosts    []string // each is a host or host:port
 	networks []netip.Prefix
 }
 
-// Set implements pflag.Value: it reads a list of host, host:port and network.
+// Set implements pflag.Value. It parses a comma-separated list of hosts, host:port pairs and
+// networks.
 func (e *Egress) Set(list string) error {
 	*e = Egress{text: list}
 	for item := range strings.SplitSeq(list, ",") {
@@ -53,7 +54,8 @@ func (e *Egress) String() string { return e.text }
 // Type implements pflag.Value.
 func (e *Egress) Type() string { return "servers" }
 
-// names reports whether the list has an address as a step has it, with its port.
+// lists reports whether the allowlist contains a step's host:port address, before any name is
+// resolved.
 func (e *Egress) names(address string) bool {
 	address = strings.ToLower(address)
 	host, _, _ := net.SplitHostPort(address)
@@ -65,13 +67,14 @@ func (e *Egress) has(ip netip.Addr) bool {
 	return slices.ContainsFunc(e.networks, func(n netip.Prefix) bool { return n.Contains(ip.Unmap()) })
 }
 
-// errNotNamed and errLinkLocal say why a server is not called.
+// These errors explain why a step may not call a server.
 var (
 	errNotNamed  = errors.New("the server is not listed in this node's --channel-allow")
 	errLinkLocal = errors.New("the server has a link-local address that is not listed in this node's --channel-allow")
 )
 
-// check says why an address may not be called that the list does not name.
+// check returns an error if steps may not connect to an IP address. It applies to servers that
+// are not listed by name.
 func (e *Egress) check(ip netip.Addr) error {
 	switch {
 	case e.has(ip):
@@ -88,10 +91,11 @@ func (e *Egress) check(ip netip.Addr) error {
 type stepTransport struct {
 	*http.Transport
 	config *Config
-	warned sync.Map // link-local addresses that were called all the same
+	warned sync.Map // the link-local addresses for which a warning has been logged
 }
 
-// stepClient follows no redirects: what another page answers is no success.
+// stepClient returns the HTTP client for steps. It follows no redirects, because another URL's
+// response does not show that the step succeeded.
 func stepClient(config *Config) *http.Client {
 	t := &stepTransport{Transport: http.DefaultTransport.(*http.Transport).Clone(), config: config}
 	t.MaxIdleConnsPerHost = 64
@@ -109,13 +113,14 @@ func (t *stepTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.Transport.RoundTrip(r)
 }
 
-// markOf tells a cluster, and not its id, by which a peer is let in where nothing is encrypted.
+// markOf returns the value of [MarkHeader] for a cluster. It hashes the ID, because the ID
+// admits a peer to a cluster without encryption.
 func markOf(clusterID string) string {
 	sum := sha256.Sum256([]byte("channels of " + clusterID))
 	return hex.EncodeToString(sum[:8])
 }
 
-// dial looks at the address that a name has when it is called.
+// dial checks the IP address that a name resolves to at the time of the connection.
 func (t *stepTransport) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second}
 	if !t.config.Egress.names(address) {
@@ -138,10 +143,12 @@ func (t *stepTransport) check(address string) error {
 	return err
 }
 
-// lenient reports whether channels may do what is refused since the first release.
+// lenient reports whether violations of the rules added after the first release only cause a
+// warning.
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
-// Check refuses a configuration that is about to be stored and should not be.
+// Check rejects a configuration that contains a literal secret. It is called before the
+// configuration is stored.
 func (h *Host) Check(name string, config *channel.Config) error {
 	err := config.WrittenSecret()
 	if err == nil {
@@ -154,8 +161,8 @@ func (h *Host) Check(name string, config *channel.Config) error {
 	return nil
 }
 
-// OwnCall reports whether a call with this mark comes from a channel of this cluster, and
-// may not be carried out.
+// OwnCall reports whether a request with this [MarkHeader] value comes from one of this
+// cluster's channels and must be rejected.
 func (h *Host) OwnCall(mark string) bool {
 	if mark != markOf(h.config.Node.ClusterID()) {
 		return false

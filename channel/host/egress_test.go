@@ -51,7 +51,7 @@ func TestEgress(t *testing.T) {
 	}
 }
 
-// clusterNode is as much of a node as calls ask for.
+// clusterNode implements only the methods of Node that http steps use.
 type clusterNode struct {
 	Node
 	id       string
@@ -61,7 +61,7 @@ type clusterNode struct {
 func (n clusterNode) ClusterID() string { return n.id }
 func (n clusterNode) Upgraded() bool    { return n.upgraded }
 
-// TestStepsCall a server that is named or not, and show it where they come from.
+// TestStepsCall checks which servers a step may call, and when its request has the mark header.
 func TestStepsCall(t *testing.T) {
 	var mark string
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { mark = r.Header.Get(MarkHeader) }))

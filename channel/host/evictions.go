@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// evictions is what a store last reported about dropping keys early.
+// evictions is a store's latest report about keys that it dropped early.
 type evictions struct {
 	channel.Evictions
 	noticed time.Time // when the total was last seen to grow; zero if never
@@ -37,7 +37,7 @@ func (c *connection) checkEvictions(ctx context.Context) {
 	c.evictions.Store(now)
 }
 
-// warning describes a risk to the channel's keys, or is "".
+// warning returns a description of a risk to the channel's keys, or "".
 func (x *hosted) warning() string {
 	if e := x.evictions(); e != nil {
 		return e.Warning

@@ -20,7 +20,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// evictingStore reports what the test says.
+// evictingStore returns the eviction report that the test sets.
 type evictingStore struct {
 	channel.RemoteStore
 	report *atomic.Pointer[channel.Evictions]

@@ -27,8 +27,8 @@ import (
 // relay is a stable address in front of a server, like that of a managed Redis.
 type relay struct {
 	net.Listener
-	target  atomic.Value // of new connections
-	stalled atomic.Bool  // what the server sends is dropped
+	target  atomic.Value // the address that new connections go to
+	stalled atomic.Bool  // if set, data from the server is dropped
 }
 
 func newRelay(t *testing.T, target string) *relay {
@@ -69,11 +69,11 @@ func (r *relay) serve(client net.Conn) {
 	}
 }
 
-// traffic delivers new keys from several clients, and records what became of each.
+// traffic delivers new keys from several clients, and records the result of each.
 type traffic struct {
 	mu    sync.Mutex
 	keys  []string          // in the order in which their deliveries began
-	kinds map[string]string // of the response; "" for success
+	kinds map[string]string // the error kind of each response; "" for success
 	runs  map[string]int
 }
 

@@ -22,7 +22,8 @@ func (g *gate) enter() bool {
 
 func (g *gate) exit() { g.users.RUnlock() }
 
-// busy reports whether a delivery is inside. It may turn one away, so call it only before shut.
+// busy reports whether a delivery is running. It can make a concurrent enter fail, so call it
+// only just before shut.
 func (g *gate) busy() bool {
 	if !g.users.TryLock() {
 		return true

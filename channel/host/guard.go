@@ -5,10 +5,10 @@ import (
 	"runtime/debug"
 )
 
-// guarded makes an error of a panic. Every node has the documents that users
-// write, and has them again after a restart: where a library panics on one, that
-// must not end them all. With an error comes nothing, not even an interface that
-// holds a nil pointer.
+// guarded converts a panic in run to an error. Every node loads the same configurations, also
+// after a restart, so a library that panics on one of them would otherwise crash the whole
+// cluster. With an error, the result is always the zero value and never an interface that holds
+// a nil pointer.
 func guarded[T any](h *Host, run func() (T, error)) (result T, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -16,40 +16,40 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// laterTimeout bounds what a node that ends still tries to tell stores.
+// laterTimeout bounds how long a stopping node retries pending settlements and releases.
 const laterTimeout = 2 * time.Second
 
-// Node is what channels need of a member of the cluster.
+// Node is the part of a cluster member that channels need.
 type Node interface {
 	channel.Proposer
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Rules() fsm.Version // that the cluster has adopted
+	Rules() fsm.Version // returns the log version that the cluster has adopted
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	// Documents are this node's own, with a channel that is closed once they, or
-	// the members, have changed.
+	// Documents returns this node's copy of the documents. The Go channel is closed when the
+	// documents or the members change.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 	// Alone reports whether the cluster has no other member.
 	Alone() bool
 	ClusterID() string
-	// Upgraded reports whether the cluster was founded by the first release, and goes on
-	// with what is refused since.
+	// Upgraded reports whether the first release bootstrapped the cluster. Such a cluster still
+	// allows some configurations that newer ones reject.
 	Upgraded() bool
 }
 
-// Config is what a [Host] is made of.
+// Config configures a [Host].
 type Config struct {
 	Node   Node
-	Stores map[string]channel.OpenStore // by backend, beside raft and memory
+	Stores map[string]channel.OpenStore // opens the stores of each backend other than raft and memory
 	Kafka  channel.StartKafka
-	Name   string // of the node, for the brokers of Kafka
-	// InMemory has a node that is alone remember keys in its process where a channel
-	// names no connector.
+	Name   string // the node's name, which Kafka brokers see
+	// InMemory makes memory the default key store while the node is the cluster's only member.
 	InMemory bool
 	Egress   Egress
-	// Open has steps call everybody, with secrets that are written out: for trying out.
+	// Open allows literal secrets in steps, and calls to link-local addresses and to the
+	// cluster itself. It is meant for development.
 	Open   bool
 	Logger *slog.Logger
-	Tracer trace.Tracer // nil: no delivery is traced
+	Tracer trace.Tracer // nil disables tracing
 }
 
 // Host runs the channels of a node. It is safe for concurrent use.
@@ -62,28 +62,29 @@ type Host struct {
 	inMemory   *connection
 
 	table atomic.Pointer[table]
-	// By name, the loop's own. A connector that can't be read is nil.
+	// Only the loading goroutine uses these maps. An invalid connector is stored as nil.
 	connectors    map[string]*channel.Connector
 	links         map[string]*link
-	previousLinks map[location]*link // to the stores that channels have left
+	previousLinks map[location]*link // links to the stores that channels no longer write to
 
 	running gate // admits deliveries until [Host.Drain]
 
-	ownCall sync.Once // to warn of
+	ownCall sync.Once // limits the warning about calls to this cluster to one
 
-	wake   chan struct{} // a link has news
+	wake   chan struct{} // signals that the state of a link has changed
 	stop   chan struct{}
 	loop   sync.WaitGroup
-	ending sync.WaitGroup  // ingresses and connections on their way out
-	ctx    context.Context // of every delivery
+	ending sync.WaitGroup  // tracks ingresses and connections until they have stopped
+	ctx    context.Context // canceling it cancels every delivery
 	cancel context.CancelFunc
 
-	later     sync.WaitGroup // what is left to do for deliveries that have their answers
+	later     sync.WaitGroup // tracks background work that remains after responses
 	laterCtx  context.Context
 	stopLater context.CancelFunc
 }
 
-// table is the channels as they are until it is replaced.
+// table is an immutable set of channels. Its replaced channel is closed when a newer table
+// takes over.
 type table struct {
 	channels map[string]*hosted
 	replaced chan struct{}
@@ -122,7 +123,7 @@ func (h *Host) run() {
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)
 		replaced := h.connect(connectors)
-		var again <-chan time.Time // one timer, however often channels are loaded
+		var again <-chan time.Time // a single timer serves all channels
 		if due := h.load(channels, h.newRecorder(histories)); !due.IsZero() {
 			again = time.After(time.Until(due))
 		}
@@ -139,7 +140,7 @@ func (h *Host) run() {
 	}
 }
 
-// rouse has the loop look again.
+// requestReload makes the loading goroutine run again.
 func (h *Host) rouse() {
 	select {
 	case h.wake <- struct{}{}:
@@ -147,8 +148,8 @@ func (h *Host) rouse() {
 	}
 }
 
-// load replaces the table. Channels that stay as they were are kept. It returns when one
-// is to be tried again, if any is.
+// load replaces the table, and keeps the channels that have not changed. It returns the time at
+// which it must run again, or zero.
 func (h *Host) load(documents []fsm.DocumentInfo, histories *recorder) (due time.Time) {
 	old := h.table.Load()
 	now := &table{channels: make(map[string]*hosted, len(documents)), replaced: make(chan struct{})}
@@ -218,8 +219,8 @@ func (h *Host) Drain() (waited bool) {
 	return waited
 }
 
-// Close ends the loading, then the ingresses, and then, where ctx is over or nobody
-// is left, every delivery. Those over HTTP are the server's to end first.
+// Close stops loading channels and stops the ingresses. It cancels the remaining deliveries
+// when the ingresses have stopped or ctx ends. The caller must finish HTTP deliveries first.
 func (h *Host) Close(ctx context.Context) {
 	close(h.stop)
 	h.loop.Wait()

@@ -21,10 +21,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// patience bounds every wait; none is expected to take this long.
+// waitTimeout bounds every wait. No wait is expected to take this long.
 const patience = time.Minute
 
-// node is a machine of its own, as one member of a cluster.
+// node is a fake cluster member with its own state machine.
 type node struct {
 	t       *testing.T
 	alone   atomic.Bool
@@ -91,10 +91,10 @@ func (n *node) Alone() bool       { return n.alone.Load() }
 func (n *node) ClusterID() string { return "c" }
 func (n *node) Upgraded() bool    { return false }
 
-// remote is a redis that can be away.
+// remote is a fake Redis that can be unreachable.
 type remote struct {
 	away   atomic.Bool
-	full   atomic.Bool // it answers, and keeps nothing
+	full   atomic.Bool // if set, the store responds but rejects every claim
 	opened atomic.Int32
 	closed atomic.Int32
 	store  *channel.MemoryStore
@@ -122,7 +122,7 @@ func (r *remote) open(_ context.Context, url string) (channel.RemoteStore, error
 	return remoteStore{r.store, r}, nil
 }
 
-// rig is a host with its node, and the server of its channels' steps.
+// rig holds a host, its node and the server that its channels' steps call.
 type rig struct {
 	*testing.T
 	node   *node
@@ -153,7 +153,7 @@ func (r *rig) put(kind fsm.DocumentKind, name, document string) {
 	r.node.do(fsm.Command{Op: fsm.OpPutDocument, Kind: kind, Name: name, Payload: document})
 }
 
-// channel puts one whose keys are where the connector says, "" for the default.
+// channel configures a channel with the given connector, or with the default store for "".
 func (r *rig) channel(name, connector string) {
 	r.Helper()
 	if connector != "" {
@@ -243,7 +243,7 @@ func TestRule8AChannelThatCannotKeepItsPromisesIsQuarantinedWithItsReason(t *tes
 	}
 }
 
-// gauge is a metric by its labels: the channel, and what else it has.
+// gauge returns the value of the metric with the given label values, or -1 if there is none.
 func (r *rig) gauge(name string, labels ...string) float64 {
 	r.Helper()
 	registry := prometheus.NewRegistry()
@@ -309,7 +309,7 @@ func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 	}
 	await.Until(r, "the connector has the key", func() bool {
 		c := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k")}
-		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // expires at once
+		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // without terms, this claim expires at once
 		return d.Verdict == channel.Duplicate
 	})
 }
@@ -350,19 +350,19 @@ func TestAChangeOfOneChannelLeavesTheOthersAlone(t *testing.T) {
 	})
 }
 
-// TestNoDocumentEndsANode: whatever a library makes of one, the node goes on, says
-// so, and has its other channels.
+// If a library panics or fails on a configuration, the node must report it and keep running its
+// other channels.
 func TestNoDocumentEndsANode(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, false)
 	kafka := func(c *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
 		switch c.Topics[0] {
 		case "refused":
-			return (*topic)(nil), errors.New("no such port") // an interface that is not nil
+			return (*topic)(nil), errors.New("no such port") // the interface is not nil although the pointer is
 		case "panics":
 			panic("no such port")
 		default:
-			_, err := in.Deliver(t.Context(), nil) // the channel's own fault
+			_, err := in.Deliver(t.Context(), nil) // a nil delivery makes the channel itself panic
 			if err == nil {
 				t.Error("a delivery that panics succeeds")
 			}
@@ -389,12 +389,12 @@ func TestNoDocumentEndsANode(t *testing.T) {
 		})
 		r.node.do(fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: name})
 	}
-	h.Close(t.Context()) // ends what was loaded
+	h.Close(t.Context()) // stop the loaded ingress
 }
 
 func TestAChannelWaitsForTheSecretsOfItsSignature(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_A", "a")
-	t.Setenv("SPOOLRAFT_SECRET_EMPTY", "") // by which everybody could sign
+	t.Setenv("SPOOLRAFT_SECRET_EMPTY", "") // anyone could sign with an empty secret
 	r := newRig(t, true)
 	for secret, state := range map[string]string{"A": host.StateLoaded, "EMPTY": host.StateQuarantined, "NONE": host.StateQuarantined} {
 		r.put(fsm.ChannelDocument, secret, `{"signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_A}", "${SPOOLRAFT_SECRET_`+secret+`}"]}, `+r.steps)
@@ -404,7 +404,7 @@ func TestAChannelWaitsForTheSecretsOfItsSignature(t *testing.T) {
 	}
 }
 
-// topic stands for Kafka.
+// topic is a fake Kafka ingress.
 type topic struct {
 	in      channel.Intake
 	stopped chan struct{}
@@ -416,7 +416,6 @@ func (x *topic) Replay(context.Context) channel.Replayed {
 }
 func (x *topic) Stop(context.Context) { close(x.stopped) }
 
-// TestTokensComeFromWhoMayBeCalled by the channels of the node.
 func TestTokensComeFromWhoMayBeCalled(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.NotFoundHandler())
@@ -466,7 +465,7 @@ func TestATopicIsConsumedWhileItsChannelIsLoaded(t *testing.T) {
 	}
 	for replayed, err := h.Replay(t.Context(), "in"); replayed.Processed != 2; replayed, err = h.Replay(t.Context(), "in") {
 		if t.Context().Err() != nil {
-			t.Fatal(err) // the channel is about to be in the table
+			t.Fatal(err) // the loop waits until the channel is in the table
 		}
 	}
 	n.do(fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: "in"})

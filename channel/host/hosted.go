@@ -10,39 +10,40 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// plan is all that a loaded channel depends on. Where it stays the same, so does
-// the channel.
+// plan holds everything that a loaded channel depends on. The channel is reloaded only if its
+// plan changes.
 type plan struct {
-	version uint64      // of the channel's document
-	conn    *connection // nil: none is needed, or there is none
-	trouble trouble     // with its connector
+	version uint64      // the version of the channel's document
+	conn    *connection // nil if the channel needs no store or has none
+	trouble trouble     // why the channel cannot be loaded as configured, if anything
 	loading bool        // the connector is being tried for the first time
 
-	generation uint64 // of its [storeHistory]
+	generation uint64 // the generation of the channel's [storeHistory]
 }
 
-// same compares what decides, and not in what words a connector fails.
+// same reports whether two plans are equal, ignoring the detail of a problem.
 func (p plan) same(o plan) bool {
 	p.trouble.detail, o.trouble.detail = "", ""
 	return p == o
 }
 
-// hosted is a channel as this node runs it, or does not.
+// hosted is a channel on this node, whether it is loaded or not.
 type hosted struct {
 	plan
 	name       string
-	config     *channel.Config  // nil: this version does not understand it
-	channel    *channel.Channel // nil: quarantined, or loading
+	config     *channel.Config  // nil if this version cannot parse the configuration
+	channel    *channel.Channel // nil while the channel is quarantined or loading
 	previous   []previousStore
 	since      time.Time
-	ingress    channel.Ingress // nil: deliveries come over HTTP alone
+	ingress    channel.Ingress // nil if the channel reads no Kafka topic
 	ingressErr error
-	tryAgain   time.Time // to start the ingress; zero: it runs, or there is none
+	tryAgain   time.Time // when to retry starting the ingress; zero if no retry is needed
 	failure    atomic.Pointer[failure]
-	stepTold   atomic.Int64 // when the log last said that a step failed, in Unix nanoseconds
+	stepTold   atomic.Int64 // when a step failure was last logged, in Unix nanoseconds
 }
 
-// parse reads a channel's configuration, unless it is as it was.
+// parse returns a channel's configuration, or nil if it is invalid. It reuses the previous
+// result if the document has not changed.
 func parse(d fsm.DocumentInfo, was *hosted) *channel.Config {
 	if was != nil && was.version == d.Version {
 		return was.config
@@ -51,7 +52,7 @@ func parse(d fsm.DocumentInfo, was *hosted) *channel.Config {
 	return config
 }
 
-// plan says how a channel would be loaded now.
+// plan returns the plan with which a channel would be loaded now.
 func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	p := plan{version: d.Version}
 	switch {
@@ -95,7 +96,7 @@ func (h *Host) newHosted(name string, p plan, config *channel.Config, previous [
 	return x
 }
 
-// consume starts to bring the records of a topic to a channel.
+// consume starts the channel's Kafka ingress.
 func (h *Host) consume(name string, config *channel.Config, ch *channel.Channel, x *hosted) (channel.Ingress, error) {
 	if h.config.Kafka == nil {
 		return nil, errors.New("this node does not support Kafka")
@@ -113,14 +114,15 @@ func (h *Host) consume(name string, config *channel.Config, ch *channel.Channel,
 	return guarded(h, func() (channel.Ingress, error) { return h.config.Kafka(config.Kafka, h.withCluster(in, ch)) })
 }
 
-// end lets a channel go that was replaced.
+// end stops the ingress of a channel that was replaced or deleted.
 func (h *Host) end(x *hosted) {
 	if x.ingress != nil {
 		h.ending.Go(func() { x.ingress.Stop(h.ctx) })
 	}
 }
 
-// quarantined is why the channel is not loaded, "" where it is or is about to be.
+// quarantined returns the reason why the channel is not loaded, or "" if it is loaded or
+// loading.
 func (x *hosted) quarantined() (reason, detail string) {
 	switch {
 	case x.channel != nil || x.loading:
@@ -132,7 +134,7 @@ func (x *hosted) quarantined() (reason, detail string) {
 	}
 }
 
-// tell logs what became of a channel, where that is news.
+// logChange logs a quarantine, a fallback or a recovery of a channel.
 func (h *Host) tell(was, now *hosted) {
 	log := h.config.Logger.With("channel", now.name)
 	reason, detail := now.quarantined()

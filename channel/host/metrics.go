@@ -7,14 +7,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// eventNames are the label by which each event is counted.
+// eventNames holds the metric label of each event.
 var eventNames = [channel.EventCount]string{
 	channel.EventClaimed: "claimed", channel.EventDuplicate: "duplicate", channel.EventInFlight: "in_flight",
 	channel.EventSettled: "settled", channel.EventReleased: "released", channel.EventLost: "lost",
 	channel.EventUnchecked: "unchecked",
 }
 
-// metrics count what this node's deliveries met, and tell how its channels are.
+// metrics holds the counters of this node's deliveries.
 type metrics struct {
 	h           *Host
 	claims      *prometheus.CounterVec
@@ -54,7 +54,7 @@ func (m *metrics) observe(name string, e channel.Event) {
 	m.storeErrors.WithLabelValues(name, policy).Inc()
 }
 
-// forget drops the series of a channel that is gone.
+// forget drops the series of a deleted channel.
 func (m *metrics) forget(name string) {
 	m.claims.DeletePartialMatch(prometheus.Labels{"channel": name})
 	m.storeErrors.DeletePartialMatch(prometheus.Labels{"channel": name})
@@ -65,7 +65,7 @@ func (h *Host) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{h.metrics.claims, h.metrics.storeErrors, stateCollector{h}}
 }
 
-// stateCollector tells how the channels are at the moment of a scrape.
+// stateCollector reports the state of the channels at the time of a scrape.
 type stateCollector struct{ h *Host }
 
 // Describe implements prometheus.Collector.

@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestWhatAFailingStoreIsYetToHearOutlivesItsConfiguration: a connector, or its channel, is
-// mostly changed while something is wrong with it.
+// Operators usually change a connector or a channel while its store is failing, which is when
+// settlements are pending.
 func TestWhatAFailingStoreIsYetToHearOutlivesItsConfiguration(t *testing.T) {
 	for changed, change := range map[string]func(r *rig, url string){
 		"connector": func(r *rig, url string) { r.connector(url + "/0") },

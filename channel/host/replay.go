@@ -7,11 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// ErrNoTopic says that a channel has no dead letters, as it reads no topic.
+// ErrNoTopic means that a channel has no dead letters to replay, because it reads no Kafka
+// topic.
 var ErrNoTopic = errors.New("the channel reads no Kafka topic")
 
-// Replay brings the dead letters of a channel's topics back through it. The error is a
-// [*channel.Refusal] or [ErrNoTopic].
+// Replay delivers a channel's dead letters to it again. The error is a [*channel.Refusal] or
+// [ErrNoTopic].
 func (h *Host) Replay(ctx context.Context, name string) (channel.Replayed, error) {
 	switch x := h.table.Load().channels[name]; {
 	case x == nil:

@@ -7,28 +7,28 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The states of a channel on a node.
+// These are the states of a channel on a node.
 const (
 	StateLoaded      = "loaded"
 	StateLoading     = "loading"     // its connector is being tried for the first time
-	StateFallback    = "fallback"    // on process memory, as its connector can't be used
-	StateQuarantined = "quarantined" // it takes no deliveries
+	StateFallback    = "fallback"    // it keeps keys in memory because its connector is unusable
+	StateQuarantined = "quarantined" // it rejects all deliveries
 )
 
-// Status is how a channel is on this node.
+// Status describes a channel on this node.
 type Status struct {
 	State  string
-	Reason string               // of a fallback or a quarantine; of a loaded channel, what the failure of its store means
-	Detail string               // not for everybody: it can name addresses
-	Since  time.Time            // the channel is as it is
-	Store  string               // the backend that keeps the keys, "" where none are kept
-	Claims fsm.ClaimStats       // of the replicated store
-	Kafka  *channel.KafkaStatus // nil: deliveries come over HTTP alone
+	Reason string               // why the channel has fallen back, is quarantined or is degraded
+	Detail string               // only for operators, because it can contain addresses
+	Since  time.Time            // when the channel entered its state
+	Store  string               // the backend that keeps the keys, or "" without deduplication
+	Claims fsm.ClaimStats       // the channel's claims in the replicated store
+	Kafka  *channel.KafkaStatus // nil if the channel reads no Kafka topic
 
 	Warning string // a risk to the channel's keys, such as a Redis that can evict them
 }
 
-// Status tells of a channel. It is not ok where this node knows of none.
+// Status returns a channel's status. It reports false if this node does not know the channel.
 func (h *Host) Status(name string) (s Status, ok bool) {
 	x := h.table.Load().channels[name]
 	if x == nil {
@@ -78,11 +78,11 @@ func (x *hosted) status() Status {
 	return s
 }
 
-// Quarantined are the channels that this node does not run, with the reasons.
+// Quarantined returns the reason for each channel that is quarantined on this node.
 func (h *Host) Quarantined() map[string]string { return h.reasons((*hosted).quarantined) }
 
-// Degraded are the channels whose store of keys fails, with what that means for their
-// deliveries.
+// Degraded returns the reason for each channel that cannot deduplicate deliveries as
+// configured.
 func (h *Host) Degraded() map[string]string { return h.reasons((*hosted).degraded) }
 
 func (h *Host) reasons(of func(*hosted) (reason, detail string)) map[string]string {
@@ -98,8 +98,8 @@ func (h *Host) reasons(of func(*hosted) (reason, detail string)) map[string]stri
 	return all
 }
 
-// Await waits until this node has loaded a version of a channel, or a later one, or
-// a while has passed.
+// Await waits until this node has loaded at least the given version of a channel. It gives up
+// after a few seconds.
 func (h *Host) Await(name string, version uint64) {
 	over := time.After(findTimeout)
 	for {

@@ -2,12 +2,11 @@
 //
 // These invariants hold:
 //
-//   - Each operation is one script: what it compares and what it changes are one
-//     step, whoever else is at the key.
-//   - The only clock is the server's, in the time that it keeps a key for. Nodes
-//     whose clocks differ agree on when a claim lapses.
-//   - An operation ends within two seconds, also where the server does not.
+//   - Each operation is one script, so its comparison and its change are atomic.
+//   - The only clock is the server's countdown of each key's lifetime. Nodes therefore agree on
+//     when a claim lapses, even if their clocks differ.
+//   - An operation returns within two seconds, even if the server hangs.
 //
-// What the server forgets (evicted, flushed, lost in a failover) is processed
-// again when it is repeated.
+// If the server loses a key through an eviction, a flush or a failover, a repeat of that key is
+// processed again.
 package redis

@@ -19,14 +19,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// timeout bounds an operation as a whole: connecting, waiting for a connection
-// and the answer.
+// timeout bounds a whole operation, including dialing, waiting for a free connection and
+// reading the reply.
 const timeout = 2 * time.Second
 
-// prefix is what all keys begin with.
+// prefix begins the name of every Redis key.
 const prefix = "spoolraft:"
 
-// errURL does not say what is wrong: that may be a part of the password.
+// errURL omits the parser's error, because that could contain part of the password.
 var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix://, " +
 	"with special characters of the password percent-encoded")
 
@@ -52,7 +52,7 @@ var explanations = []struct {
 	{"WRONGPASS ", errCredentials},
 	{"NOAUTH ", errCredentials},
 	{"NOPERM No permissions to access a key", channel.ErrKeysOfOthers},                         // since Redis 7
-	{"NOPERM this user has no permissions to access one of the keys", channel.ErrKeysOfOthers}, // before
+	{"NOPERM this user has no permissions to access one of the keys", channel.ErrKeysOfOthers}, // before Redis 7
 	{"NOPERM ", errPermissions},
 	{"The user executing the script can't", errPermissions}, // up to Redis 7.0
 	{"ACL failure in script", errPermissions},
@@ -73,17 +73,17 @@ func explained(err error) error {
 // store implements [channel.RemoteStore].
 type store struct{ client *redis.Client }
 
-// Open implements [channel.OpenStore]. A connection that is lost later is made
-// anew by the operation that needs it.
+// Open implements [channel.OpenStore]. If the connection is lost later, the next operation
+// reconnects.
 func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
-	logging.Disable() // the client's own, for the process; every error is returned too
+	logging.Disable() // this disables the library's global logger; it also returns every error
 	options, err := redis.ParseURL(url)
 	if err != nil {
 		return nil, errURL
 	}
 	options.ContextTimeoutEnabled = true
 	options.DialTimeout, options.ReadTimeout, options.WriteTimeout = timeout, timeout, timeout
-	options.DialerRetries, options.MaxRetries = 1, -1 // an operation that was repeated unseen would hide that its first try may have worked
+	options.DialerRetries, options.MaxRetries = 1, -1 // a hidden retry would conceal that the first attempt may have taken effect
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	s := &store{redis.NewClient(options)}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -114,15 +114,15 @@ func (s *store) greet(ctx context.Context) error {
 	return nil
 }
 
-// masters is how many servers share the keys of a Redis Cluster.
+// masters returns the number of servers that share the keys of a Redis Cluster.
 func masters(clusterInfo string) (n int) {
 	_, after, _ := strings.Cut(clusterInfo, "cluster_size:")
 	_, _ = fmt.Sscan(after, &n)
 	return n
 }
 
-// speaksPlainly reports whether a server that did not shake hands answers without TLS. It
-// is told no secret.
+// respondsWithoutTLS reports whether a server whose TLS handshake failed responds in plain
+// text. It sends no credentials.
 func speaksPlainly(o *redis.Options) bool {
 	c, err := net.DialTimeout(o.Network, o.Addr, timeout)
 	if err != nil {
@@ -135,15 +135,15 @@ func speaksPlainly(o *redis.Options) bool {
 	if err == nil {
 		_, err = io.ReadFull(c, answer)
 	}
-	return err == nil && (answer[0] == '+' || answer[0] == '-') // PONG, or that it wants a password
+	return err == nil && (answer[0] == '+' || answer[0] == '-') // PONG, or an error that asks for a password
 }
 
 // Close implements [channel.RemoteStore].
 func (s *store) Close() error { return s.client.Close() }
 
-// A claim is the text "OWNER REST". Redis keeps it for as long as anything is
-// known of it, and REST is how many milliseconds of that are left when it
-// lapses, or "settled".
+// A claim is stored as the text "OWNER REST", and expires when the store may forget it. REST is
+// "settled", or the number of milliseconds that the Redis key has left to live when the claim
+// lapses.
 
 // rejectTaken begins the scripts claim and lookup. They return 0 for a free key, -1 for a
 // duplicate, and otherwise the milliseconds until the other claim lapses. The key's holder follows.
@@ -162,7 +162,7 @@ return {0, ''}`)
 var lookup = redis.NewScript(rejectTaken + `
 return {0, ''}`)
 
-// settle and release answer 0 where the claim is not its owner's.
+// The scripts settle and release return 0 if the owner does not hold the claim.
 var settle = redis.NewScript(`
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if owner ~= ARGV[1] then return 0 end
@@ -246,8 +246,8 @@ type notApplied struct{ error }
 
 func (e notApplied) Unwrap() []error { return []error{e.error, fsm.ErrNotApplied} }
 
-// unchanged reports whether an operation that failed has changed nothing: the server
-// refused it, or was not reached.
+// unchanged reports whether a failed operation certainly changed nothing, because the server
+// rejected it or was not reached.
 func unchanged(err error) bool {
 	var refused redis.Error
 	var op *net.OpError

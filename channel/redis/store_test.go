@@ -35,8 +35,8 @@ func (s *store) flush(t *testing.T) {
 	}
 }
 
-// advance takes d off the time for which the server keeps each key, which is
-// the only clock there is.
+// advance simulates the passing of d by shortening each key's lifetime, which is the store's
+// only clock.
 func advance(t *testing.T, s *store, d time.Duration) {
 	t.Helper()
 	for _, key := range s.client.Keys(t.Context(), prefix+"*").Val() {
@@ -56,19 +56,19 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// rig is a channel whose step is the test.
+// rig is a channel with a Redis store. The test acts as the server of its step.
 type rig struct {
 	*testing.T
 	server  *redistest.Server
 	store   *store
 	channel *channel.Channel
-	lost    string // what a delivery gives whose key another took while it ran
-	repeat  string // what a repeat of that delivery gives
+	lost    string // the error kind of a delivery whose key another owner took while it ran
+	repeat  string // the error kind of a repeat of that delivery
 	step    func()
 	runs    int
 	env     *channel.Env
-	status  int    // of the step
-	body    string // of deliveries
+	status  int    // the status that the step's server returns
+	body    string // the body of each delivery
 }
 
 func (r *rig) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -98,8 +98,8 @@ func newRig(t *testing.T, policy string) *rig {
 	return r
 }
 
-// deliver delivers the key, and wants a kind of refusal, or none, and as many
-// runs of the workflow in all.
+// deliver delivers a key, and checks the error kind ("" for success) and the total number of
+// runs.
 func (r *rig) deliver(key, kind string, runs int) {
 	r.Helper()
 	_, err := r.channel.Deliver(r.Context(), &channel.Delivery{Header: http.Header{"Key": {key}}, Body: []byte(r.body)})
@@ -113,8 +113,8 @@ func (r *rig) deliver(key, kind string, runs int) {
 	}
 }
 
-// bothPolicies tests what becomes of deliveries where the store can't answer:
-// "" with allow, and a refusal without a run with deny.
+// bothPolicies runs a test with allow and with deny. It passes the error kind and the number of
+// runs to expect for a delivery while the store is unavailable.
 func bothPolicies(t *testing.T, test func(r *rig, refused string, run int)) {
 	t.Run("allow", func(t *testing.T) { t.Parallel(); test(newRig(t, "allow"), "", 1) })
 	t.Run("deny", func(t *testing.T) { t.Parallel(); test(newRig(t, "deny"), "dedup_unavailable", 0) })
@@ -151,8 +151,8 @@ func TestAServerThatIsStartedAnewInMidRunStillLearnsOfTheSuccess(t *testing.T) {
 	})
 }
 
-// TestAFlushedServerForgets: what it knew is processed again, and what is being
-// processed is not settled over a claim that another has by then.
+// After a flush, known keys are processed again. A running delivery must not overwrite a claim
+// that another owner has made since.
 func TestAFlushedServerForgets(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.deliver("a", "", 1)
@@ -167,7 +167,6 @@ func TestAFlushedServerForgets(t *testing.T) {
 	})
 }
 
-// TestAKeyThatExpiresInMidRunIsNotSettledOverAnothers.
 func TestAKeyThatExpiresInMidRunIsNotSettledOverAnothers(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.step = func() {
@@ -208,7 +207,7 @@ func TestAnErrorHoldsNothingOfThePassword(t *testing.T) {
 	}
 }
 
-// TestAServerThatAnswersAndKeepsNoKeysSaysWhy: PING is answered by all of them.
+// All of these servers respond to PING.
 func TestAServerThatAnswersAndKeepsNoKeysSaysWhy(t *testing.T) {
 	owner := byte(0)
 	try := func(s *store) error {
@@ -240,7 +239,7 @@ func TestAServerThatAnswersAndKeepsNoKeysSaysWhy(t *testing.T) {
 	}
 }
 
-// TestAUserForOneChannel may use the keys of that alone.
+// TestAUserForOneChannel checks a Redis user that may access only one channel's keys.
 func TestAUserForOneChannel(t *testing.T) {
 	server := redistest.Start(t)
 	admin := open(t, server)

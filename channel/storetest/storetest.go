@@ -1,6 +1,6 @@
-// Package storetest is what every store of claims promises, as a suite that each
-// runs. Its clock is the test's. The idea of one suite for all drivers is
-// River's riverdrivertest.
+// Package storetest is a test suite for the guarantees that every key store must give. The test
+// controls the store's clock. The idea of one suite for all drivers comes from River's
+// riverdrivertest.
 package storetest
 
 import (
@@ -12,11 +12,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Harness is a store that knows channels "in" and "other", and its clock.
+// Harness holds a store that knows the channels "in" and "other", and controls its clock.
 type Harness struct {
 	Store   channel.Store
 	Advance func(time.Duration)
-	Tick    time.Duration // how exactly the clock is the test's: 0 where it stands still
+	Tick    time.Duration // the precision of Advance; 0 if the clock moves only through Advance
 }
 
 const (
@@ -26,7 +26,7 @@ const (
 
 var terms = channel.Terms{Window: window, Lapse: lapse}
 
-// by is the owner's claim of the key "k" in the channel "in".
+// by returns an owner's claim on the key "k" in the channel "in".
 func by(owner byte) channel.Claim {
 	return channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k"), Owner: fsm.Owner{owner}}
 }
@@ -62,7 +62,7 @@ func (r *run) release(c channel.Claim, want error) {
 	}
 }
 
-// Run holds the stores that open returns against the suite.
+// Run runs each test of the suite against a store that open returns.
 func Run(t *testing.T, open func(t *testing.T) Harness) {
 	for name, test := range suite {
 		t.Run(name, func(t *testing.T) {

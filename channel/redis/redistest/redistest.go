@@ -14,17 +14,17 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// Server is a Redis server of the test's own, which ends with it.
+// Server is a Redis server that belongs to one test and stops when the test ends.
 type Server struct {
 	t       *testing.T
 	binary  string
 	address string
 	args    []string
 	process *exec.Cmd
-	ended   chan struct{} // closed when the process has
+	ended   chan struct{} // closed when the process has exited
 }
 
-// Start returns a running server, with further arguments.
+// Start starts a server with the given extra arguments, and waits until it responds.
 func Start(t *testing.T, args ...string) *Server {
 	t.Helper()
 	binary := testtool.Need(t, testtool.Redis)
@@ -34,13 +34,14 @@ func Start(t *testing.T, args ...string) *Server {
 	return s
 }
 
-// URL is the server's.
+// URL returns the server's redis:// URL.
 func (s *Server) URL() string { return "redis://" + s.address }
 
-// Address is where the server is.
+// Address returns the server's host and port.
 func (s *Server) Address() string { return s.address }
 
-// Kill ends the server, and with it all that it knew. There may be none.
+// Kill kills the server, which loses all its data. It does nothing if the server is not
+// running.
 func (s *Server) Kill() {
 	if s.process == nil {
 		return
@@ -50,7 +51,7 @@ func (s *Server) Kill() {
 	s.process = nil
 }
 
-// Restart starts the server, empty, where it was.
+// Restart starts an empty server at the same address.
 func (s *Server) Restart() {
 	s.t.Helper()
 	log := s.start()
@@ -60,7 +61,7 @@ func (s *Server) Restart() {
 			s.t.Fatalf("redis-server does not respond on %s:\n%s", s.address, log)
 		}
 		select {
-		case <-s.ended: // another test was trying whether the port is free
+		case <-s.ended: // another test briefly held the port to see if it was free
 			log = s.start()
 		default:
 		}
@@ -85,7 +86,7 @@ func (s *Server) start() (log *bytes.Buffer) {
 	return log
 }
 
-// answers reports whether a Redis server is there, and not only somebody who listens.
+// responds reports whether a Redis server, rather than any other listener, is at the address.
 func (s *Server) answers() bool {
 	c, err := net.Dial("tcp", s.address)
 	if err != nil {
@@ -101,10 +102,10 @@ func (s *Server) answers() bool {
 	return err == nil && string(answer) == "+PONG"
 }
 
-// Pause stops the server where it is. Its connections stay, and wait.
+// Pause suspends the server's process. Its connections stay open.
 func (s *Server) Pause() { s.signal(syscall.SIGSTOP) }
 
-// Resume lets it go on.
+// Resume continues a paused server.
 func (s *Server) Resume() { s.signal(syscall.SIGCONT) }
 
 func (s *Server) signal(signal syscall.Signal) {

@@ -60,7 +60,7 @@ type Delivery struct {
 	Webhook      bool   // set before Read is called if a signature authenticates the delivery
 	Authenticate func() error
 	CheckOrigin  func() error
-	Read         func(most int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
+	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
 }
 
 // passedOn returns the body that the first step receives.
@@ -74,14 +74,14 @@ func (d *Delivery) passedOn() []byte {
 // Channel processes deliveries as its configuration says. It is safe for
 // concurrent use.
 type Channel struct {
-	name    string
-	config  *Config
-	store   Store
-	env     *Env
-	limiter *limiter
-	slots   slots
-	unended unended
-	others  OtherStores
+	name        string
+	config      *Config
+	store       Store
+	env         *Env
+	limiter     *limiter
+	slots       slots
+	pendingEnds pendingEnds
+	others      OtherStores
 }
 
 // New returns a channel. The store may be nil if the configuration has no deduplication.

@@ -17,8 +17,8 @@ const (
 	lastEndRetry = 500 * time.Millisecond
 	// maxPendingEnds limits the settlements and releases that wait for a channel's store.
 	// Further ones are dropped, so their claims lapse and their keys are forgotten.
-	maxUnended = 10_000
-	maxTellers = 8 // the number of goroutines per channel that retry them
+	maxPendingEnds  = 10_000
+	maxRetryWorkers = 8 // the number of goroutines per channel that retry them
 )
 
 // processClaimed claims the key, runs the workflow, and then settles or releases the key.
@@ -168,13 +168,13 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 }
 
 // pendingEnds is the queue of settlements and releases that the store has not accepted yet.
-type unended struct {
+type pendingEnds struct {
 	mu      sync.Mutex
-	waiting []unendedClaim
-	tellers int
+	waiting []pendingEnd
+	workers int
 }
 
-type unendedClaim struct {
+type pendingEnd struct {
 	claim Claim
 	as    ending
 	until time.Time // after this time, the claim or key would have expired anyway
@@ -191,37 +191,37 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	if as != released {
 		as, matters = remembered, ch.terms().Window // the store may have lost the claim by then
 	}
-	u := &ch.unended
+	u := &ch.pendingEnds
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.waiting) >= maxUnended {
+	if len(u.waiting) >= maxPendingEnds {
 		return
 	}
 	if as != released {
 		ch.env.unsettled.Store(channelKey{c.Channel, c.Key}, cmp.Or(c.SettledAs, c.Owner))
 	}
-	u.waiting = append(u.waiting, unendedClaim{c, as, ch.env.Now().Add(matters)})
-	if u.tellers < maxTellers {
-		u.tellers++
-		ch.env.Later(ch.tellEnds)
+	u.waiting = append(u.waiting, pendingEnd{c, as, ch.env.Now().Add(matters)})
+	if u.workers < maxRetryWorkers {
+		u.workers++
+		ch.env.Later(ch.retryEnds)
 	}
 }
 
 // retryEnds processes pending ends until none is left. Several goroutines may run it at once.
-func (ch *Channel) tellEnds(ctx context.Context) {
+func (ch *Channel) retryEnds(ctx context.Context) {
 	for wait := endRetry; ; {
-		next, ok := ch.unended.take()
+		next, ok := ch.pendingEnds.take()
 		if !ok {
 			return
 		}
-		if !ch.env.Now().Before(next.until) || ch.tellEnd(ctx, next) {
+		if !ch.env.Now().Before(next.until) || ch.retryEnd(ctx, next) {
 			if next.as != released {
 				ch.env.unsettled.Delete(channelKey{next.claim.Channel, next.claim.Key})
 			}
 			wait = endRetry
 			continue
 		}
-		ch.unended.putBack(next)
+		ch.pendingEnds.putBack(next)
 		select {
 		case <-time.After(wait):
 			wait = min(2*wait, lastEndRetry)
@@ -234,7 +234,7 @@ func (ch *Channel) tellEnds(ctx context.Context) {
 // retryEnd makes one attempt to end a claim, and reports whether no further attempt is needed.
 // It uses the channel's current store, because the configuration may have changed and repeats
 // are checked there.
-func (ch *Channel) tellEnd(ctx context.Context, c unendedClaim) (over bool) {
+func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {
 		return false
@@ -253,7 +253,7 @@ func (ch *Channel) tellEnd(ctx context.Context, c unendedClaim) (over bool) {
 }
 
 // take returns the next end. If there is none, the calling worker must exit.
-func (u *unended) take() (next unendedClaim, ok bool) {
+func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.waiting) > 0 {
@@ -261,12 +261,12 @@ func (u *unended) take() (next unendedClaim, ok bool) {
 		return next, true
 	}
 	u.waiting = nil
-	u.tellers--
-	return unendedClaim{}, false
+	u.workers--
+	return pendingEnd{}, false
 }
 
 // putBack moves an end to the back of the queue, so that it does not block unrelated ones.
-func (u *unended) putBack(c unendedClaim) {
+func (u *pendingEnds) putBack(c pendingEnd) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.waiting = append(u.waiting, c)

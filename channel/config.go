@@ -45,7 +45,7 @@ type Config struct {
 // Needs returns the log version that the configuration requires, or 0 if every version supports
 // it.
 func (c *Config) Needs() fsm.Version {
-	if c.refers() {
+	if c.refersToSecrets() {
 		return max(c.needs, fsm.ChannelSettings)
 	}
 	return c.needs

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestAWholeChannelIsReadAsItIsWritten(t *testing.T) {
+func TestParseReadsEveryField(t *testing.T) {
 	got, err := channel.Parse([]byte(`
 		{"deduplication": {"header": "idempotency-key", "window_secs": 300, "connector": "dedup-store", "on_backend_error": "deny"},
 		 "steps": [{"http": {"url": "http://127.0.0.1:9000/charge", "headers": {"X-A": "b"}}},
@@ -45,7 +45,7 @@ func TestDefaults(t *testing.T) {
 
 const someSteps = `"steps": [{"enqueue": {"queue": "q"}}]`
 
-func TestWhatIsWrongIsNamedByItsPath(t *testing.T) {
+func TestConfigErrorsNameTheirPath(t *testing.T) {
 	with := func(field string) string { return `{` + someSteps + `, ` + field + `}` }
 	steps := func(step string) string { return `{"steps": [{"enqueue": {"queue": "q"}}, ` + step + `]}` }
 	kafka := func(field string) string {
@@ -149,7 +149,7 @@ func FuzzParse(f *testing.F) {
 
 // TestNewFieldsNeedTheirLogVersion checks that a field needs its version even if it has the
 // default value.
-func TestNewFieldsWaitForNodesThatKnowThem(t *testing.T) {
+func TestNewFieldsNeedTheirLogVersion(t *testing.T) {
 	const kafka = `"ingress": {"kafka": {"brokers": ["k1:9092"], "topic": "orders", "group": "g", "attempts": 5`
 	for _, c := range []struct {
 		document string

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestAStoreThatCannotAnswerIsHandledAsThePolicySays(t *testing.T) {
+func TestAnUnavailableStoreIsHandledByThePolicy(t *testing.T) {
 	for policy, wantRuns := range map[string]int{"allow": 2, "deny": 0} {
 		t.Run(policy, func(t *testing.T) {
 			r := newRig(t, `"deduplication": {"header": "Idempotency-Key", "on_backend_error": "`+policy+`"}`, httpStep)
@@ -51,7 +51,7 @@ func TestTheBodyFlowsThroughTheSteps(t *testing.T) {
 	}
 }
 
-func TestAStepAsItIsMeant(t *testing.T) {
+func TestAStepNormalizesItsMethodHostAndQuery(t *testing.T) {
 	r := newRig(t, `"steps": [{"http": {"url": "http://server/?of=two lamps", "method": "put", "headers": {"host": "shop.example"}}}]`)
 	r.server = func(q *http.Request) (int, string) {
 		if q.Method != "PUT" || q.Host != "shop.example" || q.URL.RawQuery != "of=two%20lamps" {
@@ -62,7 +62,7 @@ func TestAStepAsItIsMeant(t *testing.T) {
 	r.ok(keyed())
 }
 
-func TestAClientThatGoesAwayFreesItsKey(t *testing.T) {
+func TestACanceledDeliveryReleasesItsKey(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	ctx, cancel := context.WithCancel(t.Context())
 	r.server = func(*http.Request) (int, string) { cancel(); return 200, "" }
@@ -75,7 +75,7 @@ func TestAClientThatGoesAwayFreesItsKey(t *testing.T) {
 	}
 }
 
-func TestARecordIsToldByItsKeyAndOwner(t *testing.T) {
+func TestARecordIsIdentifiedByItsKeyAndOwner(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	record := func(owner byte) *channel.Delivery {
 		return &channel.Delivery{Record: &channel.Record{Key: []byte("k"), Owner: fsm.Owner{owner}}}
@@ -99,7 +99,7 @@ func TestARecordIsToldByItsKeyAndOwner(t *testing.T) {
 
 // All attempts of a record have the same owner, so a late release from one attempt would free
 // the key during the next.
-func TestARecordThatComesAgainKeepsItsClaim(t *testing.T) {
+func TestARetriedRecordKeepsItsClaim(t *testing.T) {
 	record := func(owner byte) *channel.Delivery {
 		return &channel.Delivery{Record: &channel.Record{Key: []byte("k"), Owner: fsm.Owner{owner}}}
 	}
@@ -144,7 +144,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestAQueueThatTakesNothingRightNowIsNoFaultOfTheDelivery(t *testing.T) {
+func TestAnUnavailableQueueIsATemporaryFailure(t *testing.T) {
 	m := newMachine(t, newClock())
 	c, err := channel.Parse([]byte(`{"steps": [{"enqueue": {"queue": "q"}}]}`))
 	if err != nil {
@@ -159,7 +159,7 @@ func TestAQueueThatTakesNothingRightNowIsNoFaultOfTheDelivery(t *testing.T) {
 	}
 }
 
-func TestWhatPassesBehindACallIsNoFaultOfTheDelivery(t *testing.T) {
+func TestATemporaryFailureInACalledChannelStaysTemporary(t *testing.T) {
 	call := `"steps": [{"channel_call": {"channel": "next"}}]`
 	enqueue := `"steps": [{"enqueue": {"queue": "q"}}]`
 	for name, prepare := range map[string]func(r *rig, m *machine){
@@ -195,7 +195,7 @@ func (unreachable) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 // A cluster can be without a leader for longer than a channel's timeout.
-func TestAQueueThatOutlastsTheTimeoutIsNoFaultOfTheDelivery(t *testing.T) {
+func TestAnEnqueueTimeoutIsATemporaryFailure(t *testing.T) {
 	r := newRig(t, `"steps": [{"enqueue": {"queue": "q"}}]`, `"timeout_ms": 1`)
 	r.env.Append = channel.Append(blocked{})
 	_, err := r.channels["in"].Deliver(t.Context(), &channel.Delivery{})
@@ -212,23 +212,23 @@ func (blocked) Do(ctx context.Context, _ *fsm.Command) (fsm.Result, error) {
 }
 
 // fullCluster is a cluster with a node that has no memory left.
-type crowded struct{}
+type fullCluster struct{}
 
-func (crowded) Do(context.Context, *fsm.Command) (fsm.Result, error) {
+func (fullCluster) Do(context.Context, *fsm.Command) (fsm.Result, error) {
 	full := fsm.FullNode{Name: "n2", On: fsm.OnMemory}
 	return full.Refusal(), nil
 }
 
-func TestWhoseKeyCanNotBeRememberedIsToldWhy(t *testing.T) {
+func TestAFullStoreExplainsTheRefusal(t *testing.T) {
 	r := newRig(t, `"deduplication": {"header": "Idempotency-Key", "on_backend_error": "deny"}`, httpStep)
-	r.store.Store = channel.NewReplicatedStore(crowded{})
+	r.store.Store = channel.NewReplicatedStore(fullCluster{})
 	refusal := r.refused(keyed("k"), 503, "dedup_unavailable")
 	if !strings.Contains(refusal.Message, "no room") || !strings.Contains(refusal.Cause.Error(), "n2") {
 		t.Errorf("refused with %v, because of %v", refusal, refusal.Cause)
 	}
 }
 
-func TestTheKeyTheTypeAndTheTraceGoToTheServer(t *testing.T) {
+func TestTheServerReceivesKeyContentTypeAndTrace(t *testing.T) {
 	const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	r := newRig(t, dedup, `"steps": [{"channel_call": {"channel": "next"}}]`)
 	r.add("next", dedup, `"steps": [{"http": {"url": "http://server", "key_header": "X-Charge"}}]`)
@@ -255,7 +255,7 @@ func TestTheKeyTheTypeAndTheTraceGoToTheServer(t *testing.T) {
 
 // The limit applies to the whole envelope and not only to the value. A body that no queue
 // accepts would block the records behind it.
-func TestAllOfARecordHasToFit(t *testing.T) {
+func TestTheBodyLimitAppliesToTheEnvelope(t *testing.T) {
 	r := newRig(t, `"max_body_bytes": 10`, `"steps": [{"enqueue": {"queue": "q"}}]`)
 	whole := func(size int) *channel.Delivery {
 		return &channel.Delivery{Header: http.Header{}, Body: []byte("value"), Record: &channel.Record{Whole: make([]byte, size)}}
@@ -265,7 +265,7 @@ func TestAllOfARecordHasToFit(t *testing.T) {
 }
 
 // net/http would reject a request with such a header.
-func TestATypeThatNoHeaderCanHoldStaysBehind(t *testing.T) {
+func TestAnInvalidContentTypeIsNotForwarded(t *testing.T) {
 	r := newRig(t, httpStep)
 	r.server = func(q *http.Request) (int, string) {
 		if got, ok := q.Header["Content-Type"]; ok {

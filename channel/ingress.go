@@ -227,10 +227,10 @@ func (p *parser) flag(to *bool) func(at string, raw []byte) {
 }
 
 // texts reads a non-empty array of strings.
-func (p *parser) texts(at string, raw []byte, most int, valid func(string) bool, what string) []string {
+func (p *parser) texts(at string, raw []byte, maxItems int, valid func(string) bool, what string) []string {
 	items := p.array(at, raw)
-	if len(items) < 1 || len(items) > most {
-		p.fail(at, fmt.Sprintf("must have 1 to %d items", most))
+	if len(items) < 1 || len(items) > maxItems {
+		p.fail(at, fmt.Sprintf("must have 1 to %d items", maxItems))
 		return nil
 	}
 	all := make([]string, len(items))

@@ -10,7 +10,7 @@ import (
 
 // Two senders that feed one queue may use the same key for different events. Neither event may
 // be lost, whichever path it takes.
-func TestAKeyIsOneEventInItsChannelOrQueueAlone(t *testing.T) {
+func TestEachChannelAndQueueHasItsOwnKeys(t *testing.T) {
 	m := newMachine(t, newClock())
 	do := func(c fsm.Command) {
 		t.Helper()

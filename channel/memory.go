@@ -14,7 +14,7 @@ import (
 const maxKeysInMemory = 1_000_000
 
 // errNoCapacity means that the store cannot hold another key.
-var errNoRoom = fmt.Errorf("there is no room for another key (%w)", fsm.ErrNotApplied)
+var errNoCapacity = fmt.Errorf("there is no room for another key (%w)", fsm.ErrNotApplied)
 
 // MemoryStore keeps claims in the process's memory. It loses them at exit and shares them with
 // no other node, so it suits only single-node clusters.
@@ -35,7 +35,7 @@ type memoryClaim struct {
 }
 
 // expired reports whether the store may forget the claim.
-func (c memoryClaim) over(now time.Time) bool {
+func (c memoryClaim) expired(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
@@ -70,18 +70,18 @@ func (s *MemoryStore) Claim(_ context.Context, c Claim, t Terms) (Decision, erro
 		if d := was.decide(c, now); d.Verdict != Claimed {
 			return d, nil
 		}
-	} else if !room(claims, now) {
-		return Decision{}, fmt.Errorf("the process already holds %d keys for the channel: %w", maxKeysInMemory, errNoRoom)
+	} else if !makeSpace(claims, now) {
+		return Decision{}, fmt.Errorf("the process already holds %d keys for the channel: %w", maxKeysInMemory, errNoCapacity)
 	}
 	claims[memoryKey(c.Key)] = memoryClaim{owner: c.Owner, lapses: now.Add(t.Lapse), windowEnds: now.Add(t.Window)}
 	return Decision{Verdict: Claimed}, nil
 }
 
 // makeSpace drops expired claims if the map is full, and reports whether another claim fits.
-func room(claims map[memoryKey]memoryClaim, now time.Time) bool {
+func makeSpace(claims map[memoryKey]memoryClaim, now time.Time) bool {
 	if len(claims) >= maxKeysInMemory {
 		for key, c := range claims {
-			if c.over(now) {
+			if c.expired(now) {
 				delete(claims, key)
 			}
 		}
@@ -151,7 +151,7 @@ func (s *MemoryStore) settledKeys(channel string, limit int) (keys []settledKey,
 		switch {
 		case len(keys) == limit:
 			return keys, true
-		case c.over(now), !c.settled && !now.Before(c.lapses):
+		case c.expired(now), !c.settled && !now.Before(c.lapses):
 			delete(claims, key)
 		case c.settled:
 			keys = append(keys, settledKey{Claim{Channel: channel, Key: fsm.Fingerprint(key), Owner: c.owner}, c.windowEnds.Sub(now)})
@@ -172,5 +172,5 @@ func (s *MemoryStore) drop(c Claim) {
 // live returns the stored claim on a key, and reports whether it exists and has not expired.
 func (s *MemoryStore) live(c Claim, now time.Time) (memoryClaim, bool) {
 	was, ok := s.channels[c.Channel][memoryKey(c.Key)]
-	return was, ok && !was.over(now)
+	return was, ok && !was.expired(now)
 }

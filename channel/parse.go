@@ -110,11 +110,11 @@ func (p *parser) array(at string, raw []byte) (items []json.RawMessage) {
 	return items
 }
 
-func (p *parser) integer(to *int, least, most int) func(at string, raw []byte) {
+func (p *parser) integer(to *int, minimum, maximum int) func(at string, raw []byte) {
 	return func(at string, raw []byte) {
 		v, err := strconv.Atoi(string(raw))
-		if err != nil || v < least || v > most {
-			p.fail(at, fmt.Sprintf("must be an integer from %d to %d", least, most))
+		if err != nil || v < minimum || v > maximum {
+			p.fail(at, fmt.Sprintf("must be an integer from %d to %d", minimum, maximum))
 			return
 		}
 		*to = v

@@ -83,7 +83,7 @@ func TestAReadingStoresEachRecordOnce(t *testing.T) {
 	}
 }
 
-func TestAReadingTellsRepeatsOfKeys(t *testing.T) {
+func TestAReadingDetectsDuplicateKeys(t *testing.T) {
 	r := newReader(t, dedup)
 	r.want(records(0, "a", "a", "", "b"), 3, channel.Settled, channel.SettledBefore, channel.Settled, channel.Settled)
 	want := []channel.Event{channel.EventClaimed, channel.EventSettled, channel.EventDuplicate, channel.EventClaimed, channel.EventSettled}
@@ -95,7 +95,7 @@ func TestAReadingTellsRepeatsOfKeys(t *testing.T) {
 }
 
 // The test also checks that the reading continues from that record.
-func TestAReadingEndsWithTheFirstRecordThatIsNotDone(t *testing.T) {
+func TestABatchStopsAtTheFirstUnprocessedRecord(t *testing.T) {
 	t.Run("too large", func(t *testing.T) {
 		r := newReader(t, `"max_body_bytes": 4`)
 		ds := records(0, "", "", "")
@@ -140,7 +140,7 @@ func TestAReadingEndsWithTheFirstRecordThatIsNotDone(t *testing.T) {
 	})
 }
 
-func TestAnotherReadingReplacesTheOneBefore(t *testing.T) {
+func TestANewReadingReplacesThePreviousOne(t *testing.T) {
 	r := newReader(t)
 	r.want(records(0, ""), 1, channel.Settled)
 	before := r.reading

@@ -53,19 +53,19 @@ func (e *StepError) Error() string { return fmt.Sprintf("step %d: %v", e.Step+1,
 func (e *StepError) Unwrap() error { return e.Err }
 
 // temporaryError marks a step failure that is temporary and would affect any delivery.
-type passingError struct{ error }
+type temporaryError struct{ error }
 
-func (e passingError) Unwrap() error { return e.error }
+func (e temporaryError) Unwrap() error { return e.error }
 
-func passingf(format string, args ...any) error { return passingError{fmt.Errorf(format, args...)} }
+func temporaryf(format string, args ...any) error { return temporaryError{fmt.Errorf(format, args...)} }
 
 // isTemporary reports whether an error is temporary and not caused by the delivery. It also
 // examines errors from called channels.
-func passes(err error) bool {
-	var p passingError
+func isTemporary(err error) bool {
+	var p temporaryError
 	var r *Refusal
 	return errors.As(err, &p) || errors.Is(err, context.Canceled) || // the node is shutting down
-		errors.As(err, &r) && (r.Status == 429 || r.Status == 503 || r.Kind == KindUnconfirmed || r.Kind == KindNotFound || passes(r.Cause))
+		errors.As(err, &r) && (r.Status == 429 || r.Status == 503 || r.Kind == KindUnconfirmed || r.Kind == KindNotFound || isTemporary(r.Cause))
 }
 
 // public returns the error's text without the details that only an operator should see.
@@ -78,7 +78,7 @@ func (e *StepError) public() string {
 }
 
 // defaultRetryAfter is the Retry-After of a refusal whose duration is unknown.
-const passing = time.Second
+const defaultRetryAfter = time.Second
 
 // NotFound returns the refusal for a channel that does not exist.
 func NotFound() *Refusal {
@@ -143,11 +143,11 @@ func badSignature(what string) *Refusal {
 
 func storeDown(cause error) *Refusal {
 	why := "The channel's key store is unavailable"
-	if errors.Is(cause, errNoRoom) {
+	if errors.Is(cause, errNoCapacity) {
 		why = "The channel's key store has no room for another key until others expire"
 	}
 	return &Refusal{
-		Status: 503, Kind: KindStoreDown, RetryAfter: passing, Cause: cause,
+		Status: 503, Kind: KindStoreDown, RetryAfter: defaultRetryAfter, Cause: cause,
 		Message: why + ". Nothing was processed. Retry with the same key after the time in Retry-After.",
 	}
 }
@@ -161,7 +161,7 @@ func unconfirmed(cause error) *Refusal {
 
 func overloaded() *Refusal {
 	return &Refusal{
-		Status: 503, Kind: KindOverloaded, RetryAfter: passing,
+		Status: 503, Kind: KindOverloaded, RetryAfter: defaultRetryAfter,
 		Message: "The channel has reached its concurrency limit. Nothing was processed. Retry after the time in Retry-After.",
 	}
 }
@@ -173,10 +173,10 @@ func rateLimited(wait time.Duration) *Refusal {
 	}
 }
 
-func tooLarge(most int) *Refusal {
+func tooLarge(maxBytes int) *Refusal {
 	return &Refusal{
 		Status: 413, Kind: KindTooLarge,
-		Message: fmt.Sprintf("The body exceeds this channel's limit of %d bytes. Nothing was processed. Send a smaller body.", most),
+		Message: fmt.Sprintf("The body exceeds this channel's limit of %d bytes. Nothing was processed. Send a smaller body.", maxBytes),
 	}
 }
 

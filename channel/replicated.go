@@ -53,7 +53,7 @@ func decide(r fsm.Result) (Decision, error) {
 		return Decision{}, errRemoved
 	}
 	if full := r.FullNode(); full != nil {
-		return Decision{}, fmt.Errorf("%v: %w", full, errNoRoom)
+		return Decision{}, fmt.Errorf("%v: %w", full, errNoCapacity)
 	}
 	return Decision{}, fmt.Errorf("the claim was rejected with code %d: %w", r.Code, fsm.ErrNotApplied)
 }
@@ -120,9 +120,9 @@ func Append(p Proposer) func(ctx context.Context, m Message) error {
 // unsentMessage returns the step error for a message whose command was not confirmed.
 func unsentMessage(err error) error {
 	if errors.Is(err, fsm.ErrUnknown) {
-		return passingf("it is unknown whether the message was stored")
+		return temporaryf("it is unknown whether the message was stored")
 	}
-	return passingf("the cluster cannot accept messages right now")
+	return temporaryf("the cluster cannot accept messages right now")
 }
 
 // refusedMessage returns the step error for a message that a queue rejected. An error about the
@@ -130,16 +130,16 @@ func unsentMessage(err error) error {
 func refusedMessage(r *fsm.Result, m Message) error {
 	switch r.Code {
 	case fsm.CodeQueueNotFound, fsm.CodeSpoolNotFound:
-		return passingf("queue %s does not exist in spool %s", m.Queue, m.Spool)
+		return temporaryf("queue %s does not exist in spool %s", m.Queue, m.Spool)
 	case fsm.CodeQueueDeleting:
-		return passingf("queue %s is being deleted", m.Queue)
+		return temporaryf("queue %s is being deleted", m.Queue)
 	case fsm.CodeSpoolFull:
 		if full := r.FullNode(); full != nil {
-			return passingf("%v", full)
+			return temporaryf("%v", full)
 		}
-		return passingf("spool %s is full", m.Spool)
+		return temporaryf("spool %s is full", m.Spool)
 	case fsm.CodeSpoolSuspended:
-		return passingf("spool %s is suspended", m.Spool)
+		return temporaryf("spool %s is suspended", m.Spool)
 	default:
 		return fmt.Errorf("queue %s rejected the message (code %d)", m.Queue, r.Code)
 	}

@@ -156,9 +156,9 @@ func (s *countingStore) Release(ctx context.Context, c channel.Claim) error {
 }
 
 // stepServer is a fake server for http steps.
-type answer func(r *http.Request) (int, string)
+type stepServer func(r *http.Request) (int, string)
 
-func (a answer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a stepServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	status, body := a(r)
 	if err := r.Context().Err(); err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ type rig struct {
 	channels map[string]*channel.Channel
 	rules    fsm.Version // the log version that the cluster has adopted
 	runs     int         // the number of requests to the server
-	server   answer
+	server   stepServer
 	queued   []channel.Message
 	later    []func(context.Context) // background work that the channel has scheduled
 }
@@ -193,7 +193,7 @@ func newRig(t *testing.T, fields ...string) *rig {
 	r.env = &channel.Env{
 		Now:      r.clock.Now,
 		NewOwner: func() fsm.Owner { owner++; return fsm.Owner{owner} },
-		HTTP: &http.Client{Transport: answer(func(q *http.Request) (int, string) {
+		HTTP: &http.Client{Transport: stepServer(func(q *http.Request) (int, string) {
 			r.runs++
 			return r.server(q)
 		})},

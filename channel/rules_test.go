@@ -34,7 +34,7 @@ func TestRule1AnEmptyRepeatedOrOverLongHeaderIs400(t *testing.T) {
 	}
 }
 
-func TestRule1SpacesAroundAKeyAreNoPartOfIt(t *testing.T) {
+func TestRule1SpacesAroundAKeyAreTrimmed(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	r.ok(keyed("a b"))
 	r.refused(keyed(" a b\t"), 409, "duplicate")
@@ -119,7 +119,7 @@ func TestRule2AClaimWhoseNodeDiedLapsesAfterTheTimeoutAndAMargin(t *testing.T) {
 	r.ok(keyed("k"))
 }
 
-func TestRule2ASettleIsRepeatedUntilItIsKnown(t *testing.T) {
+func TestRule2ASettlementIsRetriedUntilItIsConfirmed(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	r.server = func(*http.Request) (int, string) { r.store.fail("settle", 2); return 200, "" }
 	r.ok(keyed("k"))
@@ -159,7 +159,7 @@ func TestRule2ASuccessIsSettledAfterARepeatHasReleasedItsKey(t *testing.T) {
 	r.refused(keyed("k"), 409, "duplicate")
 }
 
-func TestRule2AClaimWhoseAnswerIsLostIsAskedForAgain(t *testing.T) {
+func TestRule2AClaimWithALostResponseIsRetried(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	r.store.lose(1)
 	r.ok(keyed("k"))
@@ -169,7 +169,7 @@ func TestRule2AClaimWhoseAnswerIsLostIsAskedForAgain(t *testing.T) {
 	}
 }
 
-func TestRule2WhoIsToldThatNothingWasProcessedLeavesNoClaim(t *testing.T) {
+func TestRule2ARejectedDeliveryLeavesNoClaim(t *testing.T) {
 	r := newRig(t, `"deduplication": {"header": "Idempotency-Key", "on_backend_error": "deny"}`, httpStep)
 	r.store.lose(2)
 	r.refused(keyed("k"), 503, "dedup_unavailable")
@@ -178,7 +178,7 @@ func TestRule2WhoIsToldThatNothingWasProcessedLeavesNoClaim(t *testing.T) {
 	r.ok(keyed("k"))
 }
 
-func TestRule2WhatWasProcessedUncheckedIsRememberedOnceTheStoreAnswers(t *testing.T) {
+func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	r.store.lose(2)
 	r.ok(keyed("claimed"))
@@ -195,7 +195,7 @@ func TestRule2WhatWasProcessedUncheckedIsRememberedOnceTheStoreAnswers(t *testin
 }
 
 // The test also checks that the pending key does not block later unchecked successes.
-func TestRule2WhatWasProcessedUncheckedIsRememberedWhateverBecomesOfARepeat(t *testing.T) {
+func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)
 		for _, key := range []string{"repeated", "other"} {
@@ -216,7 +216,7 @@ func TestRule2WhatWasProcessedUncheckedIsRememberedWhateverBecomesOfARepeat(t *t
 	})
 }
 
-func TestRule2AnEndThatTheStoreDidNotHearOfIsToldLater(t *testing.T) {
+func TestRule2AFailedSettlementIsRetriedInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)
 		r.server = func(*http.Request) (int, string) { r.store.fail("settle", 1_000_000); return 200, "" }
@@ -279,7 +279,7 @@ func TestRule4ALateReleaseOfAnOwnerThatLostItsClaimChangesNothing(t *testing.T) 
 	r.refused(keyed("k"), 409, "duplicate")
 }
 
-func TestRule4TheWindowStartsAnewAtTheSettle(t *testing.T) {
+func TestRule4TheWindowRestartsAtSettlement(t *testing.T) {
 	r := newRig(t, dedup, httpStep)
 	r.server = func(*http.Request) (int, string) { r.clock.Advance(10 * time.Second); return 200, "" }
 	r.ok(keyed("k"))
@@ -301,7 +301,7 @@ func replicated(t *testing.T) (*channel.Channel, *machine) {
 	return channel.New("in", c, channel.NewReplicatedStore(m), env), m
 }
 
-func TestRule5ClaimAppendAndSettleAreOneEntryWhereTheWorkflowIsOneEnqueue(t *testing.T) {
+func TestRule5ASingleEnqueueStepIsOneLogEntry(t *testing.T) {
 	ch, m := replicated(t)
 	if _, err := ch.Deliver(t.Context(), keyed("k")); err != nil {
 		t.Fatal(err)
@@ -316,7 +316,7 @@ func TestRule5ClaimAppendAndSettleAreOneEntryWhereTheWorkflowIsOneEnqueue(t *tes
 	}
 }
 
-func TestRule5TheOutcomeOfTheOneEntryIsToldAsItIs(t *testing.T) {
+func TestRule5TheStatusReflectsTheOutcomeOfTheEntry(t *testing.T) {
 	for _, c := range []struct {
 		err    error
 		status int
@@ -361,7 +361,7 @@ func TestRule6ARefusalByAnEarlierGuardNeverTouchesTheStore(t *testing.T) {
 	}
 }
 
-func TestRule6TheGuardsStandInTheirOrder(t *testing.T) {
+func TestRule6TheGuardsRunInOrder(t *testing.T) {
 	r := newRig(t, dedup, httpStep, `"rate_limit": {"per_second": 1, "burst": 1}`, `"max_body_bytes": 3`)
 	var asked []string
 	d := keyed("k")
@@ -377,7 +377,7 @@ func TestRule6TheGuardsStandInTheirOrder(t *testing.T) {
 	}
 }
 
-func TestRule6StrangersUseUpNobodysRateLimit(t *testing.T) {
+func TestRule6UnauthenticatedRequestsDoNotUseTheRateLimit(t *testing.T) {
 	r := newRig(t, httpStep, `"rate_limit": {"per_second": 1, "burst": 1}`)
 	stranger := keyed()
 	stranger.Authenticate = func() error { return errors.New("no key") }
@@ -412,7 +412,7 @@ func TestRule7AChannelCallCarriesNoKey(t *testing.T) {
 	}
 }
 
-func TestRule7EverythingElseOfTheCalledChannelHolds(t *testing.T) {
+func TestRule7TheCalledChannelsLimitsApply(t *testing.T) {
 	call := `"steps": [{"channel_call": {"channel": "inner"}}]`
 	for name, field := range map[string]string{
 		"rate limit": `"rate_limit": {"per_second": 1, "burst": 1}`,

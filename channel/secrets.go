@@ -43,7 +43,7 @@ func asIs(secret string) string { return secret }
 func inURL(secret string) string { return strings.ReplaceAll(url.QueryEscape(secret), "+", "%20") }
 
 // refersToSecrets reports whether any step refers to a secret.
-func (c *Config) refers() bool {
+func (c *Config) refersToSecrets() bool {
 	return slices.ContainsFunc(c.Steps, func(s Step) bool {
 		return s.HTTP != nil && (reference.MatchString(s.HTTP.URL) || slices.ContainsFunc(slices.Collect(maps.Values(s.HTTP.Headers)), reference.MatchString))
 	})

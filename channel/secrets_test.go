@@ -29,7 +29,7 @@ func TestStepsWithSecrets(t *testing.T) {
 	}
 }
 
-func TestWrittenSecrets(t *testing.T) {
+func TestLiteralSecrets(t *testing.T) {
 	for step, path := range map[string]string{
 		`"url": "http://s/", "headers": {"Authorization": "Bearer x"}`:                        "$.steps[0].http.headers.Authorization",
 		`"url": "http://s/", "headers": {"x-api-key": "x"}`:                                   "$.steps[0].http.headers.x-api-key",

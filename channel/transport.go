@@ -117,7 +117,7 @@ func OutcomeOf(err error) (Outcome, time.Duration) {
 		return SettledBefore, 0
 	case r.Kind == KindInFlight:
 		return InFlightOther, r.RetryAfter
-	case passes(r):
+	case isTemporary(r):
 		return RefusedForNow, r.RetryAfter
 	default:
 		return FailedDelivery, 0

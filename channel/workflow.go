@@ -93,7 +93,7 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error) {
 	target, err := expand(s.URL, inURL)
 	if err != nil {
-		return passingError{err}
+		return temporaryError{err}
 	}
 	r, err := http.NewRequestWithContext(ctx, strings.ToUpper(s.Method), target, bytes.NewReader(l.body))
 	if err != nil {
@@ -103,14 +103,14 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	ctx, span := ch.startRequest(ctx, r)
 	defer func() { endSpan(span, err) }()
 	if err = setHeaders(ctx, r, s, l); err != nil {
-		return passingError{err}
+		return temporaryError{err}
 	}
 	response, connected, err := ch.send(r)
 	switch {
 	case err != nil && connected:
 		return l.noResponse(withURL(err, s.URL))
 	case err != nil:
-		return passingError{withURL(err, s.URL)}
+		return temporaryError{withURL(err, s.URL)}
 	}
 	defer response.Body.Close()
 	status := response.StatusCode
@@ -121,7 +121,7 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	l.final = s.Answer.isFinal(status) && !(l.fromRecord && status >= 400)
 	switch {
 	case slices.Contains(busyStatuses, status):
-		return passingf("the server responded with status %d", status)
+		return temporaryf("the server responded with status %d", status)
 	case slices.Contains(noResponseStatuses, status):
 		return l.noResponse(fmt.Errorf("the server responded with status %d", status))
 	case !l.final && (status < 200 || status > 299):
@@ -155,7 +155,7 @@ func (l *load) noResponse(err error) error {
 	if l.failOnNoResponse {
 		return err
 	}
-	return passingError{err}
+	return temporaryError{err}
 }
 
 // setHeaders sets the headers of a step's request. Later ones take precedence.
@@ -224,7 +224,7 @@ func (ch *Channel) call(ctx context.Context, s *CallStep, l *load, depth int) er
 	to, ok := ch.env.Channel(s.Channel)
 	switch {
 	case !ok:
-		return passingf("channel %s is not loaded", s.Channel)
+		return temporaryf("channel %s is not loaded", s.Channel)
 	case depth > maxCallDepth:
 		return fmt.Errorf("channel calls are nested more than %d levels deep", maxCallDepth)
 	}

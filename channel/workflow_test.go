@@ -43,7 +43,7 @@ func (r *rig) outcome(d *channel.Delivery) channel.Outcome {
 	return outcome
 }
 
-func TestAnUnavailableServerIsNoFaultOfTheDelivery(t *testing.T) {
+func TestAnUnavailableServerIsATemporaryFailure(t *testing.T) {
 	for status, want := range map[int]channel.Outcome{
 		408: channel.RefusedForNow, 429: channel.RefusedForNow, 502: channel.RefusedForNow, 503: channel.RefusedForNow, 504: channel.RefusedForNow,
 		400: channel.FailedDelivery, 500: channel.FailedDelivery,

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	openTimeout = 5 * time.Second
-	lookEvery   = 10 * time.Second // the interval between tests of a connected store
-	firstRetry  = time.Second
-	lastRetry   = 30 * time.Second
+	openTimeout   = 5 * time.Second
+	probeInterval = 10 * time.Second // the interval between tests of a connected store
+	firstRetry    = time.Second
+	lastRetry     = 30 * time.Second
 )
 
 // connection is an open key store.
 type connection struct {
-	store channel.Store
-	close func() error          // nil for a store that is never closed
-	wrong atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
+	store     channel.Store
+	close     func() error          // nil for a store that is never closed
+	lastError atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
 
 	evictions atomic.Pointer[evictions] // nil if the store has not reported any
 
@@ -33,9 +33,9 @@ type connection struct {
 // setHealth records the result of the latest test of the store.
 func (c *connection) setHealth(err error) {
 	if err != nil {
-		c.wrong.Store(&err)
+		c.lastError.Store(&err)
 	} else {
-		c.wrong.Store(nil)
+		c.lastError.Store(nil)
 	}
 }
 
@@ -71,8 +71,8 @@ func (l *link) state() (*connection, error) {
 func (l *link) failure() error {
 	conn, err := l.state()
 	if conn != nil {
-		if wrong := conn.wrong.Load(); wrong != nil {
-			return *wrong
+		if lastError := conn.lastError.Load(); lastError != nil {
+			return *lastError
 		}
 	}
 	return err
@@ -146,9 +146,9 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 			l.conn.end()
 			return
 		}
-		l.h.rouse()
+		l.h.requestReload()
 		if err == nil {
-			l.lookAfter(ctx, l.conn)
+			l.monitor(ctx, l.conn)
 			return
 		}
 		select {
@@ -186,10 +186,10 @@ func (l *link) openStore(ctx context.Context, c *channel.Connector, open channel
 
 // monitor tests a connected store periodically. A store can stop keeping keys while it still
 // responds, and a channel may have no delivery for hours that would reveal this.
-func (l *link) lookAfter(ctx context.Context, c *connection) {
+func (l *link) monitor(ctx context.Context, c *connection) {
 	for {
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(probeInterval):
 		case <-ctx.Done():
 			return
 		}
@@ -203,52 +203,52 @@ func (l *link) lookAfter(ctx context.Context, c *connection) {
 
 // problem describes why a channel cannot use its connector. The reason is public, and the
 // detail is only for operators.
-type trouble struct{ reason, detail string }
+type problem struct{ reason, detail string }
 
 // storeOf returns the connection to a channel's key store. If it returns neither a connection
 // nor a problem, the first attempt to connect is still running.
-func (h *Host) storeOf(d *channel.Deduplication) (*connection, trouble) {
+func (h *Host) storeOf(d *channel.Deduplication) (*connection, problem) {
 	alone := h.config.Node.Alone()
 	name := d.Connector
 	if name == "" {
 		if alone && h.config.InMemory {
-			return h.inMemory, trouble{}
+			return h.inMemory, problem{}
 		}
-		return h.replicated, trouble{}
+		return h.replicated, problem{}
 	}
 	c, exists := h.connectors[name]
 	switch {
 	case !exists:
-		return nil, trouble{reason: fmt.Sprintf("its connector %s does not exist", name)}
+		return nil, problem{reason: fmt.Sprintf("its connector %s does not exist", name)}
 	case c == nil:
-		return nil, trouble{reason: fmt.Sprintf("its connector %s is not a valid key store", name)}
+		return nil, problem{reason: fmt.Sprintf("its connector %s is not a valid key store", name)}
 	case c.Backend == channel.BackendRaft:
-		return h.replicated, trouble{}
+		return h.replicated, problem{}
 	case c.Backend == channel.BackendMemory && alone:
-		return h.inMemory, trouble{}
+		return h.inMemory, problem{}
 	case c.Backend == channel.BackendMemory:
-		return nil, trouble{reason: fmt.Sprintf("its connector %s keeps keys in the memory of one node, but this cluster has several nodes", name)}
+		return nil, problem{reason: fmt.Sprintf("its connector %s keeps keys in the memory of one node, but this cluster has several nodes", name)}
 	case h.links[name] == nil:
-		return nil, trouble{reason: fmt.Sprintf("its connector %s needs the %s backend, which this node does not support", name, c.Backend)}
+		return nil, problem{reason: fmt.Sprintf("its connector %s needs the %s backend, which this node does not support", name, c.Backend)}
 	}
 	conn, err := h.links[name].state()
 	var unfit unfitError
 	switch {
 	case conn != nil || err == nil:
-		return conn, trouble{}
+		return conn, problem{}
 	case errors.Is(err, channel.ErrAccessDenied):
-		return nil, trouble{fmt.Sprintf("its connector %s has wrong credentials or lacks a permission", name), err.Error()}
+		return nil, problem{fmt.Sprintf("its connector %s has wrong credentials or lacks a permission", name), err.Error()}
 	case errors.Is(err, errNoSecret):
-		return nil, trouble{fmt.Sprintf("its connector %s needs a secret that this node lacks", name), err.Error()}
+		return nil, problem{fmt.Sprintf("its connector %s needs a secret that this node lacks", name), err.Error()}
 	case errors.As(err, &unfit):
-		return nil, trouble{fmt.Sprintf("its connector %s cannot store keys", name), reachable(err)}
+		return nil, problem{fmt.Sprintf("its connector %s cannot store keys", name), describe(err)}
 	default:
-		return nil, trouble{fmt.Sprintf("its connector %s is unreachable", name), reachable(err)}
+		return nil, problem{fmt.Sprintf("its connector %s is unreachable", name), describe(err)}
 	}
 }
 
 // describe returns a readable description of a store's error.
-func reachable(err error) string {
+func describe(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Sprintf("no response within %v", openTimeout)
 	}

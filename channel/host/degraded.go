@@ -35,21 +35,21 @@ func (x *hosted) degraded() (reason, detail string) {
 	if x.channel == nil || x.conn == nil {
 		return "", ""
 	}
-	if reason, detail := x.previousFailure(); reason != "" && x.conn.wrong.Load() == nil {
+	if reason, detail := x.previousFailure(); reason != "" && x.conn.lastError.Load() == nil {
 		return reason, detail
 	}
 	if f := x.failure.Load(); f != nil && time.Since(f.at) < failureLasts {
-		detail = reachable(f.err)
-	} else if wrong := x.conn.wrong.Load(); wrong != nil {
-		detail = reachable(*wrong)
+		detail = describe(f.err)
+	} else if lastError := x.conn.lastError.Load(); lastError != nil {
+		detail = describe(*lastError)
 	}
 	switch {
 	case detail != "" && x.channel.Unchecked():
 		return "its key store is failing: deliveries are not checked for duplicates", detail
 	case detail != "":
 		return "its key store is failing: deliveries with a key are rejected", detail
-	case x.trouble.reason != "":
-		return x.trouble.reason + ": keys are kept in this node's memory, and earlier keys are not checked", x.trouble.detail
+	case x.problem.reason != "":
+		return x.problem.reason + ": keys are kept in this node's memory, and earlier keys are not checked", x.problem.detail
 	case x.evictedRecently():
 		return "its key store has evicted keys: some duplicates may not be detected",
 			"an eviction was last noticed at " + x.evictions().noticed.UTC().Format(time.RFC3339)
@@ -58,8 +58,8 @@ func (x *hosted) degraded() (reason, detail string) {
 }
 
 // logDegraded logs whenever a channel becomes degraded, recovers or gets a warning.
-func (h *Host) tellDegraded() {
-	tick := time.NewTicker(lookEvery)
+func (h *Host) logDegraded() {
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	type health struct{ reason, warning string }
 	var before map[string]health

@@ -20,7 +20,7 @@ import (
 )
 
 // The failure must be reported even if the channel has no deliveries.
-func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
+func TestAStoreThatStopsKeepingKeysIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		r := &rig{T: t, node: newNode(t, false), remote: &remote{store: channel.NewMemoryStore(time.Now)}, steps: `"steps": [{"enqueue": {"queue": "q"}}]}`}
@@ -32,9 +32,9 @@ func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
 		for _, policy := range []string{"allow", "deny"} {
 			r.put(fsm.ChannelDocument, policy, `{"deduplication": {"header": "K", "connector": "store", "on_backend_error": "`+policy+`"}, `+r.steps)
 		}
-		r.told(&log, "", "")
+		r.expectReasons(&log, "", "")
 		r.remote.full.Store(true)
-		r.told(&log, "deliveries are not checked for duplicates", "deliveries with a key are rejected")
+		r.expectReasons(&log, "deliveries are not checked for duplicates", "deliveries with a key are rejected")
 		r.put(fsm.ConnectorDocument, "other", `{"type": "cache", "backend": "redis", "url": "redis://h:2"}`)
 		r.channel("late", "other")
 		synctest.Wait()
@@ -42,7 +42,7 @@ func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
 			t.Errorf("a channel that comes now is %+v", s)
 		}
 		r.remote.full.Store(false)
-		r.told(&log, "", "")
+		r.expectReasons(&log, "", "")
 		if !strings.Contains(log.String(), "works again") {
 			t.Errorf("the log has\n%s", &log)
 		}
@@ -51,7 +51,7 @@ func TestAStoreThatStopsToKeepKeysIsTold(t *testing.T) {
 
 // expectReasons waits for the next test of the store, and checks the reasons that both channels
 // report.
-func (r *rig) told(log *bytes.Buffer, allow, deny string) {
+func (r *rig) expectReasons(log *bytes.Buffer, allow, deny string) {
 	r.Helper()
 	time.Sleep(30 * time.Second)
 	synctest.Wait()
@@ -67,7 +67,7 @@ func (r *rig) told(log *bytes.Buffer, allow, deny string) {
 }
 
 // Reloading other channels must not cause extra attempts.
-func TestTopicsThatCannotBeConsumedAreTriedInTheirTime(t *testing.T) {
+func TestAFailedIngressIsRetriedOnSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, false)
 		var tries atomic.Int32
@@ -94,7 +94,7 @@ func TestTopicsThatCannotBeConsumedAreTriedInTheirTime(t *testing.T) {
 
 // A running delivery must finish if its channel stops deduplicating, even if the old store then
 // fails.
-func TestADeliveryOutlivesTheKeysOfItsChannel(t *testing.T) {
+func TestADeliverySurvivesTheRemovalOfDeduplication(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, false)
 	r.put(fsm.ConnectorDocument, "store", `{"type": "cache", "backend": "redis", "url": "redis://h:1"}`)
@@ -113,7 +113,7 @@ func TestADeliveryOutlivesTheKeysOfItsChannel(t *testing.T) {
 }
 
 // The operator gets one log line, however many deliveries fail.
-func TestWhyAStepFailsIsInTheLog(t *testing.T) {
+func TestAStepFailureIsLoggedOnce(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }))
 	defer server.Close()
 	var log bytes.Buffer

@@ -39,7 +39,7 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 				defer x.conn.exit()
 			}
 			body, err := h.deliver(ctx, x.channel, d)
-			h.tellStep(x, err)
+			h.logStepFailure(x, err)
 			return body, err
 		} // otherwise the connection has just been replaced, so look the channel up again
 	}
@@ -47,7 +47,7 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 
 // deliverRecord is like Deliver for an ingress, which is bound to one loaded instance of its
 // channel.
-func (h *Host) through(ctx context.Context, conn *connection, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
+func (h *Host) deliverRecord(ctx context.Context, conn *connection, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
 	if conn != nil {
 		if !conn.enter() {
 			return nil, quarantined()
@@ -58,7 +58,7 @@ func (h *Host) through(ctx context.Context, conn *connection, ch *channel.Channe
 }
 
 // deliverRecords is like deliverRecord for a batch of records.
-func (h *Host) throughAll(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
+func (h *Host) deliverRecords(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
 	errs, err := guarded(h, func() ([]error, error) { return r.Deliver(ctx, ds), nil })
 	if err != nil { // after a panic, the first record counts as failed and is retried alone
 		return []error{err}
@@ -78,14 +78,14 @@ func (h *Host) deliver(ctx context.Context, ch *channel.Channel, d *channel.Deli
 }
 
 // stepLogInterval is the minimum time between log lines about a channel's failing steps.
-const stepPause = time.Minute
+const stepLogInterval = time.Minute
 
 // logStepFailure logs why a step failed. The client does not get the full error, because it
 // names servers.
-func (h *Host) tellStep(x *hosted, err error) {
+func (h *Host) logStepFailure(x *hosted, err error) {
 	var step *channel.StepError
-	last, now := x.stepTold.Load(), time.Now().UnixNano()
-	if errors.As(err, &step) && now-last >= int64(stepPause) && x.stepTold.CompareAndSwap(last, now) {
+	last, now := x.stepLoggedAt.Load(), time.Now().UnixNano()
+	if errors.As(err, &step) && now-last >= int64(stepLogInterval) && x.stepLoggedAt.CompareAndSwap(last, now) {
 		h.config.Logger.Warn("a step of a channel failed", "channel", x.name, "error", step)
 	}
 }

@@ -56,7 +56,7 @@ func (e *Egress) Type() string { return "servers" }
 
 // lists reports whether the allowlist contains a step's host:port address, before any name is
 // resolved.
-func (e *Egress) names(address string) bool {
+func (e *Egress) lists(address string) bool {
 	address = strings.ToLower(address)
 	host, _, _ := net.SplitHostPort(address)
 	ip, _ := netip.ParseAddr(host)
@@ -69,7 +69,7 @@ func (e *Egress) has(ip netip.Addr) bool {
 
 // These errors explain why a step may not call a server.
 var (
-	errNotNamed  = errors.New("the server is not listed in this node's --channel-allow")
+	errNotListed = errors.New("the server is not listed in this node's --channel-allow")
 	errLinkLocal = errors.New("the server has a link-local address that is not listed in this node's --channel-allow")
 )
 
@@ -80,7 +80,7 @@ func (e *Egress) check(ip netip.Addr) error {
 	case e.has(ip):
 		return nil
 	case len(e.hosts)+len(e.networks) > 0:
-		return errNotNamed
+		return errNotListed
 	case ip.Unmap().IsLinkLocalUnicast():
 		return errLinkLocal
 	}
@@ -106,7 +106,7 @@ func stepClient(config *Config) *http.Client {
 // RoundTrip implements [http.RoundTripper].
 func (t *stepTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	port := cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme])
-	if !t.config.Egress.names(net.JoinHostPort(r.URL.Hostname(), port)) {
+	if !t.config.Egress.lists(net.JoinHostPort(r.URL.Hostname(), port)) {
 		r = r.Clone(r.Context())
 		r.Header.Set(MarkHeader, markOf(t.config.Node.ClusterID()))
 	}
@@ -123,7 +123,7 @@ func markOf(clusterID string) string {
 // dial checks the IP address that a name resolves to at the time of the connection.
 func (t *stepTransport) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second}
-	if !t.config.Egress.names(address) {
+	if !t.config.Egress.lists(address) {
 		d.ControlContext = func(_ context.Context, _, address string, _ syscall.RawConn) error { return t.check(address) }
 	}
 	return d.DialContext(ctx, network, address)

@@ -26,7 +26,7 @@ func TestEgress(t *testing.T) {
 		"hooks.example.com:443": true, "Hooks.Example.com:80": true, "billing.internal:8443": true, "billing.internal:80": false,
 		"10.1.2.3:80": true, "192.0.2.1:80": false, "[fe80::1]:80": true, "[fe80::1]:81": false,
 	} {
-		if e := egress(t, list); e.names(address) != named {
+		if e := egress(t, list); e.lists(address) != named {
 			t.Errorf("%s is named %v", address, !named)
 		}
 	}
@@ -36,7 +36,7 @@ func TestEgress(t *testing.T) {
 	}{
 		{"", "192.0.2.1", nil}, {"", "127.0.0.1", nil},
 		{"", "169.254.1.1", errLinkLocal}, {"", "::ffff:169.254.1.1", errLinkLocal}, {"", "fe80::1", errLinkLocal},
-		{list, "10.1.2.3", nil}, {list, "::ffff:10.1.2.3", nil}, {list, "192.0.2.1", errNotNamed}, {list, "169.254.1.1", errNotNamed},
+		{list, "10.1.2.3", nil}, {list, "::ffff:10.1.2.3", nil}, {list, "192.0.2.1", errNotListed}, {list, "169.254.1.1", errNotListed},
 		{"169.254.0.0/16", "169.254.1.1", nil},
 	} {
 		e := egress(t, test.list)
@@ -72,7 +72,7 @@ func TestStepsCall(t *testing.T) {
 		if (err != nil) != want.refused || (mark != "") != want.marked {
 			t.Errorf("%q: %v, marked %q", list, err, mark)
 		}
-		if away := (*net.OpError)(nil); err != nil && !errors.As(err, &away) {
+		if unreachable := (*net.OpError)(nil); err != nil && !errors.As(err, &unreachable) {
 			t.Errorf("%q: it is taken for a fault of the delivery, and a record for a dead letter: %v", list, err)
 		}
 		if err == nil {

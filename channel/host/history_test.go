@@ -46,7 +46,7 @@ func (r *rig) useStore(policy, connector string) {
 // awaitLoaded waits for a version of the channel "in". It also works in a synctest bubble.
 func (r *rig) awaitLoaded(version uint64) {
 	r.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(10 * time.Millisecond) {
 		r.host.Await("in", version)
 		if s, _ := r.host.Status("in"); s.State == host.StateLoaded {
 			return

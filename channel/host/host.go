@@ -106,7 +106,7 @@ func Start(config Config) *Host {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.laterCtx, h.stopLater = context.WithCancel(context.Background())
 	h.loop.Go(h.run)
-	h.loop.Go(h.tellDegraded)
+	h.loop.Go(h.logDegraded)
 	return h
 }
 
@@ -141,7 +141,7 @@ func (h *Host) run() {
 }
 
 // requestReload makes the loading goroutine run again.
-func (h *Host) rouse() {
+func (h *Host) requestReload() {
 	select {
 	case h.wake <- struct{}{}:
 	default:
@@ -173,7 +173,7 @@ func (h *Host) load(documents []fsm.DocumentInfo, histories *recorder) (due time
 			if same && x.channel == nil {
 				x.since = was.since
 			}
-			h.tell(was, x)
+			h.logChange(was, x)
 		}
 		now.channels[d.Name] = x
 		dueBy(x.tryAgain)

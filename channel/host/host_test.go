@@ -22,7 +22,7 @@ import (
 )
 
 // waitTimeout bounds every wait. No wait is expected to take this long.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // node is a fake cluster member with its own state machine.
 type node struct {
@@ -93,11 +93,11 @@ func (n *node) Upgraded() bool    { return false }
 
 // remote is a fake Redis that can be unreachable.
 type remote struct {
-	away   atomic.Bool
-	full   atomic.Bool // if set, the store responds but rejects every claim
-	opened atomic.Int32
-	closed atomic.Int32
-	store  *channel.MemoryStore
+	unreachable atomic.Bool
+	full        atomic.Bool // if set, the store responds but rejects every claim
+	opened      atomic.Int32
+	closed      atomic.Int32
+	store       *channel.MemoryStore
 }
 
 type remoteStore struct {
@@ -115,7 +115,7 @@ func (s remoteStore) Claim(ctx context.Context, c channel.Claim, t channel.Terms
 func (s remoteStore) Close() error { s.r.closed.Add(1); return nil }
 
 func (r *remote) open(_ context.Context, url string) (channel.RemoteStore, error) {
-	if r.away.Load() {
+	if r.unreachable.Load() {
 		return nil, errors.New("connection refused")
 	}
 	r.opened.Add(1)
@@ -141,7 +141,7 @@ func newRig(t *testing.T, alone bool) *rig {
 		Node: r.node, Stores: map[string]channel.OpenStore{channel.BackendRedis: r.remote.open}, Logger: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		r.host.Close(ctx)
 	})
@@ -207,7 +207,7 @@ func TestADeliveryFindsAChannelThatWasJustPut(t *testing.T) {
 	})
 }
 
-func TestRule8AChannelThatCannotKeepItsPromisesIsQuarantinedWithItsReason(t *testing.T) {
+func TestRule8AnUnusableConnectorQuarantinesItsChannel(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ connector, reason string }{
 		"missing":     {"", "does not exist"},
@@ -219,7 +219,7 @@ func TestRule8AChannelThatCannotKeepItsPromisesIsQuarantinedWithItsReason(t *tes
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, false)
-			r.remote.away.Store(true)
+			r.remote.unreachable.Store(true)
 			if c.connector != "" {
 				r.put(fsm.ConnectorDocument, "store", c.connector)
 			}
@@ -273,13 +273,13 @@ func TestRule8AQuarantinedChannelLoadsByItselfWhenTheCauseIsGone(t *testing.T) {
 	r := newRig(t, false)
 	r.channel("in", "store")
 	r.becomes("in", host.StateQuarantined)
-	r.remote.away.Store(true)
+	r.remote.unreachable.Store(true)
 	r.put(fsm.ConnectorDocument, "store", `{"type": "cache", "backend": "redis", "url": "redis://h:1"}`)
 	await.UntilState(r, "the connector is tried", func() (bool, any) {
 		s := r.becomes("in", host.StateQuarantined)
 		return strings.Contains(s.Reason, "is unreachable"), s
 	})
-	r.remote.away.Store(false)
+	r.remote.unreachable.Store(false)
 	r.becomes("in", host.StateLoaded)
 	if err := r.deliver("in", "k"); err != nil {
 		t.Error(err)
@@ -289,7 +289,7 @@ func TestRule8AQuarantinedChannelLoadsByItselfWhenTheCauseIsGone(t *testing.T) {
 func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, true)
-	r.remote.away.Store(true)
+	r.remote.unreachable.Store(true)
 	r.put(fsm.ConnectorDocument, "store", `{"type": "cache", "backend": "redis", "url": "redis://h:1"}`)
 	r.channel("in", "store")
 	r.becomes("in", host.StateFallback)
@@ -302,7 +302,7 @@ func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 	if got := r.kind(r.deliver("in", "k")); got != channel.KindDuplicate {
 		t.Errorf("a repeat gives %q", got)
 	}
-	r.remote.away.Store(false)
+	r.remote.unreachable.Store(false)
 	r.becomes("in", host.StateLoaded)
 	if got := r.kind(r.deliver("in", "k")); got != channel.KindDuplicate {
 		t.Errorf("after the connector has recovered, a repeat gives %q", got)
@@ -317,14 +317,14 @@ func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 func TestDenyDoesNotFallBackToMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, true)
-	r.remote.away.Store(true)
+	r.remote.unreachable.Store(true)
 	r.connector("redis://h:1")
 	r.put(fsm.ChannelDocument, "in", `{"deduplication": {"header": "Idempotency-Key", "connector": "store", "on_backend_error": "deny"}, `+r.steps)
 	r.becomes("in", host.StateQuarantined)
 	if got := r.kind(r.deliver("in", "k")); got != channel.KindQuarantined || r.runs.Load() != 0 {
 		t.Errorf("a delivery gives %q after %d runs", got, r.runs.Load())
 	}
-	r.remote.away.Store(false)
+	r.remote.unreachable.Store(false)
 	r.becomes("in", host.StateLoaded)
 	if err := r.deliver("in", "k"); err != nil {
 		t.Error(err)
@@ -352,7 +352,7 @@ func TestAChangeOfOneChannelLeavesTheOthersAlone(t *testing.T) {
 
 // If a library panics or fails on a configuration, the node must report it and keep running its
 // other channels.
-func TestNoDocumentEndsANode(t *testing.T) {
+func TestNoConfigurationCrashesANode(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, false)
 	kafka := func(c *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
@@ -416,7 +416,7 @@ func (x *topic) Replay(context.Context) channel.Replayed {
 }
 func (x *topic) Stop(context.Context) { close(x.stopped) }
 
-func TestTokensComeFromWhoMayBeCalled(t *testing.T) {
+func TestTokenURLObeysEgressRules(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.NotFoundHandler())
 	defer issuer.Close()
@@ -471,7 +471,7 @@ func TestATopicIsConsumedWhileItsChannelIsLoaded(t *testing.T) {
 	n.do(fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: "in"})
 	select {
 	case <-x.stopped:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Error("the topic is consumed without its channel")
 	}
 }

@@ -15,7 +15,7 @@ import (
 type plan struct {
 	version uint64      // the version of the channel's document
 	conn    *connection // nil if the channel needs no store or has none
-	trouble trouble     // why the channel cannot be loaded as configured, if anything
+	problem problem     // why the channel cannot be loaded as configured, if anything
 	loading bool        // the connector is being tried for the first time
 
 	generation uint64 // the generation of the channel's [storeHistory]
@@ -23,23 +23,23 @@ type plan struct {
 
 // same reports whether two plans are equal, ignoring the detail of a problem.
 func (p plan) same(o plan) bool {
-	p.trouble.detail, o.trouble.detail = "", ""
+	p.problem.detail, o.problem.detail = "", ""
 	return p == o
 }
 
 // hosted is a channel on this node, whether it is loaded or not.
 type hosted struct {
 	plan
-	name       string
-	config     *channel.Config  // nil if this version cannot parse the configuration
-	channel    *channel.Channel // nil while the channel is quarantined or loading
-	previous   []previousStore
-	since      time.Time
-	ingress    channel.Ingress // nil if the channel reads no Kafka topic
-	ingressErr error
-	tryAgain   time.Time // when to retry starting the ingress; zero if no retry is needed
-	failure    atomic.Pointer[failure]
-	stepTold   atomic.Int64 // when a step failure was last logged, in Unix nanoseconds
+	name         string
+	config       *channel.Config  // nil if this version cannot parse the configuration
+	channel      *channel.Channel // nil while the channel is quarantined or loading
+	previous     []previousStore
+	since        time.Time
+	ingress      channel.Ingress // nil if the channel reads no Kafka topic
+	ingressErr   error
+	tryAgain     time.Time // when to retry starting the ingress; zero if no retry is needed
+	failure      atomic.Pointer[failure]
+	stepLoggedAt atomic.Int64 // when a step failure was last logged, in Unix nanoseconds
 }
 
 // parse returns a channel's configuration, or nil if it is invalid. It reuses the previous
@@ -58,14 +58,14 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	switch {
 	case config == nil:
 		_, err := channel.Parse([]byte(d.Document))
-		p.trouble = trouble{"its configuration needs a different version of spoolraft", err.Error()}
+		p.problem = problem{"its configuration needs a different version of spoolraft", err.Error()}
 	case config.Signature.Missing() != nil:
-		p.trouble = trouble{"a signature secret is missing or invalid on this node", config.Signature.Missing().Error()}
+		p.problem = problem{"a signature secret is missing or invalid on this node", config.Signature.Missing().Error()}
 	case config.Deduplication != nil:
-		p.conn, p.trouble = h.storeOf(config.Deduplication)
-		p.loading = p.conn == nil && p.trouble == trouble{}
+		p.conn, p.problem = h.storeOf(config.Deduplication)
+		p.loading = p.conn == nil && p.problem == problem{}
 		// Memory knows none of the connector's keys, so deny must not fall back to it.
-		if p.trouble.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
+		if p.problem.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
 			p.conn = h.inMemory
 		}
 	}
@@ -75,7 +75,7 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 // newHosted loads a channel, or quarantines it.
 func (h *Host) newHosted(name string, p plan, config *channel.Config, previous []previousStore) *hosted {
 	x := &hosted{plan: p, name: name, config: config, previous: previous, since: time.Now()}
-	if config == nil || p.loading || p.trouble.reason != "" && p.conn == nil {
+	if config == nil || p.loading || p.problem.reason != "" && p.conn == nil {
 		return x
 	}
 	var store channel.Store
@@ -102,11 +102,11 @@ func (h *Host) consume(name string, config *channel.Config, ch *channel.Channel,
 		return nil, errors.New("this node does not support Kafka")
 	}
 	in := channel.Intake{Channel: name, Node: h.config.Name, Logger: h.config.Logger.With("channel", name), HTTP: h.env.HTTP, Concurrency: config.MaxConcurrency, Deliver: func(ctx context.Context, d *channel.Delivery) ([]byte, error) {
-		return h.through(ctx, x.conn, ch, d)
+		return h.deliverRecord(ctx, x.conn, ch, d)
 	}}
 	in.ForwardHeaders = append([]string{"Content-Encoding"}, config.ForwardHeaders...)
 	if ch.ReadsOnce() {
-		in.Read, in.DeliverAll = ch.Read, h.throughAll
+		in.Read, in.DeliverAll = ch.Read, h.deliverRecords
 	}
 	if config.Deduplication != nil {
 		in.KeyHeader = config.Deduplication.Header
@@ -130,24 +130,24 @@ func (x *hosted) quarantined() (reason, detail string) {
 	case x.ingressErr != nil:
 		return "its Kafka topic cannot be consumed", x.ingressErr.Error()
 	default:
-		return x.trouble.reason, x.trouble.detail
+		return x.problem.reason, x.problem.detail
 	}
 }
 
 // logChange logs a quarantine, a fallback or a recovery of a channel.
-func (h *Host) tell(was, now *hosted) {
+func (h *Host) logChange(was, now *hosted) {
 	log := h.config.Logger.With("channel", now.name)
 	reason, detail := now.quarantined()
 	var before string
 	if was != nil {
 		before, _ = was.quarantined()
 	}
-	fellBack, fallsBack := was != nil && was.channel != nil && was.trouble.reason != "", now.channel != nil && now.trouble.reason != ""
+	fellBack, fallsBack := was != nil && was.channel != nil && was.problem.reason != "", now.channel != nil && now.problem.reason != ""
 	switch {
 	case reason != "" && reason != before:
 		log.Error("a channel is quarantined and rejects deliveries until the cause is fixed", "reason", reason, "detail", detail)
 	case fallsBack && !fellBack:
-		log.Warn("a channel keeps its keys in this node's memory until its connector works", "reason", now.trouble.reason, "detail", now.trouble.detail)
+		log.Warn("a channel keeps its keys in this node's memory until its connector works", "reason", now.problem.reason, "detail", now.problem.detail)
 	case now.channel != nil && (before != "" || fellBack):
 		log.Info("a channel has recovered and accepts deliveries as configured")
 	}

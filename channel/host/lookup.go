@@ -173,7 +173,7 @@ func (x *hosted) previousFailure() (reason, detail string) {
 			continue
 		}
 		reason = "its previous key store is failing: repeats of the keys there are not detected"
-		detail = fmt.Sprintf("%s; its keys matter until %s", reachable(err), s.until.UTC().Format(time.RFC3339))
+		detail = fmt.Sprintf("%s; its keys matter until %s", describe(err), s.until.UTC().Format(time.RFC3339))
 		if x.requires(s) {
 			return fmt.Sprintf("its previous key store is failing: deliveries with a key are rejected until it works or the connector %s is deleted", s.link.connector.Load()), detail
 		}

@@ -16,7 +16,7 @@ import (
 
 // Operators usually change a connector or a channel while its store is failing, which is when
 // settlements are pending.
-func TestWhatAFailingStoreIsYetToHearOutlivesItsConfiguration(t *testing.T) {
+func TestPendingSettlementsSurviveAConfigurationChange(t *testing.T) {
 	for changed, change := range map[string]func(r *rig, url string){
 		"connector": func(r *rig, url string) { r.connector(url + "/0") },
 		"channel":   func(r *rig, _ string) { r.channel("in", "store") },

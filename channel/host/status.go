@@ -70,8 +70,8 @@ func (x *hosted) status() Status {
 		s.State = StateQuarantined
 	case x.loading:
 		s.State = StateLoading
-	case x.trouble.reason != "":
-		s.State, s.Reason, s.Detail = StateFallback, x.trouble.reason, x.trouble.detail
+	case x.problem.reason != "":
+		s.State, s.Reason, s.Detail = StateFallback, x.problem.reason, x.problem.detail
 	default:
 		s.Reason, s.Detail = x.degraded()
 	}

@@ -30,7 +30,7 @@ const prefix = "spoolraft:"
 var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix://, " +
 	"with special characters of the password percent-encoded")
 
-var errOneOfMany = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
+var errSharded = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
 
 // permissions are the commands that a channel cannot work without. The reference lists them too.
 const permissions = "GET, SET, DEL, PTTL, EVAL and EVALSHA on the keys " + prefix + "*, and SELECT for a database other than 0"
@@ -58,7 +58,7 @@ var explanations = []struct {
 	{"ACL failure in script", errPermissions},
 	{"DB index is out of range", errors.New("the Redis server has no database with the number in the connector's URL")},
 	{"CLUSTERDOWN ", errors.New("the Redis Cluster is not complete")},
-	{"MOVED ", errOneOfMany},
+	{"MOVED ", errSharded},
 }
 
 func explained(err error) error {
@@ -90,7 +90,7 @@ func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
 	defer cancel()
 	if err = s.greet(ctx); err != nil {
 		s.client.Close()
-		if options.TLSConfig != nil && speaksPlainly(options) {
+		if options.TLSConfig != nil && respondsWithoutTLS(options) {
 			return nil, errors.New("the Redis server responds without TLS on this port: use its TLS port, or redis://")
 		}
 		return nil, err
@@ -109,7 +109,7 @@ func (s *store) greet(ctx context.Context) error {
 		return fmt.Errorf("the Redis server does not respond: %w", err)
 	}
 	if info, err := s.client.ClusterInfo(ctx).Result(); err == nil && masters(info) > 1 {
-		return errOneOfMany
+		return errSharded
 	}
 	return nil
 }
@@ -123,19 +123,19 @@ func masters(clusterInfo string) (n int) {
 
 // respondsWithoutTLS reports whether a server whose TLS handshake failed responds in plain
 // text. It sends no credentials.
-func speaksPlainly(o *redis.Options) bool {
+func respondsWithoutTLS(o *redis.Options) bool {
 	c, err := net.DialTimeout(o.Network, o.Addr, timeout)
 	if err != nil {
 		return false
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(timeout))
-	answer := make([]byte, 1)
+	reply := make([]byte, 1)
 	_, err = io.WriteString(c, "PING\r\n")
 	if err == nil {
-		_, err = io.ReadFull(c, answer)
+		_, err = io.ReadFull(c, reply)
 	}
-	return err == nil && (answer[0] == '+' || answer[0] == '-') // PONG, or an error that asks for a password
+	return err == nil && (reply[0] == '+' || reply[0] == '-') // PONG, or an error that asks for a password
 }
 
 // Close implements [channel.RemoteStore].

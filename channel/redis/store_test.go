@@ -132,7 +132,7 @@ func TestAServerThatIsLostAndComesBackIsUsedAgain(t *testing.T) {
 	})
 }
 
-func TestAServerSlowerThanTheTimeoutIsOneThatCannotAnswer(t *testing.T) {
+func TestASlowServerCountsAsUnavailable(t *testing.T) {
 	bothPolicies(t, func(r *rig, refused string, run int) {
 		r.deliver("a", "", 1)
 		r.server.Pause()
@@ -143,7 +143,7 @@ func TestAServerSlowerThanTheTimeoutIsOneThatCannotAnswer(t *testing.T) {
 	})
 }
 
-func TestAServerThatIsStartedAnewInMidRunStillLearnsOfTheSuccess(t *testing.T) {
+func TestASuccessIsSettledAfterARestartOfRedis(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.step = func() { r.server.Kill(); r.server.Restart() }
 		r.deliver("a", "", 1)
@@ -167,7 +167,7 @@ func TestAFlushedServerForgets(t *testing.T) {
 	})
 }
 
-func TestAKeyThatExpiresInMidRunIsNotSettledOverAnothers(t *testing.T) {
+func TestAnExpiredClaimDoesNotOverwriteANewerOne(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.step = func() {
 			advance(r.T, r.store, time.Hour)
@@ -199,7 +199,7 @@ func TestAServerThatIsUnreachableCannotBeOpened(t *testing.T) {
 	open(t, server)
 }
 
-func TestAnErrorHoldsNothingOfThePassword(t *testing.T) {
+func TestErrorsDoNotRevealThePassword(t *testing.T) {
 	for _, url := range []string{"http://:secret@host", "redis://:x#secret@host", "redis://host:1?secret@host", "redis://:secret@127.0.0.1:1"} {
 		if _, err := Open(t.Context(), url); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s gives %v", url, err)
@@ -208,7 +208,7 @@ func TestAnErrorHoldsNothingOfThePassword(t *testing.T) {
 }
 
 // All of these servers respond to PING.
-func TestAServerThatAnswersAndKeepsNoKeysSaysWhy(t *testing.T) {
+func TestAServerThatCannotStoreKeysIsExplained(t *testing.T) {
 	owner := byte(0)
 	try := func(s *store) error {
 		return channel.Try(t.Context(), s, func() fsm.Owner { owner++; return fsm.Owner{owner} })
@@ -274,7 +274,7 @@ func TestOneNodeOfARedisClusterIsRefused(t *testing.T) {
 	}
 }
 
-func TestAPortWithoutTLSSaysSo(t *testing.T) {
+func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	server := redistest.Start(t)
 	if err := open(t, server).client.ConfigSet(t.Context(), "requirepass", "secret").Err(); err != nil {
 		t.Fatal(err)

@@ -55,7 +55,7 @@ func (s *Server) Kill() {
 func (s *Server) Restart() {
 	s.t.Helper()
 	log := s.start()
-	for deadline := time.Now().Add(30 * time.Second); !s.answers(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !s.responds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.Kill()
 			s.t.Fatalf("redis-server does not respond on %s:\n%s", s.address, log)
@@ -87,19 +87,19 @@ func (s *Server) start() (log *bytes.Buffer) {
 }
 
 // responds reports whether a Redis server, rather than any other listener, is at the address.
-func (s *Server) answers() bool {
+func (s *Server) responds() bool {
 	c, err := net.Dial("tcp", s.address)
 	if err != nil {
 		return false
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(time.Second))
-	answer := make([]byte, len("+PONG"))
+	reply := make([]byte, len("+PONG"))
 	_, err = c.Write([]byte("PING\r\n"))
 	if err == nil {
-		_, err = io.ReadFull(c, answer)
+		_, err = io.ReadFull(c, reply)
 	}
-	return err == nil && string(answer) == "+PONG"
+	return err == nil && string(reply) == "+PONG"
 }
 
 // Pause suspends the server's process. Its connections stay open.

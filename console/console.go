@@ -10,23 +10,24 @@ import (
 //go:embed files
 var files embed.FS
 
-// policy lets the page load its own files and call its own node, and nothing else.
-// No text can become a script, whatever a payload holds.
+// policy is the Content-Security-Policy. It allows the page only to load its own files and to
+// send requests to its own node. The browser never runs text, such as a payload, as a script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 const path = "/console"
 
-// In returns a handler that serves the console under /console/, leads there from /,
-// and leaves every other request to next.
+// In returns a handler that serves the console under /console/, redirects / to it, and passes
+// all other requests to next.
 func In(next http.Handler) http.Handler {
 	page, err := fs.Sub(files, "files")
 	if err != nil {
-		panic(err) // they are in the binary
+		panic(err) // The files are embedded, so this cannot happen.
 	}
 	mux := http.NewServeMux()
 	lead := func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Location", "console/") // relative, as a proxy may serve it under a path of its own
+		// The location is relative, because a proxy may serve the console under a path prefix.
+		w.Header().Set("Location", "console/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	}
 	mux.HandleFunc("GET /{$}", lead)
@@ -42,7 +43,8 @@ func In(next http.Handler) http.Handler {
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cache-Control", "no-cache") // a new version of the server brings a new page
+		// The browser must revalidate, because an upgrade of the server changes the page.
+		h.Set("Cache-Control", "no-cache")
 		mux.ServeHTTP(w, r)
 	})
 }

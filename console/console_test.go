@@ -37,8 +37,8 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// TestNothingForeign: the page loads its own files only, and has no markup in its
-// scripts. The policy would stop both, for a user.
+// The page must load only its own files, and its scripts must not insert markup. In a browser,
+// the Content-Security-Policy would block both.
 func TestNothingForeign(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {

@@ -1,7 +1,9 @@
-// Package console is the page for people at /console/: plain files, served by
-// every node as they are. The page makes the calls of the HTTP contract with the
-// key that is typed in, and has no other way to anything.
+// Package console serves the web console at /console/ on every node. The console consists of
+// static files. It uses only the public HTTP API, with the API key that the user enters.
 //
-// Its invariants: nothing comes from another host, the server's answers are put
-// into the page as text and never as markup, and the key stays in the tab.
+// Invariants:
+//
+//   - The page loads nothing from another host.
+//   - The page inserts server responses as text, never as markup.
+//   - The API key is stored only in the browser tab.
 package console

@@ -12,17 +12,17 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// coverageLines is how many ways to go wrong the table has.
+// coverageLines is the number of failure modes in the table of COVERAGE.md.
 const coverageLines = 65
 
-// testDirs says where the packages that the table names live.
+// testDirs maps the package names in the table to their directories.
 var testDirs = map[string]string{
 	"fsm": "fsm", "snapshot": "snapshot", "cluster": "cluster", "discovery": "cluster/discovery", "httpapi": "httpapi",
 	"stalecopy": "cluster/internal/stalecopy", "peer": "cluster/internal/peer", "arch": "test/arch", "server": "cmd/spoolraft",
 }
 
-// TestCoverageTableIsTrue holds the table in COVERAGE.md against
-// the code: what it names exists, and no line is without a name.
+// Every row of the table in COVERAGE.md must name a test, schedule or run, and each of these
+// must exist.
 func TestCoverageTableIsTrue(t *testing.T) {
 	text, err := os.ReadFile("COVERAGE.md")
 	if err != nil {
@@ -47,7 +47,8 @@ func TestCoverageTableIsTrue(t *testing.T) {
 	}
 }
 
-// exists reports whether a run of the harness can be made, or a schedule or test is there.
+// exists reports whether the name refers to a valid harness run, or to an existing schedule or
+// test.
 func exists(t *testing.T, name string) bool {
 	if run, ok := strings.CutPrefix(name, "jepsen "); ok {
 		w, faults, _ := strings.Cut(run, " + ")

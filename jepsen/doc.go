@@ -1,21 +1,20 @@
-// Command jepsen is the outside view: it starts a cluster, drives a workload
-// against its HTTP API while faults are injected, and checks what the clients
-// saw against the contract.
+// Command jepsen tests a cluster from the outside. It starts the cluster, runs a workload
+// against the HTTP API while it injects faults, and checks the responses against the documented
+// guarantees.
 //
-// It speaks HTTP only and imports nothing of the server. Its parts are below
-// internal:
+// It uses only HTTP and imports no server code. These are its internal packages:
 //
-//	history   what is recorded
-//	dice      choices that follow from one seed
-//	client    calls, and what a status promises
-//	workload  what clients do
-//	nemesis   faults
-//	deploy    clusters that can be hurt
-//	proxy     networks that go bad
-//	fusefs    disks that lose power
-//	checker   what is a violation
-//	report    what people read
-//	runner    a run from start to end
-//	mutant    bugs for the real server, to see that they are found
-//	fake      a cluster in memory with bugs on request, for testing all this
+//	history   records the operations and faults of a run
+//	dice      derives random choices from one seed
+//	client    sends requests and classifies their outcomes
+//	workload  defines what clients do
+//	nemesis   injects faults
+//	deploy    starts and controls clusters
+//	proxy     simulates network faults
+//	fusefs    simulates disk faults and power loss
+//	checker   finds violations in a history
+//	report    writes the summary and the HTML report
+//	runner    executes a run from start to end
+//	mutant    plants bugs in the real server, to verify that they are detected
+//	fake      provides an in-memory cluster with optional bugs, to test the harness
 package main

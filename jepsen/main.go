@@ -16,21 +16,21 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// Exit codes.
+// These are the exit codes.
 const (
 	exitPassed    = 0
 	exitViolation = 1
 	exitUsage     = 2
-	exitNoRun     = 3 // the run could not be made: nothing is said about the cluster
+	exitNoRun     = 3 // The run could not be completed, so there is no verdict on the cluster.
 )
 
-// errViolation: the cluster did what it must not.
+// errViolation means that the cluster violated a guarantee.
 var errViolation = errors.New("the contract was violated")
 
-// errUnnoticed: a planted bug was not found by those that have to find it.
+// errUnnoticed means that the expected checkers did not detect a planted bug.
 var errUnnoticed = errors.New("not every planted bug was found")
 
-// usageError is a wrong command line.
+// usageError reports an invalid command line.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }

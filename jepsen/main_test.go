@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
 )
 
-// jepsen runs the command line and returns exit code and output.
+// jepsen runs the command, and returns its exit code and output.
 func jepsen(args ...string) (code int, out, errOut string) {
 	var o, e bytes.Buffer
 	code = command(context.Background(), args, &o, &e)

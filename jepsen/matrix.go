@@ -23,12 +23,12 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// matrix is many runs, each workload with each fault.
+// matrix is a set of runs that combines each workload with each fault.
 type matrix struct {
 	workloads, faults []string
-	runArgs           []string // flags of run, for every cell
+	runArgs           []string // the flags that are passed to every run
 	out, binary       string
-	seed              uint64 // of the first cell; each has the next one; 0: each draws its own
+	seed              uint64 // the first run's seed, incremented for each later run; 0 for random seeds
 	parallel          int
 }
 
@@ -46,7 +46,7 @@ type cell struct {
 	GapMs    int64  `json:"longestGapMs"`
 }
 
-// Verdicts of a cell.
+// These are the possible verdicts of a cell.
 const (
 	verdictPassed = "passed"
 	verdictFailed = "FAILED"
@@ -58,7 +58,8 @@ func parseMatrix(args []string, errOut io.Writer) (*matrix, error) {
 	f := flag.NewFlagSet("jepsen matrix", flag.ContinueOnError)
 	f.SetOutput(errOut)
 	workloads := f.String("workloads", strings.Join(workload.Names(), ","), "comma-separated workloads")
-	usual := slices.DeleteFunc(nemesis.Names(), func(name string) bool { return name == "upgrade" }) // it needs a second server
+	// The upgrade fault needs a second binary.
+	usual := slices.DeleteFunc(nemesis.Names(), func(name string) bool { return name == "upgrade" })
 	faults := f.String("faults", strings.Join(usual, " "), "space-separated faults; faults joined by commas are injected in the same run")
 	f.StringVar(&m.out, "out", "", "directory for the table and each run's results (default: a new temporary directory)")
 	f.StringVar(&m.binary, "binary", "", "server binary (default: build ./cmd/spoolraft)")
@@ -83,10 +84,10 @@ func parseMatrix(args []string, errOut io.Writer) (*matrix, error) {
 	return m, nil
 }
 
-// cells is how many runs there are.
+// cells returns the number of runs.
 func (m *matrix) cells() int { return len(m.workloads) * len(m.faults) }
 
-// options are those of the i-th run.
+// options returns the options of run i.
 func (m *matrix) options(i int, errOut io.Writer) (*options, error) {
 	w, faults := m.workloads[i/len(m.faults)], m.faults[i%len(m.faults)]
 	args := append([]string{}, m.runArgs...)
@@ -98,8 +99,8 @@ func (m *matrix) options(i int, errOut io.Writer) (*options, error) {
 	return parse(args, errOut)
 }
 
-// matrixCommand makes all runs, prints the table and keeps it as JSON too. A
-// run that fails does not keep others from being made.
+// matrixCommand executes all runs, prints the table and saves it as JSON. A failed run does not
+// stop the others.
 func matrixCommand(ctx context.Context, args []string, out, errOut io.Writer) error {
 	m, err := parseMatrix(args, errOut)
 	if err != nil {
@@ -119,7 +120,7 @@ func matrixCommand(ctx context.Context, args []string, out, errOut io.Writer) er
 	return verdictOf(cells)
 }
 
-// prepare makes the directory, and builds the server once for all runs.
+// prepare creates the results directory, and builds the server once for all runs.
 func (m *matrix) prepare(ctx context.Context, errOut io.Writer) (err error) {
 	for i := range m.cells() {
 		o, err := m.options(i, errOut)
@@ -142,7 +143,7 @@ func (m *matrix) prepare(ctx context.Context, errOut io.Writer) (err error) {
 	return mutant.BuildServer(ctx, m.binary)
 }
 
-// runAll makes the runs, m.parallel at a time, and tells of each as it ends.
+// runAll executes the runs, m.parallel at a time, and prints the verdict of each when it ends.
 func (m *matrix) runAll(ctx context.Context, out, errOut io.Writer) []cell {
 	cells := make([]cell, m.cells())
 	next := make(chan int)
@@ -175,7 +176,7 @@ func (m *matrix) runAll(ctx context.Context, out, errOut io.Writer) []cell {
 func (m *matrix) runOne(ctx context.Context, i int, errOut io.Writer) cell {
 	o, err := m.options(i, errOut)
 	if err != nil {
-		return cell{Verdict: err.Error()} // was checked before
+		return cell{Verdict: err.Error()} // parseMatrix has already validated the options.
 	}
 	c := cell{Workload: o.workload, Faults: o.faults, Seed: o.seed, Verdict: verdictNoRun}
 	var log bytes.Buffer
@@ -184,14 +185,15 @@ func (m *matrix) runOne(ctx context.Context, i int, errOut io.Writer) cell {
 		fmt.Fprintf(&log, "%v\n", err)
 		fmt.Fprintf(errOut, "jepsen: %s + %s: %v\n", o.workload, o.faults, err)
 	}
-	_ = os.WriteFile(filepath.Join(o.out, "run.txt"), log.Bytes(), 0o644) // for people; the verdict does not hang on it
+	// The verdict does not depend on this log, so a write error is ignored.
+	_ = os.WriteFile(filepath.Join(o.out, "run.txt"), log.Bytes(), 0o644)
 	if s != nil {
 		c.count(s)
 	}
 	return c
 }
 
-// count takes over the figures of a run.
+// count copies the verdict and statistics of a run into the cell.
 func (c *cell) count(s *report.Summary) {
 	c.Verdict = verdictPassed
 	if !s.Passed() {
@@ -224,8 +226,8 @@ func (m *matrix) writeTable(cells []cell, out io.Writer) error {
 		os.WriteFile(filepath.Join(m.out, "matrix.json"), data, 0o644))
 }
 
-// verdictOf is that of all runs: a violation counts for more than a run that
-// could not be made.
+// verdictOf returns the overall result of the runs. A violation takes precedence over a run
+// that could not be completed.
 func verdictOf(cells []cell) error {
 	missing := 0
 	for _, c := range cells {

@@ -20,23 +20,23 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 )
 
-// planted is a row of bugs to plant, one at a time.
+// planted is a list of bugs to plant, one at a time.
 type planted struct {
 	bugs  []mutant.Mutant
 	tries int
-	seed  uint64 // of the first try of each, each later one has the next; 0: that of the bug
+	seed  uint64 // the first try's seed, incremented for each later try; 0 for the bug's own seed
 	out   string
 }
 
-// finding is what became of one bug.
+// finding is the result of the search for one bug.
 type finding struct {
 	bug     mutant.Mutant
 	seed    uint64
 	tries   int
-	by      *checker.Violation // nil: those that have to find it did not
-	after   time.Duration      // clients and faults had begun
-	others  []string           // checkers that found something as well
-	problem error              // the run could not be made
+	by      *checker.Violation // the violation that an expected checker reported, or nil
+	after   time.Duration      // the time from the start of the workload to that violation
+	others  []string           // other checkers that also reported violations
+	problem error              // why the run could not be completed, if it could not
 }
 
 func parsePlanted(args []string, errOut io.Writer) (*planted, error) {
@@ -72,7 +72,7 @@ func parsePlanted(args []string, errOut io.Writer) (*planted, error) {
 	return p, nil
 }
 
-// plantedCommand plants the bugs and prints which were found, and how soon.
+// plantedCommand plants each bug, and prints whether and how soon it was detected.
 func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) error {
 	p, err := parsePlanted(args, errOut)
 	if err != nil {
@@ -104,7 +104,8 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 	return nil
 }
 
-// searches returns the ways in which a bug must be found.
+// searches returns the methods that must each detect the bug: a harness run, the simulator, or
+// both.
 func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.Mutant) (finding, error)) {
 	if m.Args != nil {
 		all = append(all, p.look)
@@ -115,14 +116,14 @@ func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.
 	return all
 }
 
-// look makes runs with the bug until it is found.
+// runHarness runs the harness with the bug until the bug is detected, up to p.tries times.
 func (p *planted) look(ctx context.Context, m mutant.Mutant) (f finding, err error) {
 	for try := range p.tries {
 		o, err := p.options(m, try)
 		if err != nil {
 			return f, err
 		}
-		if err := os.RemoveAll(o.out); err != nil { // of a run before
+		if err := os.RemoveAll(o.out); err != nil { // Remove the results of an earlier run.
 			return f, err
 		}
 		f = finding{bug: m, seed: o.seed, tries: try + 1}
@@ -135,7 +136,8 @@ func (p *planted) look(ctx context.Context, m mutant.Mutant) (f finding, err err
 			f.problem = err
 			fmt.Fprintf(&log, "%v\n", err)
 		}
-		_ = os.WriteFile(filepath.Join(o.out, "run.txt"), log.Bytes(), 0o644) // for people; the verdict does not hang on it
+		// The verdict does not depend on this log, so a write error is ignored.
+		_ = os.WriteFile(filepath.Join(o.out, "run.txt"), log.Bytes(), 0o644)
 		if s != nil {
 			f.judge(s)
 		}
@@ -146,7 +148,7 @@ func (p *planted) look(ctx context.Context, m mutant.Mutant) (f finding, err err
 	return f, nil
 }
 
-// options are those of a run with the bug.
+// options returns the options for one try with the bug.
 func (p *planted) options(m mutant.Mutant, try int) (*options, error) {
 	args := append(slices.Clone(m.Args), "--plant", m.Name, "--out", filepath.Join(p.out, fmt.Sprintf("%s-%d", m.Name, try+1)))
 	o, err := parse(args, io.Discard)
@@ -160,7 +162,7 @@ func (p *planted) options(m mutant.Mutant, try int) (*options, error) {
 	return o, nil
 }
 
-// judge picks the first violation of those that have to find the bug.
+// judge records the earliest violation that an expected checker reported.
 func (f *finding) judge(s *report.Summary) {
 	for _, v := range s.Violations() {
 		if !slices.Contains(f.bug.Finder, v.Checker) {

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 )
 
-// brief are short runs on real processes in which nothing may be violated.
+// shortRuns lists runs on real processes that must find no violation.
 var brief = map[string]string{
 	"mixed":      "--workload mixed --faults kill-leader,pause --time 15s --every 2s --seed 101 --patience 3m",
 	"keyed-send": "--workload keyed-send --faults power-all --link-delay 5ms --fsync-delay 10ms --time 15s --every 4s --seed 102 --patience 3m",
@@ -27,11 +27,12 @@ var brief = map[string]string{
 	"sqs-fifo":     "--workload sqs-fifo --faults kill-leader,drop-answers --time 8s --every 1s --rate 50 --seed 106 --patience 3m",
 }
 
-// atOnce is how many runs are made at a time: a run mostly waits.
+// parallelRuns is the number of concurrent runs. It can exceed the number of cores, because a
+// run mostly waits.
 const atOnce = 3
 
-// TestRealServer makes the brief runs, and plants the quick bugs in the server,
-// each of which has to be found.
+// TestRealServer executes the short runs. It also plants each quick bug in the server, and
+// verifies that the harness detects it.
 func TestRealServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds servers and starts processes")
@@ -88,7 +89,7 @@ func TestRealServer(t *testing.T) {
 	}
 }
 
-// cleanRun is a run of the server as it is.
+// cleanRun is a run of the unmodified server.
 type cleanRun struct {
 	args    []string
 	log     bytes.Buffer
@@ -111,7 +112,8 @@ func (r *cleanRun) run(t *testing.T) {
 	r.summary, r.err = o.execute(t.Context(), &r.log)
 }
 
-// judge demands that nothing was violated, and that there was something to see.
+// judge verifies that the run had no violations, and that it did enough work for that to be
+// meaningful.
 func (r *cleanRun) judge(t *testing.T) {
 	if r.skip != nil {
 		t.Skip(r.skip)
@@ -140,7 +142,7 @@ func TestPlantedUsage(t *testing.T) {
 	}
 }
 
-// TestBugsHaveGoodRuns: the flags of each bug's run are flags of run.
+// The flags in each bug's file must be valid for the run command.
 func TestBugsHaveGoodRuns(t *testing.T) {
 	all, err := mutant.All()
 	if err != nil {
@@ -161,7 +163,7 @@ func resultsOf(name, rule string, at int64) []checker.Result {
 	return []checker.Result{{Checker: name, Violations: []checker.Violation{{Checker: name, Rule: rule, At: at}}}}
 }
 
-// TestFindingsTellFoundFromNot judges a summary made by hand.
+// A bug counts as detected only if one of its expected checkers reports a violation.
 func TestFindingsTellFoundFromNot(t *testing.T) {
 	f := finding{bug: mutant.Mutant{Name: "bug", Finder: []string{"keys"}}}
 	s := &report.Summary{Began: 2e9, Length: 9e9, Results: resultsOf("leases", "x", 3e9)}

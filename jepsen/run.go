@@ -29,7 +29,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// options are the flags of run.
+// options holds the flags of the run command.
 type options struct {
 	deploy, workload, faults string
 	duration, every          time.Duration
@@ -118,8 +118,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 // healthy cluster to decide a request.
 const maxDelay = 100 * time.Millisecond
 
-// lyingDisk is the bug that can be planted under real processes: a disk that
-// acknowledges flushes and makes nothing safe.
+// lyingDisk is a bug that is planted in the simulated disk instead of the server: fsync
+// succeeds but makes nothing durable.
 const lyingDisk = "lying-disk"
 
 func (o *options) canPlant() bool {
@@ -133,7 +133,7 @@ func (o *options) canPlant() bool {
 	return err == nil && o.deploy == "process" && o.binary == ""
 }
 
-// faultNames are those that were asked for, and those that belong to the workload.
+// faultNames returns the faults that the workload implies, and those that the user requested.
 func (o *options) faultNames() []string {
 	names := strings.FieldsFunc(o.faults, func(r rune) bool { return r == ',' || r == ' ' })
 	var implied []string
@@ -155,7 +155,7 @@ const (
 	minFreeBytes = 64 << 20
 )
 
-// backlogBytes is the size of the backlog, or 0 if the workload has none.
+// backlogBytes returns the size of the backlog, or 0 if the workload has none.
 func (o *options) backlogBytes() int64 {
 	if o.workload != workload.Backlog {
 		return 0
@@ -163,8 +163,8 @@ func (o *options) backlogBytes() int64 {
 	return o.backlogMiB << 20
 }
 
-// diskBytes is the size of each node's disk, or 0 if it is ample. Above the server's reserve,
-// it has room for less than two copies of the backlog.
+// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. Beyond
+// the server's reserve, the disk has space for less than two copies of the backlog.
 func (o *options) diskBytes() int64 {
 	if o.workload != workload.Backlog {
 		return 0
@@ -172,7 +172,7 @@ func (o *options) diskBytes() int64 {
 	return minFreeBytes + 2*o.backlogBytes()
 }
 
-// runCommand makes a run and checks it.
+// runCommand executes one run and checks its history.
 func runCommand(ctx context.Context, args []string, out, errOut io.Writer) error {
 	o, err := parse(args, errOut)
 	if err != nil {
@@ -190,7 +190,8 @@ func runCommand(ctx context.Context, args []string, out, errOut io.Writer) error
 	return err
 }
 
-// execute makes a run into o.out, tells out about it, and checks it.
+// execute starts a cluster, executes a run and checks its history. It stores the results in
+// o.out and prints its progress to out.
 func (o *options) execute(ctx context.Context, out io.Writer) (*report.Summary, error) {
 	if err := o.refuseUsedOut(); err != nil {
 		return nil, err
@@ -217,8 +218,9 @@ func (o *options) execute(ctx context.Context, out io.Writer) (*report.Summary, 
 	return s, err
 }
 
-// timedLines writes lines with the time since now. Faults and the run, each in a
-// goroutine of its own, tell what they do.
+// timedLines returns a log function that prefixes each line with the elapsed time. The function
+// is safe for concurrent use, because the runner and each fault call it from their own
+// goroutines.
 func timedLines(out io.Writer) func(format string, args ...any) {
 	started, lines := time.Now(), log.New(out, "", 0)
 	return func(format string, args ...any) {
@@ -226,9 +228,8 @@ func timedLines(out io.Writer) func(format string, args ...any) {
 	}
 }
 
-// refuseUsedOut refuses a directory that holds a run: nodes that found the data
-// of an earlier cluster would take up its membership, and the checkers would read
-// two histories as one.
+// refuseUsedOut returns an error if the results directory already holds a run. The nodes would
+// otherwise adopt the earlier cluster's membership, and the checkers would mix two histories.
 func (o *options) refuseUsedOut() error {
 	for _, name := range []string{runner.HistoryFile, runner.NodesDir, workName} {
 		if _, err := os.Lstat(filepath.Join(o.out, name)); err == nil {
@@ -238,7 +239,7 @@ func (o *options) refuseUsedOut() error {
 	return nil
 }
 
-// run makes the run on a cluster that was started.
+// run executes the workload and faults on a running cluster.
 func (o *options) run(ctx context.Context, c deploy.Cluster, tell func(string, ...any)) error {
 	w, err := workload.New(o.workload)
 	if err != nil {
@@ -260,8 +261,8 @@ func (o *options) run(ctx context.Context, c deploy.Cluster, tell func(string, .
 	})
 }
 
-// workName is the directory that the nodes live in during the run, below that of
-// the results.
+// workName is the subdirectory of the results directory that holds the nodes' files during the
+// run.
 const workName = "work"
 
 func (o *options) workDir() string { return filepath.Join(o.out, workName) }
@@ -308,8 +309,8 @@ func (o *options) startProcesses(ctx context.Context) (deploy.Cluster, error) {
 	})
 }
 
-// maxMessages is what the cluster may hold: of the workload that makes the most, less
-// than it would come to.
+// maxMessages returns the cluster's message quota, or 0 for none. The bulk workload gets a
+// quota that is low enough for it to reach.
 func (o *options) maxMessages() int {
 	if o.workload == workload.Bulk {
 		return 1000
@@ -317,7 +318,7 @@ func (o *options) maxMessages() int {
 	return 0
 }
 
-// build builds the server, with the bug that is to be planted in it.
+// build builds the server, including the planted bug if there is one.
 func (o *options) build(ctx context.Context) error {
 	o.binary = filepath.Join(o.workDir(), "spoolraft")
 	if m, err := mutant.Find(o.plant); err == nil {
@@ -329,10 +330,10 @@ func (o *options) build(ctx context.Context) error {
 	return mutant.BuildServer(ctx, o.binary)
 }
 
-// environment makes nodes snapshot early where a fault can hurt snapshots, and has
-// small files of the log where it strikes full ones: with the usual amount of log
-// for either, a short run would see none. On small disks, both shrink
-// in proportion.
+// environment returns the nodes' test variables. With the default sizes, a short run would
+// never take a snapshot or fill a log segment. It therefore lowers the snapshot threshold for
+// faults that involve snapshots, and the segment size for kill-full. On small disks, it scales
+// both to the backlog.
 func (o *options) environment() []string {
 	bytes, segment := cmp.Or(int64(o.snapshotBytes), o.backlogBytes()/16), o.backlogBytes()/32
 	hurts := func(fault string) bool { return strings.Contains(o.faults, fault) }
@@ -352,7 +353,7 @@ func (o *options) environment() []string {
 	return env
 }
 
-// checkCommand checks a kept history again.
+// checkCommand checks the history of an earlier run again.
 func checkCommand(args []string, out, _ io.Writer) error {
 	if len(args) != 1 {
 		return usageError{errors.New("check takes the directory of a run")}
@@ -364,7 +365,7 @@ func checkCommand(args []string, out, _ io.Writer) error {
 	return err
 }
 
-// check loads the history, runs every checker, and writes summary and page.
+// check loads the history, runs every checker, and writes the summary and the HTML report.
 func check(dir string, out io.Writer) (*report.Summary, error) {
 	h, err := history.Load(filepath.Join(dir, runner.HistoryFile))
 	if err != nil {

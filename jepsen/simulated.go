@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 )
 
-// simulatedRuns is how many seeds the simulator gets to find a bug.
+// simulatedRuns is the number of seeds that the simulator may try for one bug.
 const simulatedRuns = 1000
 
 // simulatorFailure matches the line with which the simulator reports a failed run.
@@ -53,7 +53,7 @@ func (f *finding) judgeSimulation(out string, firstSeed uint64) bool {
 	if match == nil {
 		return false
 	}
-	f.seed, _ = strconv.ParseUint(match[1], 10, 64) // The expression has checked both.
+	f.seed, _ = strconv.ParseUint(match[1], 10, 64) // The regular expression has matched both values.
 	f.after, _ = time.ParseDuration(match[3])
 	f.tries = int(f.seed-firstSeed) + 1
 	if rule := match[2]; slices.Contains(f.bug.Rules, rule) {

@@ -1,7 +1,9 @@
-// Package goldenfile pins formats that outlive a process, in files that only grow.
+// Package goldenfile lets tests detect changes to stored and transmitted formats, by comparing
+// them with append-only golden files.
 //
-// Each line of a golden file has a name and a text. The lines that a release wrote never change.
-// Later lines follow a marker, and go test -update rewrites them. A release removes the marker.
+// Each line of a golden file has a name and a text. The lines that a release wrote never
+// change. Later lines follow a marker, and go test -update rewrites them. A release removes the
+// marker.
 package goldenfile
 
 import (
@@ -18,7 +20,7 @@ var update = flag.Bool("update", false, "rewrite the golden lines that are in no
 
 const marker = "--- in no release yet ---\n"
 
-// Line is one pinned fact. Its name must be unique in its file.
+// Line is one entry of a golden file. Its name must be unique in that file.
 type Line = struct{ Name, Text string }
 
 // Check fails the test unless the file at path has exactly these lines.

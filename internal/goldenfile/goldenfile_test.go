@@ -24,8 +24,8 @@ func TestChangesToADocument(t *testing.T) {
 	const released = "d: object\nd.Items: list omitempty\nd.Items[]: object\nd.Items[].Index: uint64\n"
 	for name, tt := range map[string]struct {
 		document any
-		want     string // part of the error
-		appended string // what -update adds, if it ends the error
+		want     string // a substring of the expected error
+		appended string // the lines that -update must append, if that resolves the error
 	}{
 		"none": {document: original{}},
 		"a new Go name with the old JSON name": {document: struct {

@@ -20,12 +20,13 @@ import (
 	"testing"
 )
 
-// Tool is a program, or a permission that comes with one. tools.go lists them.
+// Tool is a program that tests need, or a permission that is exercised through a program. The
+// file tools.go lists all tools.
 type Tool struct {
 	Name   string // the program's usual name
 	Debian string // the package that root on Debian installs, if any
 
-	elsewhere []string                          // other names, or patterns of absolute paths
+	elsewhere []string                          // other names of the program, or glob patterns of absolute paths
 	advice    string                            // how to get a tool that is never installed automatically
 	check     func(path string) (string, error) // tries the program, and returns the path to use
 }
@@ -46,8 +47,8 @@ func Command(t testing.TB, tool Tool, args ...string) *exec.Cmd {
 	return command(Need(t, tool), args...)
 }
 
-// Env returns the environment for a script that runs these tools, or skips the test. Nothing is
-// hidden in it, because a tool may run other programs.
+// Env returns the environment for a script that runs these tools, or skips the test. The
+// environment has the full PATH, because a tool may run other programs.
 func Env(t testing.TB, tools ...Tool) []string {
 	t.Helper()
 	for _, tool := range tools {
@@ -80,9 +81,12 @@ func command(path string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-var found sync.Map // by tool name and PATH, a function that returns the result of find
+// found caches the result of find by tool name and PATH. Each value is a function that returns
+// the result.
+var found sync.Map
 
-// Find is [Need] for code that has no test to skip. The error says how to get the tool.
+// Find is like [Need], but returns an error instead of skipping a test. The error says how to
+// get the tool.
 func Find(tool Tool) (string, error) {
 	once, _ := found.LoadOrStore([2]string{tool.Name, wholePath()}, sync.OnceValues(tool.find))
 	return once.(func() (string, error))()
@@ -98,14 +102,17 @@ func (tool Tool) find() (string, error) {
 	case os.Getuid() != 0 || lookPath("apt-get") == "":
 		return "", fmt.Errorf("%w: install it (on Debian: apt-get install %s)", err, tool.Debian)
 	}
-	lock := filepath.Join(os.TempDir(), "spoolraft-test-install.lock") // other packages' tests may install too
+	// The lock is needed because the tests of other packages may install tools at the same
+	// time.
+	lock := filepath.Join(os.TempDir(), "spoolraft-test-install.lock")
 	if out, failed := command(lookPath("flock"), lock, "sh", "-c", installScript, "sh", tool.Debian).CombinedOutput(); failed != nil {
 		return "", fmt.Errorf("%w, and installing %s failed: %v\n%s", err, tool.Debian, failed, out)
 	}
 	return tool.locate()
 }
 
-// installScript installs a Debian package. A policy of 101 keeps it from starting its service.
+// installScript installs a Debian package. A policy-rc.d that exits with 101 prevents the
+// package from starting its service.
 const installScript = `export DEBIAN_FRONTEND=noninteractive
 policy=/usr/sbin/policy-rc.d
 if ! [ -e $policy ]; then

@@ -33,7 +33,7 @@ func TestMissingToolsSkip(t *testing.T) {
 	machineWith(t, nil)
 	for _, tool := range All {
 		if tool.Name == FUSE.Name {
-			continue // It does not depend on PATH.
+			continue // This tool does not depend on PATH.
 		}
 		tool.elsewhere = nil
 		r := &skipRecorder{TB: t}

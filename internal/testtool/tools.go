@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The tools that tests use. A new one also belongs in [All].
+// These are the tools that tests use. Add each new tool to [All] as well.
 var (
 	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later"}
 	Chromium       = Tool{Name: "chromium", Debian: "chromium", elsewhere: []string{"chromium-browser", "google-chrome"}}
@@ -24,26 +24,28 @@ var (
 	Redis          = Tool{Name: "redis-server", Debian: "redis-server"}
 	SystemdAnalyze = Tool{Name: "systemd-analyze", advice: "install systemd"}
 
-	// Python can create virtual environments.
+	// Python is an interpreter that can create virtual environments.
 	Python = Tool{Name: "python3", Debian: "python3-venv", check: interpreter}
 	// PostgreSQL is the server program. initdb and pg_ctl are in the same directory.
 	PostgreSQL = Tool{Name: "postgres", Debian: "postgresql", elsewhere: []string{"/usr/lib/postgresql/*/bin/postgres"}, check: filepath.EvalSymlinks}
 
-	// Docker is a client whose engine responds.
+	// Docker is the Docker client. It counts as available only if its engine responds.
 	Docker = Tool{Name: "docker", check: succeeds("version"), advice: "install and start a Docker engine, and be root or in the group docker"}
-	// DockerCompose is the separate program, for a Docker without the Compose plugin.
+	// DockerCompose is the standalone Compose program, which is used if Docker lacks the
+	// Compose plugin.
 	DockerCompose = Tool{Name: "docker-compose", advice: "install it, or Docker's Compose plugin"}
 
 	// FUSE is the permission to mount a user-space file system. For root, its path is empty.
 	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3"}
-	// Mount is a mount program that may mount a tmpfs.
+	// Mount is the mount program, with permission to mount a tmpfs.
 	Mount = Tool{Name: "mount", check: mounts, advice: "run as root on Linux"}
-	// Unshare may create a user namespace and mount a tmpfs in it.
+	// Unshare is the unshare program, with permission to create a user namespace and mount a
+	// tmpfs in it.
 	Unshare = Tool{Name: "unshare", advice: "run on Linux with user namespaces enabled",
 		check: succeeds("--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "tmpfs", os.TempDir())}
 )
 
-// All lists the tools, for scripts and pages, which ask by name.
+// All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
 	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
@@ -81,7 +83,8 @@ func opensFUSE(path string) (string, error) {
 	return path, device.Close()
 }
 
-// mounts tries a mount in a namespace of its own, which leaves nothing behind.
+// mounts tries to mount a tmpfs. It uses a separate mount namespace, so no mount is left
+// behind.
 func mounts(path string) (string, error) {
 	_, err := output(lookPath("unshare"), "--mount", path, "-t", "tmpfs", "tmpfs", os.TempDir())
 	return path, err

@@ -12,7 +12,7 @@ import (
 
 const module = "github.com/spoolraft/spoolraft"
 
-// pkg is what `go list` tells of a package.
+// pkg is the output of `go list` for one package.
 type pkg struct {
 	ImportPath string
 	Dir        string
@@ -23,7 +23,7 @@ type pkg struct {
 	Imports, TestImports, XTestImports []string
 }
 
-// name is the path below the module.
+// name returns the package's path relative to the module.
 func (p *pkg) name() string { return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/") }
 
 func (p *pkg) top() string {
@@ -54,10 +54,10 @@ func list(t *testing.T) []*pkg {
 	}
 }
 
-// mayImport says which of our packages each of them may import, beside those
-// below itself. Imports go one way, so that each part can be read, tested and
-// replaced without the ones above it. The harness judges from outside: what it
-// shared with the server, it could not find wrong.
+// mayImport lists the project's packages that each package may import, in addition to its own
+// subpackages. Imports go in one direction, so that each layer can be read, tested and replaced
+// without the layers above it. The fault harness imports no server code, because it could not
+// detect bugs in code that it shared.
 var mayImport = map[string][]string{
 	"fsm":      nil,
 	"channel":  {"fsm"},
@@ -71,10 +71,10 @@ var mayImport = map[string][]string{
 	"client":   nil,
 	"console":  nil,
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
-	"jepsen":   {"test", "internal"}, // its tests wait as others do
+	"jepsen":   {"test", "internal"}, // Its tests use test/await.
 	"test":     {"internal"},
-	"internal": nil, // helpers for tests
-	"docs":     nil, // its examples speak HTTP, as their readers' programs do
+	"internal": nil, // These packages are test helpers.
+	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 }
 
 // testHelpers may also be imported by a package that helps the tests of another, such as redistest.
@@ -104,7 +104,8 @@ func TestImportDirections(t *testing.T) {
 	}
 }
 
-// onlyIn says which module may be imported from where alone, tests apart.
+// onlyIn restricts third-party modules to the one directory that may import each. Tests are
+// exempt.
 var onlyIn = []struct{ path, in, reason string }{
 	{"github.com/hashicorp/", "cluster", "what raft's errors and gossip's events mean is decided in one place"},
 	{"go.etcd.io/bbolt", "cluster", "the log is written by raft's stores alone"},
@@ -134,15 +135,15 @@ func TestWhoImportsWhat(t *testing.T) {
 	}
 }
 
-// matches reports whether path is the rule's, or below it.
+// matches reports whether path equals rule or is a subpackage of it.
 func matches(path, rule string) bool {
 	return path == rule || strings.HasPrefix(path, strings.TrimSuffix(rule, "/")+"/")
 }
 
-// pure is all that the machine may import. It has no clock, no randomness, no
-// input or output and no concurrency, so that nodes which apply the same log
-// hold the same state. A package is added here only if it has none either; of
-// time the machine uses the names of durations, see TestMachineSource.
+// pure lists all packages that the state machine may import. The state machine uses no clock,
+// randomness, I/O or concurrency, so that nodes that apply the same log reach the same state.
+// Add a package only if it uses none of these either. Package time is allowed only for its
+// durations, which TestMachineSource enforces.
 var pure = []string{
 	"cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
@@ -162,7 +163,7 @@ func TestMachineIsPure(t *testing.T) {
 	}
 }
 
-// TestClientNeedsNothing: who imports the client gets no other module with it.
+// Importing the Go client must not add any other module to a user's program.
 func TestClientNeedsNothing(t *testing.T) {
 	for _, p := range list(t) {
 		if p.top() != "client" {
@@ -176,7 +177,7 @@ func TestClientNeedsNothing(t *testing.T) {
 	}
 }
 
-// TestDocs: a reader who opens a folder finds out what lives there.
+// Every package must have a package comment that explains its purpose.
 func TestDocs(t *testing.T) {
 	for _, p := range list(t) {
 		if p.Doc == "" && len(p.GoFiles) > 0 {

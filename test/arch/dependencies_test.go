@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestDependenciesAreDocumented: each module that our code or our tests import
-// is in DEPENDENCIES.md, with the version that go.mod pins. Its reason
-// and its traps are what the next person needs before changing it.
+// Each module that the code or tests import must be listed in DEPENDENCIES.md, with the version
+// from go.mod. Maintainers need to know a dependency's purpose and pitfalls before they change
+// it.
 func TestDependenciesAreDocumented(t *testing.T) {
 	data, err := os.ReadFile("../../DEPENDENCIES.md")
 	if err != nil {
@@ -27,7 +27,7 @@ func TestDependenciesAreDocumented(t *testing.T) {
 	}
 }
 
-// directModules are the modules of packages that ours import, with versions.
+// directModules returns the modules that the project imports directly, with their versions.
 func directModules(t *testing.T) map[string]string {
 	t.Helper()
 	direct := map[string]bool{}

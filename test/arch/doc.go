@@ -1,3 +1,3 @@
-// Package arch holds the rules of the architecture, as tests. Each rule says
-// why it is there; a change that needs to break one changes the rule first.
+// Package arch enforces the architecture rules through tests. Each rule states its reason. If a
+// change has to break a rule, update the rule first.
 package arch

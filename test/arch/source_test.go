@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// maxLines keeps a file readable in one sitting.
+// maxLines limits the length of a file, so that it can be read in one sitting.
 const maxLines = 600
 
 func files(p *pkg) []string {
@@ -33,12 +33,12 @@ func TestFilesAreShort(t *testing.T) {
 	}
 }
 
-// durations is what the machine may take from package time.
+// durations lists the names from package time that the state machine may use.
 var durations = []string{"Duration", "Microsecond", "Millisecond", "Second", "Minute", "Hour"}
 
-// TestMachineSource: what the imports cannot tell of the machine. A goroutine
-// or a select would let the scheduler decide about
-// replicated state, a clock would let the node.
+// TestMachineSource checks the sources of nondeterminism that imports do not reveal. With a
+// goroutine or a select, replicated state would depend on the scheduler. With a clock, it would
+// depend on the node.
 func TestMachineSource(t *testing.T) {
 	for _, p := range list(t) {
 		if p.name() != "fsm" {
@@ -61,8 +61,7 @@ func TestMachineSource(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeftOpen: unfinished work belongs into an issue, where it is
-// seen.
+// Unfinished work belongs in an issue, where it is visible, and not in a comment.
 func TestNothingIsLeftOpen(t *testing.T) {
 	for _, p := range list(t) {
 		for _, name := range p.GoFiles {

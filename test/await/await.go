@@ -1,4 +1,5 @@
-// Package await has tests wait for what they can see, and for no longer than that takes.
+// Package await lets tests wait for an observable condition instead of sleeping for a fixed
+// time.
 package await
 
 import (
@@ -7,13 +8,13 @@ import (
 )
 
 const (
-	patience = 3 * time.Minute // a busy machine may need some of it
+	patience = 3 * time.Minute // generous, because the machine may be heavily loaded
 	tidying  = time.Minute
-	pause    = 2 * time.Millisecond  // for what is in this process
-	callTime = 20 * time.Millisecond // between calls of another
+	pause    = 2 * time.Millisecond  // the polling interval of Until
+	callTime = 20 * time.Millisecond // the polling interval of UntilState
 )
 
-// Until waits until ok, and ends the test where that takes too long.
+// Until waits until ok returns true, and fails the test if that takes too long.
 func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := latest(t); !ok(); time.Sleep(pause) {
@@ -23,8 +24,8 @@ func Until(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// UntilState is Until for what takes calls, or has more to say than yes or no: the last
-// state is told.
+// UntilState is like Until, but polls less often, which suits conditions that make requests. On
+// a timeout, it reports the last state that try returned.
 func UntilState[State any](t testing.TB, what string, try func() (done bool, state State)) {
 	t.Helper()
 	for end := latest(t); ; time.Sleep(callTime) {
@@ -38,7 +39,8 @@ func UntilState[State any](t testing.TB, what string, try func() (done bool, sta
 	}
 }
 
-// latest leaves the test time to say what did not come, and to tidy up.
+// deadline returns the time at which a wait fails. It is early enough for the test to report
+// the failure and clean up before the test binary times out.
 func latest(t testing.TB) time.Time {
 	end := time.Now().Add(patience)
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {

@@ -19,7 +19,8 @@ const (
 // sample is the result of one trial on one system in one round.
 type sample struct {
 	load.Result
-	// In the mixed workload, Result describes the small sends, and these the large ones.
+	// In the mixed workload, Result describes the small sends, and these two fields describe
+	// the large sends.
 	alone, saturating load.Result
 }
 
@@ -133,8 +134,8 @@ func (m *measurement) newQueue(ctx context.Context, count int) ([]load.Client, e
 	}
 	clients := make([]load.Client, count)
 	for i := range clients {
-		// The first client is at a follower, as two of three are. Otherwise the result of a
-		// single client would depend on which node won the election.
+		// The first client connects to a follower, as two out of three clients do. Otherwise
+		// the result of a single client would depend on which node won the election.
 		node := (leader + 1 + i) % system.Nodes
 		if m.workload == atLeader {
 			node = leader

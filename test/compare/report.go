@@ -9,9 +9,9 @@ import (
 
 // report collects samples and prints their medians as Markdown.
 type report struct {
-	systems []string // the first is compared with the others
+	systems []string // the names of the systems; the first is compared with the others
 	trials  []trial
-	rounds  map[trial][][]sample // by round, then by system
+	rounds  map[trial][][]sample // indexed by round, then by system
 }
 
 // add records one round of some trials, with one map for each system.

@@ -14,9 +14,9 @@ type workload string
 
 const (
 	send     workload = "send"    // a closed loop, with clients spread over the nodes
-	cycle    workload = "cycle"   // the same, with a receive and an ack after each send
+	cycle    workload = "cycle"   // like send, with a receive and an ack after each send
 	atLeader workload = "leader"  // like send, with all clients at the leader
-	halfLoad workload = "latency" // an open loop at half of the system's rate in send
+	halfLoad workload = "latency" // an open loop at half of the rate measured with send
 	mixed    workload = "mixed"   // small sends beside clients that saturate the cluster
 )
 
@@ -91,7 +91,8 @@ func selectRows(names string) (selected []trial, err error) {
 	return selected, nil
 }
 
-// complete removes duplicates, and puts a send before each trial that refers to one.
+// complete removes duplicate trials. It also inserts a send trial before each trial that needs
+// its rate as a baseline.
 func complete(selected []trial) (all []trial) {
 	add := func(t trial) {
 		if !slices.Contains(all, t) {

@@ -17,23 +17,23 @@ import (
 const (
 	queuePath = "/v1/spools/default/queues/orders"
 	poll      = 100 * time.Millisecond
-	// patience is how long anything that is bound to happen may take here. The
-	// test fails after it; it never decides what is right.
+	// waitTimeout limits each wait for an expected event. It only prevents a hang, and is not
+	// an assertion about timing.
 	patience = 90 * time.Second
 )
 
-// client bounds each attempt, since a paused node never answers. It dials anew
-// for each, since a port may belong to another container by then.
+// client has a timeout, because a paused node never responds. It does not reuse connections,
+// because a port may move to another container.
 var client = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
-	unsure bool // an attempt before it may have done the same
+	unsure bool // whether an earlier attempt may already have taken effect
 }
 
-// call makes one attempt at one service.
+// call sends one request to one service.
 func (p *project) call(service, method, path string, body []byte, headers ...string) (answer, error) {
 	base, err := p.url(service)
 	if err != nil {
@@ -57,8 +57,8 @@ func (p *project) call(service, method, path string, body []byte, headers ...str
 	return answer{status: res.StatusCode, header: res.Header, body: data}, err
 }
 
-// settled posts, at the nth service and on from there, until an answer says what
-// happened.
+// settled sends a POST request to each service in turn, starting at the nth, until a response
+// has a definite outcome.
 func (p *project) settled(n int, path string, body []byte, headers ...string) (a answer) {
 	p.t.Helper()
 	unsure := false
@@ -85,7 +85,7 @@ func (p *project) awaitReady() {
 	}
 }
 
-// leader finds the leader by what each node tells of itself.
+// leader returns the service that reports itself as the leader.
 func (p *project) leader() (found string) {
 	p.t.Helper()
 	await.UntilState(p.t, "one leader", func() (bool, string) {
@@ -107,8 +107,8 @@ func (p *project) leader() (found string) {
 	return found
 }
 
-// producer sends keyed messages one after the other, each at the next node,
-// and repeats one with its key, at the node after that, until it is answered.
+// producer sends keyed messages one at a time, rotating through the nodes. It retries each
+// message at the next node, with the same key, until it gets a definite response.
 type producer struct {
 	p      *project
 	name   string
@@ -117,7 +117,7 @@ type producer struct {
 	done   sync.WaitGroup
 
 	mu  sync.Mutex
-	ids map[string]string // by key
+	ids map[string]string // the message id of each key
 	err error
 }
 
@@ -140,8 +140,8 @@ func (p *project) produce(name string) *producer {
 	return r
 }
 
-// send repeats one message until it is stored. What is being sent when the
-// producer is told to stop is still sent to its end, so that every key has an id.
+// send repeats one message until it is stored. It finishes the message even if the producer is
+// stopped, so that every key has an id.
 func (r *producer) send(ctx context.Context, key string, first int) error {
 	start := time.Now()
 	last := ""
@@ -167,7 +167,7 @@ func (r *producer) send(ctx context.Context, key string, first int) error {
 	return fmt.Errorf("send of %s found no taker; last: %s", key, last)
 }
 
-// awaitProgress returns when the producer has sent n more.
+// awaitProgress waits until the producer has sent n more messages.
 func (r *producer) awaitProgress(n int64) {
 	r.p.t.Helper()
 	target := r.sent.Load() + n
@@ -182,7 +182,7 @@ func (r *producer) awaitProgress(n int64) {
 	})
 }
 
-// stop ends the producer and returns the ids of what it has sent, by key.
+// stop stops the producer, and returns the message id of each key that it sent.
 func (r *producer) stop(t *testing.T) map[string]string {
 	t.Helper()
 	r.cancel()

@@ -9,13 +9,13 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// progress is how many sends each producer makes through a fault, so that every
-// node is tried several times.
+// progress is the number of sends that each producer must complete during a fault, so that
+// every node is tried several times.
 const progress = 9
 
-// TestCompose: producers send keyed messages while containers are killed,
-// paused and cut off. In the end every key is remembered at every node with
-// one id, and every message is there once.
+// Producers send keyed messages while containers are killed, paused and disconnected.
+// Afterwards, every node must return the same id for each key, and each message must be stored
+// exactly once.
 func TestCompose(t *testing.T) {
 	if os.Getenv("SPOOLRAFT_TEST_COMPOSE") == "" {
 		t.Skip("needs Docker with Compose: run it with make test-compose")
@@ -82,7 +82,8 @@ func TestCompose(t *testing.T) {
 	p.log("done")
 }
 
-// cut takes a container off its network, and back onto it with a new address.
+// cut disconnects a container from its network, calls meanwhile, and reconnects the container
+// with a new address.
 func (p *project) cut(service string, meanwhile func()) {
 	p.t.Helper()
 	container := p.containers[service]
@@ -94,7 +95,8 @@ func (p *project) cut(service string, meanwhile func()) {
 	p.mustRun("docker", "network", "disconnect", network, container)
 	meanwhile()
 	for after := before; after == before; {
-		// Others take the addresses that are free, the old one among them, sooner or later.
+		// Start another container that takes the freed address, as would eventually happen in
+		// production.
 		squatter := p.mustRun("docker", "run", "--detach", "--network", network, "--no-healthcheck",
 			p.name+":test", "dev", "--listen", "127.0.0.1:0")
 		defer func() { p.mustRun("docker", "rm", "--force", "--volumes", squatter) }()
@@ -106,7 +108,7 @@ func (p *project) cut(service string, meanwhile func()) {
 	}
 }
 
-// checkRemembered sends every key again, at a node for each.
+// checkRemembered sends every key again, and verifies that the response has the original id.
 func (p *project) checkRemembered(ids map[string]string) {
 	p.t.Helper()
 	n := 0
@@ -119,12 +121,11 @@ func (p *project) checkRemembered(ids map[string]string) {
 	}
 }
 
-// checkStored receives and acks until nothing is expected any more: each id
-// with the payload of its key. A message whose answer was lost comes back when
-// its lease expires.
+// checkStored receives and acks messages until it has seen every expected id with the payload
+// of its key. If a response is lost, the message returns when its lease expires.
 func (p *project) checkStored(ids map[string]string) {
 	p.t.Helper()
-	left := map[string]string{} // key by id
+	left := map[string]string{} // the key of each id that is still expected
 	for key, id := range ids {
 		left[id] = key
 	}

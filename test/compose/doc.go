@@ -1,7 +1,7 @@
-// Package compose tests the image and the compose file as a user runs them:
-// three containers, through kills, pauses and cuts.
+// Package compose tests the image and the compose file as a user would run them. It kills,
+// pauses and disconnects the three containers.
 //
-// It needs Docker with Compose, so it runs only with SPOOLRAFT_TEST_COMPOSE=1,
-// as `make test` does. It uses a project, an image tag, volumes and ports of
-// its own, and removes them all.
+// The tests need Docker with Compose, so they run only if SPOOLRAFT_TEST_COMPOSE=1, which `make
+// test` sets. They use their own project, image tag, volumes and ports, and remove them
+// afterwards.
 package compose

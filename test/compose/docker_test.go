@@ -17,24 +17,23 @@ import (
 
 var services = []string{"n1", "n2", "n3"}
 
-// project is the cluster of this test.
+// project is the Compose project that runs the test's cluster.
 type project struct {
 	t       *testing.T
 	began   time.Time
 	name    string
-	root    string   // of the repository
-	dir     string   // that paths in the compose files start from
-	compose []string // the command
+	root    string   // the root directory of the repository
+	dir     string   // the base directory for paths in the compose files
+	compose []string // the command that runs Compose
 	env     []string
 
-	containers map[string]string // ids, by service
+	containers map[string]string // the container id of each service
 
 	mu   sync.Mutex
-	urls map[string]string // by service
+	urls map[string]string // the API URL of each service
 }
 
-// start builds the image and brings the cluster up. It is removed when the test
-// ends.
+// start builds the image and starts the cluster. Both are removed when the test ends.
 func start(t *testing.T) *project {
 	t.Helper()
 	root, err := filepath.Abs("../..")
@@ -42,7 +41,7 @@ func start(t *testing.T) *project {
 		t.Fatal(err)
 	}
 	var id [4]byte
-	_, _ = rand.Read(id[:]) // never fails
+	_, _ = rand.Read(id[:]) // rand.Read never fails.
 	p := &project{t: t, began: time.Now(), name: "spoolraft-test-" + hex.EncodeToString(id[:]), root: root, dir: t.TempDir(), compose: composeCommand(t), containers: map[string]string{}, urls: map[string]string{}}
 	image := p.name + ":test"
 	p.env = append(testtool.Env(t, testtool.Docker), "COMPOSE_PROJECT_NAME="+p.name, "SPOOLRAFT_IMAGE="+image,
@@ -67,13 +66,14 @@ func start(t *testing.T) *project {
 	return p
 }
 
-// log says what happens, and when.
+// log writes a message with a timestamp to the test log.
 func (p *project) log(format string, args ...any) {
 	p.t.Helper()
 	p.t.Logf("%3.0fs "+format, append([]any{time.Since(p.began).Seconds()}, args...)...)
 }
 
-// composeCommand finds Compose, as a plugin or on its own, and a running engine.
+// composeCommand returns the command for the Compose plugin or the standalone program. It also
+// requires a running Docker engine.
 func composeCommand(t *testing.T) []string {
 	t.Helper()
 	if testtool.Command(t, testtool.Docker, "compose", "version").Run() == nil {
@@ -82,7 +82,7 @@ func composeCommand(t *testing.T) []string {
 	return []string{testtool.Need(t, testtool.DockerCompose)}
 }
 
-// command is compose with these arguments.
+// command returns a Compose command with the given arguments.
 func (p *project) command(args ...string) *exec.Cmd {
 	all := slices.Concat(p.compose[1:], []string{"--project-directory", p.dir}, args)
 	cmd := exec.Command(p.compose[0], all...)
@@ -99,7 +99,7 @@ func (p *project) run(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// try is run where a failure must not hide another.
+// try is like run, but does not stop the test on an error, which could hide an earlier failure.
 func (p *project) try(args ...string) string {
 	out, err := p.command(args...).CombinedOutput()
 	if err != nil {
@@ -108,7 +108,7 @@ func (p *project) try(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// mustRun runs another command in the repository.
+// mustRun runs any command in the repository's root, and fails the test on an error.
 func (p *project) mustRun(name string, args ...string) string {
 	p.t.Helper()
 	if name == "docker" {
@@ -123,7 +123,7 @@ func (p *project) mustRun(name string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// url is where a service's API is.
+// url returns the URL of a service's API.
 func (p *project) url(service string) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,7 +139,7 @@ func (p *project) url(service string) (string, error) {
 	return p.urls[service], nil
 }
 
-// forget makes the next call look up the port again: each start may change it.
+// forget drops the cached URL of a service, because a restart may change its port.
 func (p *project) forget(service string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

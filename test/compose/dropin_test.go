@@ -9,8 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// dropIn runs the image as programs run the hosted service's local one: with queues from
-// files, any key, and a health check that needs no settings.
+// dropIn runs the image as a replacement for the hosted service's local development image. It
+// must load queues from files, accept any API key, and pass its health check without
+// configuration.
 func (p *project) dropIn() {
 	p.t.Helper()
 	queues := p.t.TempDir()

@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// encrypt founds the cluster anew, as docker-compose.tls.yml says, and calls each
-// node with the key that this prints.
+// encrypt bootstraps a new cluster by following the instructions in docker-compose.tls.yml. It
+// then sends a request to each node with the API key that the setup prints.
 func (p *project) encrypt() {
 	p.t.Helper()
 	p.run("down", "--volumes", "--timeout", "5")
@@ -59,7 +59,7 @@ func (p *project) encrypt() {
 			return err == nil, string(out)
 		})
 	}
-	p.run("stop") // files that grow can't be copied
+	p.run("stop") // Files cannot be copied while they grow.
 	for _, service := range services {
 		own, err := os.ReadFile(filepath.Join(certs, service, "tls.key"))
 		if err != nil {
@@ -71,7 +71,7 @@ func (p *project) encrypt() {
 	}
 }
 
-// privateKeys returns the files with a private key in a container, wherever they are.
+// privateKeys returns all files in a container that hold a private key.
 func (p *project) privateKeys(container string) (found []string) {
 	p.t.Helper()
 	files := testtool.Command(p.t, testtool.Docker, "cp", container+":/", "-")

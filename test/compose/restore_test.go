@@ -17,7 +17,8 @@ import (
 
 var backupMiB = flag.Int("backup-mib", 160, "size of the backup that TestRestoreInImage restores")
 
-// inContainer are the options of every container: no network, and less memory than the backup has.
+// inContainer holds the options for every container: no network, and a memory limit below the
+// size of the backup.
 var inContainer = []string{"--network", "none", "--memory", "128m", "--memory-swap", "128m", "--env", "SPOOLER_KEY=any"}
 
 // TestRestoreInImage backs up a node, and verifies and restores the backup with the image's own
@@ -55,7 +56,7 @@ func TestRestoreInImage(t *testing.T) {
 	}
 	p.log("%s", tool("backup", "verify", "/source/backup"))
 	p.log("%s", tool("restore", "/source/backup", "--node-id", "n1", "--data", "/data"))
-	p.log("%s", tool("debug", "log", "/data", "--replay")) // checks every payload
+	p.log("%s", tool("debug", "log", "/data", "--replay")) // The replay verifies every payload.
 
 	restored := p.serveOn(target)
 	if got := p.cli(restored, nil, "queue", "get", "q", "--json"); !strings.Contains(strings.Join(strings.Fields(got), ""), `"total":`+strconv.Itoa(len(lines))) {

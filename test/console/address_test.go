@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// startNode starts a cluster of one that takes the key dev, and returns its clients for
-// the spools default and payments.
+// startNode starts a one-node cluster that accepts the API key "dev". It returns the node, and
+// clients for the spools "default" and "payments".
 func startNode(t *testing.T, flags ...string) (node *parts.Node, c, payments *client.Client) {
 	t.Helper()
 	if testing.Short() {
@@ -37,7 +37,7 @@ func startNode(t *testing.T, flags ...string) (node *parts.Node, c, payments *cl
 	return node, clients[0], clients[1]
 }
 
-// keyFile writes the keys that a node takes.
+// keyFile writes a file of API keys and returns its path.
 func keyFile(t *testing.T, lines string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keys")
@@ -47,7 +47,7 @@ func keyFile(t *testing.T, lines string) string {
 	return path
 }
 
-// fill makes a queue with messages.
+// fill creates a queue and sends messages to it.
 func fill(t *testing.T, c *client.Client, queue string, messages int) {
 	t.Helper()
 	_, err := c.CreateQueue(t.Context(), queue, client.Settings{MaxRetries: new(0)})
@@ -68,7 +68,7 @@ func proxyTo(t *testing.T, node *parts.Node) http.Handler {
 	return httputil.NewSingleHostReverseProxy(target)
 }
 
-// underPath serves a node as a proxy does that keeps a path for it.
+// underPath starts a reverse proxy that serves the node under a path prefix.
 func underPath(t *testing.T, node *parts.Node, path string) string {
 	t.Helper()
 	mux := http.NewServeMux()
@@ -78,14 +78,14 @@ func underPath(t *testing.T, node *parts.Node, path string) string {
 	return proxy.URL + path
 }
 
-// TestAddress: the address alone says which messages a page shows, also behind a proxy.
+// The URL alone determines which messages a page shows, even behind a proxy.
 func TestAddress(t *testing.T) {
 	node, c, payments := startNode(t)
 	fill(t, c, "orders", 1)
 	fill(t, payments, "orders", 3)
 	b := openBrowser(t, underPath(t, node, "/queue")+"/console")
 
-	b.open("", "Sign in to spoolraft") // without the last slash
+	b.open("", "Sign in to spoolraft") // The URL has no trailing slash.
 	b.open("/#/spools/payments/queues/orders?state=visible", "Sign in to spoolraft")
 	b.write("", "dev"+kb.Enter)
 	b.count("Visible", "3")
@@ -104,7 +104,7 @@ func TestAddress(t *testing.T) {
 	b.count("Visible", "3")
 	b.await("the spool of that queue", `document.querySelector('[name=spool]').value === 'payments'`)
 
-	b.open("/#/queues/orders", "Waiting consumers") // of the spool that was shown last
+	b.open("/#/queues/orders", "Waiting consumers") // A URL without a spool uses the spool that was shown last.
 	b.count("Visible", "3")
 	b.await("its spool", `location.hash === '#/spools/payments/queues/orders'`)
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
-// browser is a tab that fails the test when the page meets an error.
+// browser is a browser tab that fails the test if the page reports an error.
 type browser struct {
 	t       *testing.T
 	ctx     context.Context
-	console string // its address
-	clicks  int    // so far
+	console string // the URL of the console
+	clicks  int    // the number of clicks so far
 }
 
-// patience bounds one step of a test.
+// stepTimeout is the timeout of one step of a test.
 const patience = time.Minute
 
 func openBrowser(t *testing.T, console string) *browser {
@@ -41,7 +41,8 @@ func openBrowser(t *testing.T, console string) *browser {
 	told := chromedp.Console(ctx)
 	go func() {
 		for m, err := range told {
-			// A refused call is the server's answer; everything else is a fault of the page.
+			// Network messages only report error responses from the server. Any other error or
+			// warning is a bug in the page.
 			if err == nil && m.Source != "network" && (m.IsException() || m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleWarning) {
 				t.Errorf("the browser complains: %s", m.Text)
 			}
@@ -50,7 +51,7 @@ func openBrowser(t *testing.T, console string) *browser {
 	return b
 }
 
-// do runs an action to its end and returns its value.
+// do runs a browser action and returns its result.
 func do[T any](b *browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
@@ -96,7 +97,7 @@ func (b *browser) await(what, expression string) {
 	b.t.Fatalf("the page never has %s, but:\n%s", what, b.text())
 }
 
-// open goes to a page of the console.
+// open navigates to a page of the console, and waits until the page shows the text.
 func (b *browser) open(page, text string) {
 	b.t.Helper()
 	do(b, "open "+page, chromedp.Navigate(b.console+page))
@@ -109,14 +110,14 @@ func (b *browser) press(text string) {
 	b.click(`//*[self::button or self::a][not(@hidden) and not(@disabled) and starts-with(normalize-space(), "` + text + `")]`)
 }
 
-// click clicks what a selector or an XPath finds.
+// click clicks the element that matches a CSS selector or an XPath.
 func (b *browser) click(what string) {
 	b.t.Helper()
 	b.clicks++
 	do(b, "click "+what, chromedp.Click(what, chromedp.NodeVisible))
 }
 
-// write types text into what has the focus, or into the field of this name.
+// write types text into the named field, or into the focused element if field is empty.
 func (b *browser) write(field, text string) {
 	b.t.Helper()
 	if field == "" {
@@ -126,7 +127,7 @@ func (b *browser) write(field, text string) {
 	do(b, "type "+text, chromedp.SendKeys(chromedp.CSS(`[name="`+field+`"]`), text))
 }
 
-// tabTo goes on by the keyboard until the button or link with the text has the focus.
+// tabTo presses Tab until the button or link with the text has the focus.
 func (b *browser) tabTo(text string) {
 	b.t.Helper()
 	for range 50 {
@@ -138,20 +139,20 @@ func (b *browser) tabTo(text string) {
 	b.t.Fatalf("the keyboard never comes to %s", text)
 }
 
-// replace types text over what the field has.
+// replace replaces the content of a field by typing.
 func (b *browser) replace(field, text string) {
 	b.t.Helper()
 	do(b, "select "+field, chromedp.Evaluate[any](`(field => { field.focus(); field.select(); })(document.querySelector('[name="`+field+`"]'))`))
 	b.write("", text)
 }
 
-// pressIn clicks a button of the row of a table that has a name.
+// pressIn clicks a button in the named table row.
 func (b *browser) pressIn(row, text string) {
 	b.t.Helper()
 	b.click(`//tr[td[starts-with(normalize-space(), "` + row + `")]]//button[starts-with(normalize-space(), "` + text + `")]`)
 }
 
-// listen keeps what the page copies from now on.
+// captureClipboard records the text that the page copies from now on.
 func (b *browser) listen() {
 	b.t.Helper()
 	do(b, "listen", chromedp.Evaluate[bool](`addEventListener('copy', event => { window.copied = event.clipboardData.getData('text/plain'); }), true`))
@@ -165,17 +166,20 @@ func (b *browser) copied() string {
 type size struct {
 	name          string
 	width, height int64
-	least         int // height of what is pressed, in pixels
+	least         int // the minimum height of a control, in pixels
 }
 
-// sizes are a desk's and a telephone's, which are higher than those so that a picture has more of the page.
+// sizes lists a desktop and a phone viewport. Both are taller than real screens, so that
+// screenshots show more of the page.
 var sizes = []size{{"wide", 1280, 1000, 24}, {"narrow", 360, 1400, 44}}
 
-// small finds what is there to be pressed and is lower than so many pixels.
+// small is a script that finds the visible controls that are less than a given number of pixels
+// high.
 const small = `[...document.querySelectorAll('button, .button, select, textarea, input, nav a')].map(one => /checkbox|radio/.test(one.type) ? one.closest('label') : one)
 	.filter(one => one.checkVisibility() && one.getBoundingClientRect().height < %d).map(one => one.outerHTML.slice(0, 200)).join('\n')`
 
-// shoot keeps pictures of the page as it is, and fails where it does not fit or is hard to press.
+// screenshot saves screenshots of the page. It fails the test if the page overflows the
+// viewport or a control is too small.
 func (b *browser) shoot(name string) {
 	b.t.Helper()
 	for _, size := range sizes {

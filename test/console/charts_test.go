@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestChartsOfThePast: backlogs that had come and gone before the page was opened are in
-// its lines, one of them in those of the day alone.
+// The charts must show backlogs that came and went before the page was opened. One backlog is
+// old enough to appear only in the chart of the whole day.
 func TestChartsOfThePast(t *testing.T) {
 	clock := filepath.Join(t.TempDir(), "offset")
 	t.Setenv("SPOOLRAFT_TEST_CLOCK_OFFSET_FILE", clock)
@@ -80,5 +80,5 @@ func TestChartsOfThePast(t *testing.T) {
 	b.await("no line where the node took no samples", `document.querySelector('.chart .stroke').getAttribute('d').match(/M/g).length === 2`)
 	b.shoot("past-day")
 	b.click(".plot")
-	b.shows(".chart", `:\d\d\s+Total –`) // the pointer is in the gap
+	b.shows(".chart", `:\d\d\s+Total –`) // The pointer is over the gap in the data.
 }

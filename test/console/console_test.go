@@ -16,7 +16,8 @@ func TestConsole(t *testing.T) {
 	}
 	nodes := parts.StartClusterOf(t, binary(t), 3)
 	clientOf := func(spool string) *client.Client {
-		c, err := client.New(client.Config{Nodes: parts.URLs(nodes[1:]), Key: "dev", Spool: spool}) // the console is at another
+		// The client avoids the node that serves the console.
+		c, err := client.New(client.Config{Nodes: parts.URLs(nodes[1:]), Key: "dev", Spool: spool})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,12 +30,12 @@ func TestConsole(t *testing.T) {
 
 	b.open("", "Sign in to spoolraft")
 	b.shoot("key")
-	b.write("", "dev"+kb.Enter) // it has the focus
+	b.write("", "dev"+kb.Enter) // The key field has the focus.
 	b.see("3 of 3 voters are healthy")
 	b.see("1 channel is quarantined")
 	b.see("team-a holds 960 of 1,000 messages")
 	b.open("#/spools/team-a/queues", "1 queue in spool team-a")
-	b.open("#/cluster", "10 in spool default") // whichever spool is shown
+	b.open("#/cluster", "10 in spool default") // This page does not depend on the selected spool.
 	b.see("Traffic in spool team-a")
 	b.shows(".legend", `Total 960`)
 	b.shoot("cluster")
@@ -46,7 +47,7 @@ func TestConsole(t *testing.T) {
 	b.open("#/spools/default/queues", "10,004 queues")
 	b.await("a few points of a line", `document.querySelector('.chart .stroke').getAttribute('d')?.split('L').length > 2`)
 	b.see("orders")
-	b.shows(".legend", `Duplicates [1-9]`) // which were sent to other nodes
+	b.shows(".legend", `Duplicates [1-9]`) // The duplicates were sent to other nodes.
 	b.shoot("queues")
 	b.press("Next page")
 	b.see("tenant-00046")
@@ -98,7 +99,7 @@ func TestConsole(t *testing.T) {
 	}
 
 	b.press("All ")
-	b.press("Inspect") // the dialog goes with its page, or Send could not be used
+	b.press("Inspect") // The dialog must close on navigation, or it would block Send.
 	b.open("#/send", "Send a message")
 	b.write("queue", "orders")
 	b.write("key", "order-1")
@@ -137,7 +138,8 @@ func TestConsole(t *testing.T) {
 	b.see("This node is not responding")
 }
 
-// TestWhatAKeyMaySee: the console opens with a page that the key may see, and offers no other.
+// The console opens on a page that the API key may access, and does not link to pages that it
+// may not.
 func TestWhatAKeyMaySee(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and a browser")

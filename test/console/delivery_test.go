@@ -34,7 +34,8 @@ func TestDelivery(t *testing.T) {
 	}
 }
 
-// blockedGroup: the page says why a queue is stuck and who is consuming, and shows the users' text as text.
+// blockedGroup checks that the page shows why a queue is stuck and which consumers are active,
+// and that it does not render user text as markup.
 func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "orders", 0)
 	b.open("#/send?queue=orders", "Send a message")
@@ -90,7 +91,8 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	}
 }
 
-// deadLetters: retries and a dead-letter queue are set up, and its messages return at a limited rate.
+// deadLetters configures retries and a dead-letter queue, and then redrives the dead letters at
+// a limited rate.
 func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "bills", 3)
 	fill(t, c, "bills-dead", 1) // this message has no origin
@@ -130,7 +132,8 @@ func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	b.await("no dead-letter queue", `!document.querySelector('main').innerText.includes('bills-dead does not')`)
 }
 
-// expiringRecovery: recovering messages that expire soon warns, and restarts their retention unless the user declines.
+// expiringRecovery checks that the console warns before it recovers messages that expire soon,
+// and restarts their retention unless the user declines.
 func expiringRecovery(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.CreateQueue(t.Context(), "emails", client.Settings{RetentionSeconds: new(1800)})
 	must(t, err)

@@ -1,3 +1,2 @@
-// Package console drives the page for people in a real browser, against real
-// clusters.
+// Package console tests the web console in a real browser, against real clusters.
 package console

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestPauseAndPark: a queue is paused, what failed in it is moved aside and still says why,
-// and the queue goes on.
+// The user pauses a queue, moves its failed messages to another queue, and resumes it. The
+// moved messages keep their failure reasons.
 func TestPauseAndPark(t *testing.T) {
 	node, c, _ := startNode(t)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600)})

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestWholeStates: the cluster empties, recovers and moves a queue's messages, also where
-// the page that began it is gone, and leaves alone what has come since the question.
+// Jobs empty, recover and move a queue's messages, and continue after the user leaves the page.
+// They skip messages that arrived after the confirmation dialog was opened.
 func TestWholeStates(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 30)

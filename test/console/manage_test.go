@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestManage: spools, keys of the API and channels are made, changed and deleted in the console.
+// The user creates, changes and deletes spools, API keys and channels in the console.
 func TestManage(t *testing.T) {
 	node, c, payments := startNode(t, "--insecure-any-key=false", "--keys", keyFile(t, "dev\n"))
 	fill(t, c, "orders", 0)
@@ -50,7 +50,7 @@ func manageSpools(b *browser) {
 	b.await("no spool shop", `!/shop/.test(document.body.innerText)`)
 }
 
-// manageKeys: a key that is made opens what it says, and nothing once it is revoked.
+// manageKeys checks that a new API key grants the selected access, and none once it is revoked.
 func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	t := b.t
 	b.press("API keys")
@@ -98,7 +98,8 @@ func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	}
 }
 
-// manageChannels: what the server refuses of a configuration is selected.
+// manageChannels checks that the editor selects the part of a configuration that the server
+// rejects.
 func manageChannels(b *browser) {
 	b.press("Channels")
 	b.see("There are no channels")

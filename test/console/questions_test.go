@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestFourQuestions: where is order-1042, why did it fail, how do I put it back, and how do I
-// empty this queue? It logs what each takes from the front page.
+// The user finds the message order-1042, sees why it failed, recovers it, and empties the
+// queue. The test logs the effort that each task takes from the front page.
 func TestFourQuestions(t *testing.T) {
 	node, c, _ := startNode(t)
 	if _, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0)}); err != nil {
@@ -27,7 +27,7 @@ func TestFourQuestions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := openBrowser(t, node.URL) // which leads to the console
+	b := openBrowser(t, node.URL) // The root URL redirects to the console.
 	b.open("", "Sign in to spoolraft")
 	b.write("", "dev"+kb.Enter)
 	b.see("n1 is the leader. 1 of 1 voter is healthy")

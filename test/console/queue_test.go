@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestQueueAndPayload: a queue is made, changed and deleted in the console, and a payload
-// leaves it byte for byte.
+// The user creates, changes and deletes a queue in the console, and downloads a payload byte
+// for byte.
 func TestQueueAndPayload(t *testing.T) {
 	node, _, payments := startNode(t)
 	b := openBrowser(t, node.URL+"/console/")
@@ -37,7 +37,7 @@ func TestQueueAndPayload(t *testing.T) {
 	b.replace("dedupWindowSeconds", "2h")
 	b.see("Forget all deduplication keys of orders")
 	b.shoot("settings")
-	b.write("", kb.Enter) // which is refused until that is ticked
+	b.write("", kb.Enter) // The form is rejected until the checkbox is ticked.
 	b.click("[name=forget]")
 	b.press("Save")
 	b.see("Deduplication window 2h")
@@ -89,8 +89,8 @@ func TestQueueAndPayload(t *testing.T) {
 	b.see("0 queues in spool payments")
 }
 
-// TestWhatAPayloadHolds: nobody is deceived by characters that can't be seen or turn others
-// around, and bytes that are no text are shown too, however many there are.
+// The console must reveal invisible and bidirectional control characters, which could mislead
+// the user. It must also show binary payloads of any size.
 func TestWhatAPayloadHolds(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 0)
@@ -143,7 +143,7 @@ func TestWhatAPayloadHolds(t *testing.T) {
 	b.see("in 3d 23h")
 }
 
-// TestFocus: who discards messages one after the other by the keyboard stays in the list.
+// The focus stays in the list while the user discards several messages with the keyboard.
 func TestFocus(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 3)
@@ -151,7 +151,7 @@ func TestFocus(t *testing.T) {
 	b.open("#/queues/orders", "Sign in to spoolraft")
 	b.write("", "dev"+kb.Enter)
 	b.press("Inspect")
-	b.write("", kb.Escape+kb.Tab+kb.Enter) // from Inspect to Discard, past Recover, which is hidden
+	b.write("", kb.Escape+kb.Tab+kb.Enter) // Tab moves from Inspect to Discard, because Recover is hidden.
 	for _, message := range []string{"1-1", "1-2"} {
 		b.see("Discard visible message " + message)
 		do(b, "go back from Cancel to Discard", chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(chromedp.ModifierShift)))

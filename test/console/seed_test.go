@@ -15,8 +15,8 @@ import (
 
 const queueCount = 10_000
 
-// seed makes a shop: queues with messages in every state, many without any, spools
-// with caps, and channels of which one is in quarantine.
+// seed creates the sample data of a shop: queues with messages in every state, many empty
+// queues, spools with quotas, and channels, one of which is quarantined.
 func seed(t *testing.T, c, team *client.Client) {
 	t.Helper()
 	queue := func(c *client.Client, name string, s client.Settings, messages int) {
@@ -35,7 +35,7 @@ func seed(t *testing.T, c, team *client.Client) {
 	queue(c, "orders", client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0), LeaseTimeoutSeconds: new(0)}, 60)
 	deliveries, err := c.ReceiveBatch(t.Context(), "orders", 12, 0)
 	must(t, err)
-	for _, d := range deliveries[:10] { // without retries, a nack fails it
+	for _, d := range deliveries[:10] { // The queue allows no retries, so a nack fails the message.
 		must(t, c.Nack(t.Context(), d.Lease))
 	}
 	for range 3 {
@@ -80,7 +80,7 @@ func seed(t *testing.T, c, team *client.Client) {
 	makers.Wait()
 }
 
-// traffic has emails come and go, each sent twice with its key.
+// traffic continuously sends and consumes emails. It sends each one twice with the same key.
 func traffic(ctx context.Context, c *client.Client) {
 	const queue = "emails"
 	go func() {

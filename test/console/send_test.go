@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// silence stands before a node and passes on what is asked of the queue lost, whose
-// answers it keeps for itself.
+// dropResponses starts a proxy in front of the node. The proxy forwards requests for the queue
+// "lost", but never returns their responses.
 func silence(t *testing.T, node *parts.Node) string {
 	t.Helper()
 	proxy := proxyTo(t, node)
@@ -34,7 +34,8 @@ func silence(t *testing.T, node *parts.Node) string {
 	return server.URL
 }
 
-// TestSendHelps: the page knows the queues, gives the same call for a shell, and sends a file as it is.
+// The send form suggests queue names, shows the equivalent shell command, and sends a file
+// unchanged.
 func TestSendHelps(t *testing.T) {
 	node, c, _ := startNode(t)
 	if _, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600)}); err != nil {
@@ -77,8 +78,8 @@ func TestSendHelps(t *testing.T) {
 	}
 }
 
-// TestSendOnce: neither a double click nor an answer that never comes makes two
-// messages of one that has no key.
+// Neither a double click nor a lost response may duplicate a message that has no deduplication
+// key.
 func TestSendOnce(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 0)
@@ -109,7 +110,7 @@ func TestSendOnce(t *testing.T) {
 	b.click("form button.main")
 	b.write("", kb.Enter)
 	b.press("Allow another copy")
-	b.write("", kb.Enter) // on Send
+	b.write("", kb.Enter) // The Send button has the focus.
 	answers("2")
 	stored("orders", 2)
 
@@ -120,7 +121,7 @@ func TestSendOnce(t *testing.T) {
 	b.press("Allow another copy")
 	answers("3")
 	stored("lost", 1)
-	b.open("#/queues/lost", "Loading…") // and the page can be left
+	b.open("#/queues/lost", "Loading…") // The user can still leave the page.
 	b.press("Queues")
 	b.see("2 queues in spool default")
 }

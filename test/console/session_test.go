@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestNothingIsLeft: whoever uses a tab next finds nothing of the one before, who has
-// signed out or whose key was revoked.
+// After a user signs out or their API key is revoked, the next user of the tab must see none of
+// their data.
 func TestNothingIsLeft(t *testing.T) {
 	node, c, payments := startNode(t, "--insecure-any-key=false", "--keys", keyFile(t, "dev\nnext\n"))
 	fill(t, payments, "orders", 0)
@@ -22,14 +22,14 @@ func TestNothingIsLeft(t *testing.T) {
 
 	b.open("#/spools/payments/send", "Sign in to spoolraft")
 	b.write("", "anne"+kb.Enter)
-	b.see("This node does not recognize the API key") // and the link waits for one that it does
+	b.see("This node does not recognize the API key") // The linked page opens once the user enters a valid key.
 	b.write("", "anna"+kb.Enter)
 	b.see("Send a message")
 	b.write("queue", "orders")
 	b.write("key", "order-1042")
 	b.write("payload", "two lamps")
 	b.click("form button.main")
-	b.see("Not stored") // the queue remembers no keys
+	b.see("Not stored") // The queue has no deduplication window.
 	b.write("key", "\b\b\b\b\b\b\b\b\b\b")
 	b.click("form button.main")
 	b.see("201 Stored.")

@@ -32,7 +32,7 @@ func read(t *testing.T, name string) string {
 	return string(data)
 }
 
-// settings are the flags that serve has.
+// settings returns the names of the serve command's flags.
 func settings(t *testing.T) map[string]bool {
 	t.Helper()
 	help := exec.Command("go", "run", "./cmd/spoolraft", "serve", "--help")
@@ -115,7 +115,8 @@ func TestKubernetes(t *testing.T) {
 	}
 }
 
-// ownCertificates checks that each pod finds its certificate at a path, and no other's.
+// ownCertificates checks that each pod mounts its own certificate at the path, and no other
+// pod's certificate.
 func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 	t.Helper()
 	pod := set.Spec.Template.Spec
@@ -138,7 +139,7 @@ func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 	}
 }
 
-// TestConfigOfThePage reads the config.yaml that docs/operations/systemd.md shows.
+// This test validates the config.yaml that docs/operations/systemd.md shows.
 func TestConfigOfThePage(t *testing.T) {
 	_, shown, found := strings.Cut(read(t, "../docs/operations/systemd.md"), "```yaml\n")
 	text, _, _ := strings.Cut(shown, "```")
@@ -167,7 +168,7 @@ func TestSystemd(t *testing.T) {
 			t.Errorf("serve has no %s", flag[0])
 		}
 	}
-	// It demands that the binary exists.
+	// systemd-analyze requires the unit's binary to exist.
 	path := filepath.Join(t.TempDir(), "spoolraft.service")
 	if err := os.WriteFile(path, []byte(strings.ReplaceAll(unit, binary, "/bin/true")), 0o600); err != nil {
 		t.Fatal(err)

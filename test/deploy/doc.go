@@ -1,4 +1,4 @@
-// Package deploy checks the files in deploy/ against those who read them: the
-// types of the Kubernetes API, systemd, and the settings of serve. It is a
-// module of its own, so that the Kubernetes API stays out of ours.
+// Package deploy validates the files in deploy/ against the Kubernetes API types, systemd, and
+// the flags of the serve command. It is a separate module, so that the main module does not
+// depend on the Kubernetes API.
 package deploy

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestImageFromSource: .dockerignore lets in each package that the binary is made of.
+// The .dockerignore file must not exclude any package that the binary needs.
 func TestImageFromSource(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{.Dir}}{{end}}{{end}}", "./cmd/spoolraft")
 	list.Dir = root

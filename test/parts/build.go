@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Build returns the binary, which is there as long as the test runs. The flags are go build's.
+// Build compiles the server with the given go build flags, and returns the path of the binary.
+// The binary is removed when the test ends.
 func Build(t testing.TB, flags ...string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "spoolraft")
@@ -24,7 +25,8 @@ func goBuild(binary string, flags []string) *exec.Cmd {
 	return exec.Command("go", slices.Concat([]string{"build", "-o", binary}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft"})...)
 }
 
-// The commits of the releases. A cluster can be upgraded node by node from each of them.
+// These are the commits of the releases. Each of them supports a rolling upgrade to the current
+// version.
 const (
 	FirstRelease  = "72eb2f24125355ec6c245366af96919baf112615"
 	SecondRelease = "175251da3a1384b896086f722278b09b53506080"
@@ -33,7 +35,7 @@ const (
 	latestRelease = ThirdRelease
 )
 
-// NeedRelease ends the test if the history does not reach back to every release.
+// NeedRelease skips the test if the Git history does not include every release.
 func NeedRelease(t testing.TB) {
 	t.Helper()
 	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", FirstRelease+"^{commit}").Run(); err != nil {

@@ -18,16 +18,17 @@ import (
 // Node is one process of a cluster.
 type Node struct {
 	Name, URL string
-	Data      string   // its directory
-	Gossip    string   // its address
-	Binary    string   // that it runs
-	Flags     []string // further ones, for the next start
-	Env       []string // beside that of the test
+	Data      string   // the data directory
+	Gossip    string   // the gossip address
+	Binary    string   // the path of the server binary
+	Flags     []string // additional flags for the next start
+	Env       []string // variables in addition to the test's environment
 	flags     []string
 	process   *exec.Cmd
 }
 
-// Start begins the process, again after a Kill. It ends with the test.
+// Start starts the process, or restarts it after Kill. The process is killed when the test
+// ends.
 func (n *Node) Start(t testing.TB) {
 	t.Helper()
 	n.process = exec.Command(n.Binary, append(slices.Clone(n.flags), n.Flags...)...)
@@ -38,13 +39,13 @@ func (n *Node) Start(t testing.TB) {
 	t.Cleanup(n.Kill)
 }
 
-// Kill ends the process as a power cut would.
+// Kill kills the process and waits for it to exit.
 func (n *Node) Kill() {
-	_ = n.process.Process.Kill() // it may have ended by itself
+	_ = n.process.Process.Kill() // The process may have exited already.
 	_ = n.process.Wait()
 }
 
-// PID is the id of the process that was started last.
+// PID returns the id of the most recently started process.
 func (n *Node) PID() int { return n.process.Process.Pid }
 
 // Signal sends a signal to the process.
@@ -66,17 +67,18 @@ func (n *Node) Restart(t testing.TB) {
 	n.awaitReady(t)
 }
 
-// patience bounds how long a cluster may take until it is ready.
+// readyTimeout is how long a node may take to become ready.
 const patience = time.Minute
 
-// StartCluster builds the binary and starts a cluster of it, whose nodes are n1, n2
-// and so on. They take any key and these further flags, and end with the test.
+// StartCluster builds the server and starts a cluster with the nodes n1, n2 and so on. The
+// nodes accept any API key, run with the given additional flags, and are killed when the test
+// ends.
 func StartCluster(t testing.TB, size int, flags ...string) []*Node {
 	t.Helper()
 	return StartClusterOf(t, Build(t), size, flags...)
 }
 
-// StartClusterOf is StartCluster with a binary that is there already.
+// StartClusterOf is like StartCluster, but uses an existing binary.
 func StartClusterOf(t testing.TB, binary string, size int, flags ...string) []*Node {
 	t.Helper()
 	dir := t.TempDir()
@@ -124,16 +126,16 @@ func URLs(nodes []*Node) []string {
 	return all
 }
 
-// lastPort begins anywhere, so that tests of other processes look elsewhere.
+// lastPort starts at a random value, so that concurrent test processes try different ports.
 var lastPort = func() *atomic.Uint32 {
 	var port atomic.Uint32
 	port.Store(rand.Uint32N(1 << 16))
 	return &port
 }()
 
-// FreeAddress returns a loopback address that nothing uses, neither for TCP nor for
-// UDP. The system gives its port to no outgoing connection: those have higher ones.
-// Until the test ends, an abstract socket reserves it against other tests and the fault harness.
+// FreeAddress returns a loopback address that is free for both TCP and UDP. Its port is below
+// the ephemeral range, so no outgoing connection can take it. An abstract socket reserves the
+// port against other tests and the fault harness until the test ends.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for range 5000 {

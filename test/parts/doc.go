@@ -1,4 +1,3 @@
-// Package parts starts and installs the real programs that tests run against: a
-// cluster of the binary as it is, and what Debian packages. It also runs the commands
-// that a page of documentation shows.
+// Package parts builds the server and starts real clusters for tests. It also runs the example
+// commands of documentation pages.
 package parts

@@ -133,7 +133,8 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
 	fmt.Fprintf(in, "PATH=$PATH:'%s'\n", tools)
 	for _, s := range all {
-		// The shell's input is not the command's. A shell that is gone prints no mark.
+		// Redirect the command's input, so that it cannot consume the shell's. The mark is
+		// missing from the output if the shell has exited.
 		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'\n", local.Replace(s.command), mark)
 		got, whole := untilMark(printed)
 		if want := local.Replace(s.want); !whole || !pattern(want).MatchString(got) {
@@ -142,7 +143,7 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 		}
 	}
 	in.Close()
-	_, err := io.Copy(io.Discard, printed) // ends when the shell's jobs have
+	_, err := io.Copy(io.Discard, printed) // The copy ends when all of the shell's jobs have exited.
 	if err := errors.Join(err, shell.Wait()); err != nil {
 		t.Error(err)
 	}
@@ -150,7 +151,7 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 
 const mark = "--- end of output ---"
 
-// untilMark reads what one command prints.
+// untilMark reads the output of one command, and reports whether the end mark followed it.
 func untilMark(r *bufio.Reader) (text string, whole bool) {
 	for {
 		line, err := r.ReadString('\n')

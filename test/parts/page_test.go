@@ -10,7 +10,8 @@ import (
 
 func TestACommandDoesNotReadThePage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
-	// The command prints the mark with what it has read, so that this fails where it would hang.
+	// If the command does read a line, it prints the end mark too, so that the test fails
+	// instead of hanging.
 	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\"\n$ echo next\nnext\n```\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -40,8 +40,9 @@ const (
 type cluster struct {
 	b     *testing.B
 	nodes []*parts.Node
-	api   *client.Client // It uses the first two nodes, and does not retry what may have had an effect.
-	sent  atomic.Int64   // numbers the payloads
+	// api uses the first two nodes, and does not retry a request that may have taken effect.
+	api  *client.Client
+	sent atomic.Int64 // the number of the last payload
 }
 
 func start(b *testing.B, smallDisks bool, flags ...string) *cluster {
@@ -89,7 +90,8 @@ func (c *cluster) run(command ...string) {
 	}
 }
 
-// lead makes the first node the leader, so that the third can be stopped without an election.
+// makeLeader makes the first node the leader, so that the third can be stopped without an
+// election.
 func (c *cluster) lead() {
 	await.Until(c.b, "n1 leads", func() bool {
 		_, err := c.api.TransferLead(c.b.Context(), "n1")
@@ -106,7 +108,7 @@ func (c *cluster) awaitReady(nodes ...*parts.Node) {
 	}
 }
 
-// poll waits longer, and asks less often, than [await.Until].
+// poll is like [await.Until], but has a longer timeout and polls less often.
 func (c *cluster) poll(what string, ok func() bool) {
 	c.b.Helper()
 	for end := time.Now().Add(10 * time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
@@ -223,11 +225,11 @@ func repeat(pause time.Duration, f func()) (stop func()) {
 	}
 }
 
-// taken returns the bytes of the files under a path.
+// diskUsage returns the total size of the files under a path.
 func taken(path ...string) (bytes int64) {
 	_ = filepath.WalkDir(filepath.Join(path...), func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
-			if info, err := d.Info(); err == nil { // Files come and go meanwhile.
+			if info, err := d.Info(); err == nil { // Files may be deleted during the walk.
 				bytes += info.Size()
 			}
 		}

@@ -87,8 +87,9 @@ func (c *cluster) recover(n *parts.Node) {
 	c.b.ReportMetric(c.peakMemoryMiB(n), "peak-RSS-MiB")
 }
 
-// BenchmarkFillANewNode times an idle cluster's replacement from its start until it is ready, on
-// the disk for temporary files. It also runs with the -binary of an earlier release.
+// BenchmarkFillANewNode measures how long a replacement node in an idle cluster takes to become
+// ready. It stores the data in the temporary directory. It also works with the -binary of an
+// earlier release.
 func BenchmarkFillANewNode(b *testing.B) {
 	c := start(b, false)
 	c.fill(*diskMiB * mib)
@@ -101,7 +102,7 @@ func BenchmarkFillANewNode(b *testing.B) {
 // once, and the scrubbers have to find the rest. Then the remaining messages are consumed.
 func BenchmarkRepair(b *testing.B) {
 	c := start(b, true, "--scrub-rate", "64MiB")
-	c.fill(*diskMiB * mib / 5) // so little that no send is rejected
+	c.fill(*diskMiB * mib / 5) // This is small enough that no send is rejected.
 	total := c.sent.Load()
 	step := total * 2 / 3 / 300 // The newest payloads are in memory.
 	for i, n := range c.nodes {
@@ -157,9 +158,9 @@ func (c *cluster) damage(n *parts.Node, prefixes [][]byte) {
 	}
 }
 
-// BenchmarkScrubbing compares two clusters with the same backlog, of which one scrubs at the
-// default rate. It reports the processor time that this takes of the whole machine, and the
-// median ratio of their send rates. The clusters take turns, and the other one is suspended.
+// BenchmarkScrubbing compares two clusters with the same backlog, only one of which scrubs, at
+// the default rate. It reports the share of the machine's CPU time that scrubbing takes, and
+// the median ratio of the send rates. Each cluster is suspended while the other is measured.
 func BenchmarkScrubbing(b *testing.B) {
 	clusters := []*cluster{start(b, false), start(b, false, "--scrub-rate", "0")}
 	for _, c := range clusters {

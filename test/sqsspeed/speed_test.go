@@ -30,7 +30,7 @@ var (
 
 const apiKey = "benchmark-key-0123456789"
 
-// node has the addresses of both APIs, and what calls them.
+// node holds the addresses of a node's two APIs, and the client that calls them.
 type node struct {
 	native, sqs string
 	http        *http.Client
@@ -186,7 +186,7 @@ func BenchmarkAgainstNative(b *testing.B) {
 	}{{"send", [2]workload{nativeSend, sqsSend}}, {"cycle", [2]workload{nativeCycle, sqsCycle}}} {
 		b.Run(test.name, func(b *testing.B) {
 			for _, work := range test.work {
-				rate(b, nodes, work, *duration/4) // opens the connections
+				rate(b, nodes, work, *duration/4) // This warm-up opens the connections.
 			}
 			var rates [2][]float64
 			var ratios []float64

@@ -86,7 +86,7 @@ func (l *ledger) checkEnvelopes(r *report) {
 // checkDeadLetters verifies that only failed messages are moved, once per failure, and that
 // they keep their failure reason.
 func (l *ledger) checkDeadLetters(r *report) {
-	moved := map[string]*grant{} // by queue and original id
+	moved := map[string]*grant{} // keyed by queue and original id
 	for _, s := range inOrder(l.stays) {
 		g := s.grants[0]
 		from := g.MovedFrom
@@ -140,7 +140,7 @@ func (l *ledger) checkProgress(r *report) {
 func (l *ledger) pauses() map[string][]span {
 	all := map[string][]span{}
 	for name, q := range l.queues {
-		var resumedBy int64 // an abandoned resume can take effect until then
+		var resumedBy int64 // the latest time at which an abandoned resume request can take effect
 		for i, o := range q.updates {
 			switch pauses := o.Settings.Paused != nil && *o.Settings.Paused; {
 			case !pauses && isUnknown(o):

@@ -8,23 +8,24 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is how long a claim holds at least whose node is gone: less than the
-// margin that a channel adds to its timeout.
+// channelLapse is a lower bound on how long a claim lasts after its node dies. It is less than
+// the margin that a channel adds to its timeout.
 const channelLapse = int64(10 * time.Second)
 
-// delivered is what happened to one key of a channel.
+// channelKey holds the operations on one deduplication key of a channel.
 type delivered struct {
 	key      string
-	answers  []*history.Op          // deliveries, in order of their start
-	runs     []*history.Op          // of its step, in order of their start
+	answers  []*history.Op          // the deliveries, sorted by start time
+	runs     []*history.Op          // the runs of the channel's step, sorted by start time
 	attempts map[string]*history.Op // deliveries by payload
 }
 
-// checkChannels: a key that is done is not processed again, a refused delivery is not
-// processed at all, no two are processed at once, and done is only what was done.
+// checkChannels verifies that a completed key is not processed again, that a rejected delivery
+// is not processed, that no key is processed twice at the same time, and that only processed
+// keys are reported as completed.
 //
-// That a key succeeds twice is no violation by itself: where a node dies between its
-// server's answer and the settle, nobody knows of the success.
+// A key that succeeds twice is not a violation in itself. If a node dies after the backend
+// responds but before it settles the key, the cluster never learns of the first success.
 func checkChannels(x *index, r *report) {
 	keys := deliveredKeys(x.h)
 	r.Checked = len(keys)
@@ -61,7 +62,8 @@ func deliveredKeys(h *history.History) (keys []*delivered) {
 	return keys
 }
 
-// checkDone: from the first answer that says so, the key is done, and stays done.
+// checkDone finds the first response that reports the key as completed. It verifies that the
+// key was processed before that response and never after it.
 func checkDone(r *report, k *delivered) {
 	var done *history.Op
 	for _, o := range k.answers {
@@ -82,8 +84,9 @@ func checkDone(r *report, k *delivered) {
 	}
 }
 
-// checkAlone: while a server works on a key, nobody else is given it. Only a run that
-// was answered is known to have been waited for until its end.
+// checkNoOverlap verifies that no other run of the key starts during the given run. It skips a
+// run that sent no response, because the channel may have stopped waiting for that run before
+// it ended.
 func checkAlone(x *index, r *report, k *delivered, run *history.Op, later []*history.Op) {
 	if run.Status == 0 {
 		return

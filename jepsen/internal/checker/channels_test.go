@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// deliver is a delivery of the key "k" to a channel.
+// deliver adds a delivery with the key "k" to a channel.
 func (s *story) deliver(start, end int64, payload string, status int, kind string) {
 	o := history.Op{Kind: history.Deliver, Key: "k", Payload: payload, Status: status, ErrorKind: kind}
 	if status == 502 || status == 504 {
@@ -15,7 +15,7 @@ func (s *story) deliver(start, end int64, payload string, status int, kind strin
 	s.add(o, start, end)
 }
 
-// step is a run of the channel's step at the harness's server.
+// step adds a run of the channel's step at the harness's backend.
 func (s *story) step(start, end int64, payload string, status int) {
 	o := history.Op{Kind: history.Step, Key: "k", Payload: payload, Status: status}
 	if status == 500 {

@@ -10,27 +10,27 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// Violation is something that no correct cluster does.
+// Violation describes behavior that a correct cluster never shows.
 type Violation struct {
 	Checker string  `json:"checker"`
 	Rule    string  `json:"rule"`
 	Text    string  `json:"text"`
-	Ops     []int64 `json:"ops"` // that show it, in order
-	// At is when the last of what shows it happened, 0 where that was after the
-	// run.
+	Ops     []int64 `json:"ops"` // the ids of the operations that show the violation, sorted
+	// At is the time of the last event that shows the violation. It is 0 if the evidence was
+	// collected after the run.
 	At int64 `json:"at"`
 }
 
-// Result is what one checker found.
+// Result holds the findings of one checker.
 type Result struct {
 	Checker    string      `json:"checker"`
-	Checked    int         `json:"checked"` // messages, keys, leases, ...
-	What       string      `json:"what"`    // was counted
+	Checked    int         `json:"checked"` // the number of items checked
+	What       string      `json:"what"`    // the kind of item, such as "messages" or "keys"
 	Note       string      `json:"note,omitempty"`
 	Violations []Violation `json:"violations"`
 }
 
-// maxViolations bounds what one checker reports: the first show enough.
+// maxViolations limits the number of violations that one checker reports.
 const maxViolations = 20
 
 // report collects one checker's findings.
@@ -61,7 +61,7 @@ type checker struct {
 	check      func(*index, *report)
 }
 
-// plainCheckers are for workloads that leave some outcomes unknown.
+// plainCheckers returns the checkers for workloads that leave some outcomes unknown.
 func plainCheckers() []checker {
 	return []checker{
 		{"health", "phases", checkHealth},
@@ -80,7 +80,8 @@ func plainCheckers() []checker {
 	}
 }
 
-// retrySafeCheckers are for workloads that repeat each request until they know its outcome.
+// retrySafeCheckers returns the checkers for workloads that repeat each request until they know
+// its outcome.
 func retrySafeCheckers(l *ledger) []checker {
 	checkers := []checker{
 		{"health", "phases", checkHealth},
@@ -103,7 +104,7 @@ func retrySafeCheckers(l *ledger) []checker {
 	return checkers
 }
 
-// alone adapts a rule that has an index of its own.
+// withoutIndex adapts a check that does not need the index to the signature of a checker.
 func alone(check func(*report)) func(*index, *report) { return func(_ *index, r *report) { check(r) } }
 
 // Check runs every checker that applies to the history's workload.
@@ -123,7 +124,7 @@ func Check(h *history.History) []Result {
 	return results
 }
 
-// Violations gathers those of all results, the first operation first.
+// Violations returns the violations of all results, sorted by the last operation of each.
 func Violations(results []Result) []Violation {
 	var all []Violation
 	for _, r := range results {
@@ -135,8 +136,8 @@ func Violations(results []Result) []Violation {
 	return all
 }
 
-// checkHealth: the cluster came back after the last fault, and the harness
-// could finish its work.
+// checkHealth verifies that the cluster recovered after the last fault, that the harness
+// completed all phases, and that no node crashed or exited unexpectedly.
 func checkHealth(x *index, r *report) {
 	steps := []struct{ before, after, rule, text string }{
 		{history.PhaseHeal, history.PhaseRetry, "not-well-again", "after the last fault was healed, not every node became ready"},
@@ -169,7 +170,7 @@ func checkHealth(x *index, r *report) {
 	}
 }
 
-// mayExit reports whether the run had faults at which a node is right to end.
+// mayExit reports whether any of the faults can make a correct node exit.
 func mayExit(faults []string) bool {
 	return slices.ContainsFunc(faults, func(name string) bool {
 		return strings.HasPrefix(name, "bitflip-") || strings.HasSuffix(name, "-fsync") ||
@@ -177,8 +178,8 @@ func mayExit(faults []string) bool {
 	})
 }
 
-// The names under which a run records what nodes did by themselves.
+// The runner records unexpected node failures as faults with these names.
 const (
-	FaultPanic = "node-crash" // its log has a panic or a data race
-	FaultExit  = "node-exit"  // it ended, and was started again
+	FaultPanic = "node-crash" // The node's log shows a panic or a data race.
+	FaultExit  = "node-exit"  // The node exited and was restarted.
 )

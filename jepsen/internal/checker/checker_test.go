@@ -10,7 +10,7 @@ func TestStories(t *testing.T) {
 	judge(t, []tale{
 		{"nothing happened", func(s *story) {}, nil},
 
-		// Messages.
+		// These cases test the rules for messages.
 		{"sent, received, acked", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.received(30, "1-1", "a")
@@ -79,7 +79,7 @@ func TestStories(t *testing.T) {
 			s.add(history.Op{Kind: history.QueueDelete, Queue: "q", DeleteMode: "force", Status: 202}, 30, 40)
 		}, nil},
 
-		// Ack-and-send.
+		// These cases test the rules for ack-and-send.
 		{"moved", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.move(50, 60, s.recv(30, 40, "1-1", "a"), "b", 201, "2-1")
@@ -104,7 +104,7 @@ func TestStories(t *testing.T) {
 			s.move(50, 60, s.recv(30, 40, "1-1", "a"), "b", 0, "")
 		}, []string{"messages/lost"}},
 
-		// Answers.
+		// These cases test the rules for statuses and error kinds.
 		{"a duplicate without a key", func(s *story) {
 			s.send(10, 20, "", "a", 200, "1-1")
 		}, []string{"answers/duplicate-without-key"}},
@@ -118,7 +118,7 @@ func TestStories(t *testing.T) {
 			s.send(10, 20, "", "a", 404, "").ErrorKind = "queue_not_found"
 		}, []string{"answers/queue-lost"}},
 
-		// Reads.
+		// These cases test the rules for reads.
 		{"counts as they were", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.stats(21, 29, 1, 0)
@@ -164,7 +164,7 @@ func TestStories(t *testing.T) {
 			}
 		}, []string{"reads/replicas-differ"}},
 
-		// Health.
+		// These cases test the rules for cluster health.
 		{"not well again", func(s *story) {
 			s.h.Phases = s.h.Phases[:2]
 		}, []string{"health/not-well-again"}},
@@ -187,8 +187,7 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// TestClockToleranceWidensTheRules: what faults do to clocks excuses what
-// depends on real time.
+// Rules that depend on real time must allow for the offset that clock faults can cause.
 func TestClockToleranceWidensTheRules(t *testing.T) {
 	s := newStory()
 	s.h.Header.ClockToleranceMs = 10_000

@@ -1,16 +1,14 @@
-// Package checker finds violations of the contract in a history.
+// Package checker finds violations of the cluster's guarantees in a history.
 //
-// Most checkers take time in proportion to the history: they look at one
-// message, one key or one lease at a time. [Linearizable] searches instead,
-// and is for short histories.
+// Most checkers run in linear time, because they examine one message, key or lease at a time.
+// The linearizability checker performs a search, so it skips long histories.
 //
 // Invariants:
 //
-//   - A checker reports only what no correct cluster can have done. Where an
-//     outcome is unknown, or two operations overlapped, it assumes what
-//     excuses the cluster.
-//   - Unknown outcomes are settled by what was seen: everything is received
-//     at the end, each attempt has a payload of its own, so an attempt that
-//     took effect is one whose payload was seen.
+//   - A checker reports only behavior that is impossible for a correct cluster. If an outcome
+//     is unknown or two operations overlap, it assumes the case that favors the cluster.
+//   - Later observations resolve unknown outcomes. Each attempt has a unique payload and the
+//     harness receives all messages at the end, so an attempt took effect if its payload was
+//     seen.
 //   - Every violation names the few operations that show it.
 package checker

@@ -34,7 +34,7 @@ func (l *ledger) checkGroups(r *report) {
 }
 
 func (l *ledger) checkPredecessors(r *report, g *grant, predecessors []*grant) {
-	var ahead []string // of its group, in the response
+	var ahead []string // the messages of the same group that precede g in the response
 	for _, d := range g.recv.Deliveries {
 		if d.Lease == g.Lease {
 			break

@@ -9,18 +9,20 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// told is a digest of a state and who says so.
+// digestReport is a state digest and the node or log that reported it.
 type told struct {
 	who   string
 	index uint64
 	hash  string
-	at    int64 // 0: after the run
+	at    int64 // 0 if the digest was read after the run
 }
 
-// checkHashes: after the same entry of the log every node holds the same state,
-// whether it applied all entries, began with a snapshot, or was started again;
-// and replaying what a node left behind gives that state once more. Nodes compare too, and
-// one that differs ends, mostly before the harness has asked it for another digest.
+// checkHashes verifies that all nodes have the same state after the same log entry, whether
+// they applied every entry, restored a snapshot or restarted. Replaying a node's log after the
+// run must produce that state too.
+//
+// The nodes also compare digests among themselves. A node that has diverged usually exits
+// before the harness reads its next digest, so such an exit counts as a violation too.
 func checkHashes(x *index, r *report) {
 	for _, f := range x.h.Faults {
 		if f.Name == FaultExit && !mayExit(x.h.Header.Faults) && strings.Contains(f.Detail, "state of this node differs") {
@@ -48,7 +50,7 @@ func checkHashes(x *index, r *report) {
 			same++
 		}
 		if !agree(r, all[:same]) {
-			return // from here on everything differs
+			return // All later digests would differ too.
 		}
 		all = all[same:]
 	}
@@ -57,7 +59,8 @@ func checkHashes(x *index, r *report) {
 	}
 }
 
-// agree compares what was told of one entry.
+// digestsAgree reports whether all digests of one log entry are equal, and records a violation
+// if they are not.
 func agree(r *report, about []told) bool {
 	voices := map[string]bool{}
 	for _, t := range about {
@@ -73,8 +76,8 @@ func agree(r *report, about []told) bool {
 	return true
 }
 
-// decided are the entries of a log that are certainly agreed on: all of them
-// after a run that ended well, since every node was level then.
+// committed returns the entries of a log that are known to be committed. After a complete run
+// this is every entry, because all nodes had caught up. Otherwise it returns nil.
 func (x *index) decided(l *history.NodeLog) []history.LogEntry {
 	if !x.drained {
 		return nil

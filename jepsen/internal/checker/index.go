@@ -14,72 +14,72 @@ import (
 // never is later than every time of a run.
 const never = int64(math.MaxInt64)
 
-// roundingMs allows for log time that counts whole milliseconds.
+// roundingMs is the tolerance for the rounding of log time to whole milliseconds.
 const roundingMs = 2
 
-// index is the history, sorted by what the checkers look at.
+// index groups the operations of a history by message, key, lease and queue.
 type index struct {
 	h         *history.History
-	tolerance int64 // of real time against log time, nanoseconds
-	drained   bool  // everything was received at the end
+	tolerance int64 // the allowed difference between real time and log time, in nanoseconds
+	drained   bool  // whether the harness received all messages at the end
 
-	messages  map[string]*message // by id
-	ordered   []*message          // in the order of their first operation
-	attempts  map[string]*attempt // by payload
+	messages  map[string]*message // keyed by message id
+	ordered   []*message          // the messages, in the order of their first operation
+	attempts  map[string]*attempt // keyed by payload
 	keys      map[keyName]*key
 	orderKeys []keyName
-	leases    map[int64]*lease // by the receive that got it
+	leases    map[int64]*lease // keyed by the id of the receive operation
 	queues    map[string]*queue
-	faults    []history.Fault // by their start
+	faults    []history.Fault // sorted by start time
 }
 
-// keyName is a key of a queue.
+// keyName identifies a deduplication key within a queue.
 type keyName struct{ queue, key string }
 
-// message is all that happened to one message id.
+// message holds the operations on one message id.
 type message struct {
 	id         string
-	generation int // number of the queue, which is new when the queue is made again
+	generation int // the queue's number, which changes when the queue is recreated
 	number     int
 	queue      string
-	seen       []*history.Op // answers that named it, in order
-	sends      []*history.Op // answered 201
-	deliveries []*lease      // in log order
-	byHandle   []*history.Op // discards, recovers and inspects by handle
-	existsBy   int64         // it had certainly been appended by then
+	seen       []*history.Op // the operations whose responses named the message, in order
+	sends      []*history.Op // the sends that returned 201
+	deliveries []*lease      // sorted in log order
+	byHandle   []*history.Op // the discards, recovers and inspects that used a handle
+	existsBy   int64         // a time by which the message had certainly been appended
 }
 
 // attempt is one send or ack-and-send.
 type attempt struct {
 	op    *history.Op
-	found []*message // under which its payload was seen
+	found []*message // the messages that were seen with the attempt's payload
 }
 
-// lease is one delivery and what was done with its token.
+// lease holds one delivery and the operations that used its token.
 type lease struct {
 	recv    *history.Op
 	message *message
-	settles []*history.Op // in order of start
-	granted int64         // log time; 0 where it cannot be known
-	expires int64         // log time, never where it does not
+	settles []*history.Op // sorted by start time
+	granted int64         // the log time of the grant, or 0 if unknown
+	expires int64         // the log time of the expiry, or never
 }
 
-// key is all that happened to one key.
+// key holds the sends that used one deduplication key.
 type key struct {
 	name     keyName
 	attempts []*history.Op
 }
 
-// queue is what happened to one queue name.
+// queue holds the settings and operations of one queue name.
 type queue struct {
 	name         string
-	leaseSeconds int // -1: not constant
+	leaseSeconds int // -1 if the lease timeout is unknown
 	maxRetries   int
-	window       int64       // nanoseconds, of its first creation
-	retention    int64       // likewise; 0: as long as a run at least
-	created      *history.Op // by the first answer that says so
+	window       int64       // the initial deduplication window, in nanoseconds
+	retention    int64       // the initial retention, in nanoseconds; 0 if it outlasts the run
+	created      *history.Op // the first successful create
 	updates      []*history.Op
-	deletes      []*history.Op // that may have happened
+	deletes      []*history.Op // the deletes that may have taken effect
 	unknownRecvs []*history.Op
 	gets         []*history.Op
 }
@@ -106,10 +106,10 @@ func newIndex(h *history.History) *index {
 	return x
 }
 
-// dateAppends finds out when each message had been appended: before an answer named
-// it, or one of those that its queue numbered later.
+// setExistsBy computes existsBy for each message. A message must have been appended before the
+// first response that names either it or a later message of its queue.
 func (x *index) dateAppends() {
-	by := map[int]int64{} // by generation
+	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {
 		at, later := by[m.generation]
 		if !later {
@@ -122,7 +122,8 @@ func (x *index) dateAppends() {
 	}
 }
 
-// inLogOrder are the messages, those of a queue in the order in which it took them.
+// inLogOrder returns all messages, sorted by queue and then in the order in which they were
+// appended.
 func (x *index) inLogOrder() []*message {
 	return slices.SortedStableFunc(slices.Values(x.ordered), func(a, b *message) int {
 		return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.number, b.number))
@@ -177,7 +178,7 @@ func (x *index) addQueueOp(o *history.Op) {
 	}
 }
 
-// addMessageOp files sends, deliveries and settles.
+// addMessageOp adds a send, receive or settlement to the index.
 func (x *index) addMessageOp(o *history.Op) {
 	switch o.Kind {
 	case history.Send, history.AckAndSend:
@@ -228,8 +229,8 @@ func (x *index) addLease(o *history.Op) {
 	l.message.deliveries = append(l.message.deliveries, l)
 }
 
-// addObservation notes which answers show that a message exists, and under
-// which ids payloads were seen.
+// addObservation records the messages that a response names, and links a returned payload to
+// the attempt that sent it.
 func (x *index) addObservation(o *history.Op) {
 	if o.MessageID != "" {
 		m := x.message(o.MessageID, o.Queue)
@@ -246,13 +247,13 @@ func (x *index) addObservation(o *history.Op) {
 	}
 }
 
-// message returns the record of an id, made where it is new.
+// message returns the record of a message id, and creates it if necessary.
 func (x *index) message(id, queueName string) *message {
 	m := x.messages[id]
 	if m == nil {
 		m = &message{id: id, queue: queueName}
 		n, k, _ := strings.Cut(id, "-")
-		m.generation, _ = strconv.Atoi(n) // an id that is none stays 0-0
+		m.generation, _ = strconv.Atoi(n) // An invalid id is treated as 0-0.
 		m.number, _ = strconv.Atoi(k)
 		x.messages[id] = m
 		x.ordered = append(x.ordered, m)
@@ -260,7 +261,7 @@ func (x *index) message(id, queueName string) *message {
 	return m
 }
 
-// attemptOf is the send that appended the message, nil where it is unknown.
+// attemptOf returns the send that appended the message, or nil if that send is unknown.
 func (x *index) attemptOf(m *message) *history.Op {
 	if len(m.sends) > 0 {
 		return m.sends[0]
@@ -280,7 +281,7 @@ func (x *index) attemptOf(m *message) *history.Op {
 	return nil
 }
 
-// keptUntil is until when the message was certainly not too old to be kept.
+// keptUntil returns the earliest time at which the queue's retention may remove the message.
 func (x *index) keptUntil(m *message) int64 {
 	sent, q := x.attemptOf(m), x.queue(m.queue)
 	if q.retention == 0 || sent == nil {
@@ -289,7 +290,7 @@ func (x *index) keptUntil(m *message) int64 {
 	return sent.Start + q.retention - x.tolerance
 }
 
-// upTo is the latest time at which the operation can have taken effect.
+// latestEffect returns the latest time at which the operation can have taken effect.
 func upTo(o *history.Op) int64 {
 	if o.Outcome == history.Unknown {
 		return never
@@ -297,12 +298,11 @@ func upTo(o *history.Op) int64 {
 	return o.End
 }
 
-// decideTime is how long after its end a call may still take effect in a cluster in
-// which nothing is broken.
+// decideTime is how long an abandoned request may still take effect in a healthy cluster.
 const decideTime = int64(2 * time.Second)
 
-// decidedBy is when a call had certainly taken effect, if ever. Whatever is paused,
-// cut off or slow may hold it up.
+// decidedBy returns the time after which a request can no longer take effect. Any fault that
+// overlaps the request extends this time, because it may delay the request.
 func (x *index) decidedBy(o *history.Op) int64 {
 	by := o.End + decideTime
 	for _, f := range x.faults {
@@ -313,17 +313,17 @@ func (x *index) decidedBy(o *history.Op) int64 {
 	return by
 }
 
-// mayBeDeleted reports whether the queue may have been removed after the time.
+// mayBeDeleted reports whether the queue may have been deleted after the given time.
 func (q *queue) mayBeDeleted(after int64) bool {
 	return slices.ContainsFunc(q.deletes, func(o *history.Op) bool { return upTo(o) > after })
 }
 
-// isFinal reports whether the kind takes the message out of its queue.
+// isFinal reports whether an operation of this kind removes the message from its queue.
 func isFinal(k history.Kind) bool {
 	return k == history.Ack || k == history.Discard || k == history.AckAndSend
 }
 
-// ends reports whether the kind ends a lease.
+// ends reports whether an operation of this kind ends a lease.
 func ends(k history.Kind) bool {
 	return isFinal(k) || k == history.Nack || k == history.Release || k == history.Fail
 }

@@ -13,17 +13,19 @@ import (
 // somewhere in the cluster.
 const inFlightGrace = int64(20 * time.Second)
 
-// maxOverlap is the most log time between two entries that are in flight together.
+// maxOverlap is the largest difference in log time between two entries that are in flight
+// together.
 const maxOverlap = int64(250 * time.Millisecond)
 
 // claimed is a message that was appended under a key.
 type claimed struct {
 	m  *message
 	op *history.Op
-	by int64 // it was there by then
+	by int64 // a time by which the message had certainly been appended
 }
 
-// checkKeys: at most one message per key and window, and every hit names it.
+// checkKeys verifies that each deduplication key appends at most one message per window, and
+// that every duplicate response names that message.
 func checkKeys(x *index, r *report) {
 	r.Checked = len(x.orderKeys)
 	for _, name := range x.orderKeys {
@@ -43,7 +45,7 @@ func checkKeys(x *index, r *report) {
 	}
 }
 
-// claims are the messages that were appended under the key, in log order.
+// claims returns the messages that were appended under the key, in log order.
 func (x *index) claims(k *key) []claimed {
 	var list []claimed
 	add := func(m *message, o *history.Op) {
@@ -65,8 +67,8 @@ func (x *index) claims(k *key) []claimed {
 	return list
 }
 
-// checkTwice: the second message came after the first one's window, or after
-// the window was changed.
+// checkTwice verifies that a second message with the same key was appended only after the first
+// one's window had ended or the window setting had changed.
 func checkTwice(x *index, r *report, k *key, a, b claimed) {
 	q := x.queue(k.name.queue)
 	if a.m.generation != b.m.generation || q.mayBeCleared(a.op.Start, b.by) {
@@ -78,23 +80,24 @@ func checkTwice(x *index, r *report, k *key, a, b claimed) {
 	}
 }
 
-// mayBeCleared reports whether a window change may have happened in between.
+// mayBeCleared reports whether a change of the window may have cleared the keys between the two
+// times.
 func (q *queue) mayBeCleared(after, before int64) bool {
 	return slices.ContainsFunc(q.updates, func(o *history.Op) bool {
 		return o.Start < before && upTo(o) > after && q.effect(o) != keeps
 	})
 }
 
-// What an update does to the keys.
+// These are the possible effects of a queue update on the remembered keys.
 const (
 	keeps = iota
 	mayClear
 	clears
 )
 
-// effect says whether the update changed the window, by the settings that the
-// same client had read just before. Another change of unknown outcome leaves
-// it open.
+// effect returns the effect of an update on the remembered keys. It compares the new window
+// with the one that the same client read just before. The result is mayClear if another update
+// may have changed the window in between.
 func (q *queue) effect(o *history.Op) int {
 	if o.Settings == nil || o.Settings.DedupWindowSeconds == nil {
 		return keeps
@@ -127,8 +130,8 @@ func (q *queue) effect(o *history.Op) int {
 	return mayClear
 }
 
-// checkHit: what is called a duplicate names a message of the same key that
-// is remembered.
+// checkHit verifies that a duplicate response names a message with the same key, and that the
+// queue should still remember that key.
 func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	q := x.queue(k.name.queue)
 	i := slices.IndexFunc(claims, func(c claimed) bool { return c.m.id == hit.MessageID })
@@ -165,9 +168,10 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	}
 }
 
-// resumed is when the window of a key that was claimed by then may have begun anew. A
-// leader cannot know whether the entries in flight before an outage had been answered, and has
-// their keys remembered from then on. Whatever entered the log well after them rules that out.
+// windowStart returns the latest time at which the window of a key may have started, given the
+// time at which the key was claimed. After an outage, the leader cannot know whether clients
+// received responses for the entries that were in flight, so it restarts the windows of their
+// keys. This cannot apply to the key if a clearly later entry entered the log before any fault.
 func (x *index) resumed(claimed int64, hit *history.Op) int64 {
 	next := hit.End
 	for _, o := range x.h.Ops {
@@ -181,7 +185,7 @@ func (x *index) resumed(claimed int64, hit *history.Op) int64 {
 	return claimed
 }
 
-// entered reports whether the call certainly made an entry in the log.
+// wroteEntry reports whether the request certainly added an entry to the log.
 func entered(o *history.Op) bool {
 	switch o.Kind {
 	case history.Send:
@@ -192,7 +196,8 @@ func entered(o *history.Op) bool {
 	return o.Outcome == history.OK && ends(o.Kind)
 }
 
-// checkInFlight: another send of the key was under way, or may have been.
+// checkInFlight verifies that a send was rejected with dedup_in_flight only if another send
+// with the same key may have been in progress.
 func checkInFlight(r *report, k *key, refused *history.Op) {
 	var last *history.Op
 	for _, o := range k.attempts {
@@ -211,7 +216,7 @@ func checkInFlight(r *report, k *key, refused *history.Op) {
 	r.add("stuck-in-flight", fmt.Sprintf("the key %q was reported as in flight, but no send with it can have been in progress", k.name.key), last, refused)
 }
 
-// firstOf is the last operation and a few of those before it.
+// firstOf returns the first few operations that precede last, followed by last.
 func firstOf(before []*history.Op, last *history.Op) []*history.Op {
 	const few = 6
 	var list []*history.Op

@@ -8,11 +8,12 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// lookBack is how many deliveries of one message are compared with a new one.
+// lookBack is the number of earlier deliveries of a message that each delivery is compared
+// with.
 const lookBack = 40
 
-// checkLeases: at most one holder at a time, none after the last settle, none
-// before a delay is over, and every retry counted once.
+// checkLeases verifies that a message has at most one lease at a time, that it is not delivered
+// after its removal or before its delay ends, and that each retry is counted once.
 func checkLeases(x *index, r *report) {
 	r.Checked = len(x.leases)
 	for _, m := range x.ordered {
@@ -30,8 +31,8 @@ func checkLeases(x *index, r *report) {
 	}
 }
 
-// deliveredBefore is the delivery before the numbered one in log order, nil
-// where that is not certain: of two in one millisecond, either can be first.
+// deliveredBefore returns the delivery that precedes delivery j in log order. It returns nil if
+// the order is uncertain because two deliveries were granted in the same millisecond.
 func (m *message) deliveredBefore(j int) *lease {
 	d := m.deliveries
 	if j < 1 || d[j].granted == d[j-1].granted || j > 1 && d[j-1].granted == d[j-2].granted {
@@ -40,21 +41,23 @@ func (m *message) deliveredBefore(j int) *lease {
 	return d[j-1]
 }
 
-// heldUntil is a time up to which the lease was certainly held, and the
-// operation that may have ended it then, if any.
+// heldUntil returns a time until which the lease was certainly held, and the operation, if any,
+// that may have ended it at that time.
 func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	until, by := never, (*history.Op)(nil)
 	expires := l.expires
-	var final *history.Op // of unknown outcome: the message is gone, or still held
+	// final is a removal with an unknown outcome. After it, the message is either gone or still
+	// leased.
+	var final *history.Op
 	for _, o := range l.settles {
 		switch {
 		case o.Kind == history.Renew && o.Outcome == history.OK:
 			expires = max(expires, x.logTime(o.LeaseExpiresAt))
 		case o.ErrorKind == "stale_token" && final != nil && until == never && o.End < expires-x.tolerance:
-			return never, final // it had worked, or the lease would be good
+			return never, final // The removal must have succeeded, or the lease would still be valid.
 		case !ends(o.Kind) || !o.Applied():
 		case o.Outcome == history.OK && isFinal(o.Kind):
-			return never, o // gone: nobody holds it again
+			return never, o // The message was removed, so it must never be leased again.
 		case o.Outcome == history.OK:
 			return o.Start, o
 		case isFinal(o.Kind):
@@ -69,7 +72,7 @@ func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	return until, by
 }
 
-// logTime is an answered time on the history's clock.
+// logTime converts a timestamp from a response to the history's clock.
 func (x *index) logTime(t time.Time) int64 {
 	if t.IsZero() {
 		return never
@@ -77,7 +80,7 @@ func (x *index) logTime(t time.Time) int64 {
 	return int64(t.Sub(x.h.Header.StartedAt))
 }
 
-// checkExclusive: one of two leases had ended when the other was granted.
+// checkExclusive verifies that one of two leases ended before the other was granted.
 func checkExclusive(x *index, r *report, a, b *lease) {
 	untilA, byA := a.heldUntil(x)
 	untilB, byB := b.heldUntil(x)
@@ -95,12 +98,12 @@ func checkExclusive(x *index, r *report, a, b *lease) {
 	}
 }
 
-// gone reports whether the message would be gone if the operation, of unknown outcome,
-// had worked. As it was delivered again, it has not.
+// isUnknownRemoval reports whether the operation would have removed the message but has an
+// unknown outcome. If the message was delivered again, such an operation must have failed.
 func gone(o *history.Op) bool { return isFinal(o.Kind) && o.Outcome == history.Unknown }
 
-// checkExpiry: in log time, the next lease was granted no earlier than the
-// one before had ended.
+// checkExpiry verifies, in log time, that lease b was not granted before the previous lease a
+// had ended.
 func checkExpiry(x *index, r *report, a, b *lease) {
 	if b.granted == 0 || a.expires == never {
 		return
@@ -119,7 +122,7 @@ func checkExpiry(x *index, r *report, a, b *lease) {
 	}
 }
 
-// checkDelay: nothing is delivered before its delay is over.
+// checkDelay verifies that a message is not delivered before its delay ends.
 func checkDelay(x *index, r *report, m *message, l *lease) {
 	early := func(o *history.Op) bool {
 		return l.recv.End < o.Start+int64(o.DelaySeconds)*int64(time.Second)-x.tolerance
@@ -136,7 +139,7 @@ func checkDelay(x *index, r *report, m *message, l *lease) {
 	}
 }
 
-// checkParked: a failed message is delivered only after a recover.
+// checkFailed verifies that a failed message is delivered only after it was recovered.
 func checkParked(x *index, r *report, m *message, l *lease) {
 	limit := x.queue(m.queue).maxRetries
 	for _, other := range m.deliveries {
@@ -159,13 +162,12 @@ func (m *message) mayBeRecovered(after, before int64) bool {
 	return false
 }
 
-// recvGrace is how long after its end a receive of unknown outcome may still
-// be granted.
+// recvGrace is how long an abandoned receive may still be granted a lease.
 const recvGrace = int64(20 * time.Second)
 
-// checkRetries: between two deliveries that follow one another, the count
-// grew as what happened to the first says. A receive whose answer was lost
-// may have come between.
+// checkRetries verifies that the retry count grew between two consecutive deliveries by the
+// amount that the end of the first lease implies. It allows for further deliveries in between
+// whose responses were lost.
 func checkRetries(x *index, r *report, a, b *lease) {
 	q := x.queue(a.message.queue)
 	if b.granted == 0 || a.message.mayBeRecovered(a.recv.Start, b.recv.End) {
@@ -173,7 +175,7 @@ func checkRetries(x *index, r *report, a, b *lease) {
 	}
 	low, high := a.retriesAfter(b)
 	if q.lostRecv(a.recv.Start, b.recv.End) {
-		// The lost lease itself, and all that its expiry counts.
+		// Leases that no client saw may have expired, and each expiry counts as a retry.
 		high = max(high, b.recv.Retries)
 	}
 	low, high = low+a.recv.Retries, high+a.recv.Retries
@@ -187,8 +189,8 @@ func checkRetries(x *index, r *report, a, b *lease) {
 	}
 }
 
-// lostRecv reports whether a receive whose answer was lost may have been
-// granted in between.
+// lostRecv reports whether a receive with a lost response may have been granted a lease between
+// the two times.
 func (q *queue) lostRecv(after, before int64) bool {
 	for _, o := range q.unknownRecvs {
 		if o.End+recvGrace > after && o.Start < before {
@@ -198,9 +200,10 @@ func (q *queue) lostRecv(after, before int64) bool {
 	return false
 }
 
-// retriesAfter is by how much the count may have grown when b was granted.
+// retriesAfter returns the smallest and largest possible increase of the retry count between
+// leases a and b.
 func (a *lease) retriesAfter(b *lease) (low, high int) {
-	low, high = 1, 1 // its lease ended by itself
+	low, high = 1, 1 // An expired lease counts as one retry.
 	for _, o := range a.settles {
 		if !ends(o.Kind) || !o.Applied() || o.Start > b.recv.End || gone(o) {
 			continue

@@ -9,7 +9,7 @@ import (
 
 func TestLeaseStories(t *testing.T) {
 	judge(t, []tale{
-		// Leases.
+		// These cases test the rules for leases.
 		{"held by two", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			one, two := s.recv(30, 40, "1-1", "a"), s.recv(50, 60, "1-1", "a")
@@ -79,9 +79,9 @@ func TestLeaseStories(t *testing.T) {
 			s.settle(50, 60, s.recv(30, 40, "1-1", "a"), history.Fail, 204)
 			s.byHandle(70, 80, send, "1-1", history.Recover, 204)
 			s.received(90, "1-1", "a")
-		}, []string{"settles/stale-handle-worked"}}, // the handle is the send's: stale by the delivery
+		}, []string{"settles/stale-handle-worked"}}, // The delivery made the send's handle stale.
 
-		// Tokens.
+		// These cases test the rules for tokens.
 		{"one lease, two settles", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			lease := s.recv(30, 40, "1-1", "a")

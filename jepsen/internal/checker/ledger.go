@@ -16,35 +16,35 @@ import (
 // A payload identifies a message across moves. Each stay in a queue has its own message id.
 type ledger struct {
 	*index
-	settings map[string]*history.Settings // by queue
-	sent     map[string]*sending          // by payload
-	stays    map[string]*stay             // by message id
-	grants   map[string]*grant            // by lease token
-	receives map[string][]*history.Op     // attempts, by queue and receive key
-	unseen   map[string][]span            // by queue: when leases may have existed that no client saw
+	settings map[string]*history.Settings // keyed by queue
+	sent     map[string]*sending          // keyed by payload
+	stays    map[string]*stay             // keyed by message id
+	grants   map[string]*grant            // keyed by lease token
+	receives map[string][]*history.Op     // the attempts of each receive, keyed by queue and receive key
+	unseen   map[string][]span            // for each queue, the periods in which leases may have existed that no client saw
 }
 
 // span is a period of the run.
 type span struct{ from, to int64 }
 
-// sending is the attempts to send one payload.
+// sending holds all attempts to send one payload.
 type sending struct {
 	attempts []*history.Op
-	accepted *history.Op // the first that succeeded, or nil
-	removals []*grant    // that were acked or discarded
+	accepted *history.Op // the first successful attempt, or nil
+	removals []*grant    // the leases that ended in an ack or a discard
 }
 
-// stay is one message id.
+// stay is the time that a message spends in one queue, under one message id.
 type stay struct {
 	id, queue, group string
-	grants           []*grant // in log order
+	grants           []*grant // sorted in log order
 }
 
 // grant is one lease.
 type grant struct {
 	history.Delivery
-	recv        *history.Op // the first response that disclosed it
-	at, expires int64       // log time
+	recv        *history.Op // the first response that returned the lease
+	at, expires int64       // the log times of the grant and of its expiry
 	attempts    []*history.Op
 	settled     *history.Op // the first attempt that succeeded, or nil
 }
@@ -92,7 +92,8 @@ func (l *ledger) addSend(o *history.Op) {
 	}
 }
 
-// receiveName is shared by the attempts of one receive. A receive without a key has only one.
+// receiveName returns a name that all attempts of one receive share. A receive without a key
+// has only one attempt.
 func receiveName(o *history.Op) string { return o.Queue + " " + cmp.Or(o.Key, fmt.Sprint("#", o.ID)) }
 
 func (l *ledger) addReceive(o *history.Op) {
@@ -122,8 +123,8 @@ func (l *ledger) addSettlement(g *grant, o *history.Op) {
 	}
 }
 
-// addUnseen notes a receive key that lost a response and never returned messages. Its
-// leases may have expired before the client could repeat the request.
+// addUnseen records a receive key for which a response was lost and no response returned
+// messages. Its leases may have expired before the client could repeat the request.
 func (l *ledger) addUnseen(attempts []*history.Op) {
 	if !slices.ContainsFunc(attempts, isUnknown) || slices.ContainsFunc(attempts, func(o *history.Op) bool { return len(o.Deliveries) > 0 }) {
 		return
@@ -140,8 +141,8 @@ func (l *ledger) addUnseen(attempts []*history.Op) {
 	l.unseen[attempts[0].Queue] = append(l.unseen[attempts[0].Queue], s)
 }
 
-// unseenLeases is the most leases that a message of the queue can have had during the period
-// without any client seeing them.
+// unseenLeases returns the maximum number of leases that a message of the queue can have had
+// during the period without any client seeing them.
 func (l *ledger) unseenLeases(queue string, during span) (n int) {
 	for _, s := range l.unseen[queue] {
 		if s.from < during.to && s.to > during.from {
@@ -151,10 +152,11 @@ func (l *ledger) unseenLeases(queue string, during span) (n int) {
 	return n
 }
 
-// requested is when the receive that got the lease was first attempted.
+// requested returns the start time of the first attempt of the receive that obtained the lease.
 func (l *ledger) requested(g *grant) int64 { return l.receives[receiveName(g.recv)][0].Start }
 
-// heldUntil is the earliest time, on the harness's clock, at which the lease can have ended.
+// heldUntil returns the earliest time, on the harness's clock, at which the lease can have
+// ended.
 func (l *ledger) heldUntil(g *grant) int64 {
 	if g.settled != nil {
 		return g.attempts[0].Start
@@ -165,7 +167,7 @@ func (l *ledger) heldUntil(g *grant) int64 {
 // countsRetry reports whether the lease ended in a nack or by expiry.
 func (g *grant) countsRetry() bool { return g.settled == nil || g.settled.Kind == history.Nack }
 
-// failed reports whether the end of the lease left the message failed.
+// failed reports whether the message was in the failed state after the lease ended.
 func (l *ledger) failed(g *grant) bool {
 	if g.countsRetry() {
 		s := l.settings[g.recv.Queue]

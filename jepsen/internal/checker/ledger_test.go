@@ -81,7 +81,7 @@ func (s *safeStory) pause(at int64, paused bool, status int) {
 	s.add(history.Op{Kind: history.QueueUpdate, Queue: "q", Status: status, Settings: &history.Settings{Paused: &paused}}, at, at+10)
 }
 
-// together has g.2 granted in the same response as g.1.
+// together changes the history so that g.2 is granted in the same response as g.1.
 func (s *safeStory) together(perGroup int) {
 	s.second.PerGroup, s.second.Deliveries = perGroup, append(s.second.Deliveries, s.next.Deliveries...)
 	s.without(s.next)

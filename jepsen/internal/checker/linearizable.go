@@ -10,18 +10,17 @@ import (
 )
 
 const (
-	// searchOps is the longest history that is searched.
+	// searchOps is the maximum number of operations in a history that is searched.
 	searchOps = 20_000
-	// searchTime bounds the search.
+	// searchTime is the timeout of the search.
 	searchTime = 20 * time.Second
-	// searchKeyOps is the most operations of one key that are searched.
+	// searchKeyOps is the maximum number of operations on a key that is searched.
 	searchKeyOps = 60
 )
 
-// checkLinearizable searches for an order of the sends of each key that
-// explains every answer: the first appends, and all others name it. It knows
-// nothing of time, and so looks only at queues whose window outlasts the run
-// and was never changed.
+// checkLinearizable searches for an order of each key's sends that explains all responses: the
+// first send appends a message, and every other send returns that message's id. The model has
+// no clock, so it checks only queues whose window outlasts the run and never changes.
 func checkLinearizable(x *index, r *report) {
 	if !x.drained {
 		r.Note = "not searched: the run did not finish, so a send with an unknown outcome may have been stored unobserved"
@@ -48,7 +47,7 @@ func checkLinearizable(x *index, r *report) {
 	}
 }
 
-// runTime is how long the history is.
+// runTime returns the duration of the history.
 func (x *index) runTime() int64 {
 	if len(x.h.Ops) == 0 {
 		return 0
@@ -56,13 +55,14 @@ func (x *index) runTime() int64 {
 	return x.h.Ops[len(x.h.Ops)-1].End
 }
 
-// keyAnswer is what a send of a key may have answered.
+// keyResponse is the response to a keyed send.
 type keyAnswer struct {
-	status int    // 201, 200, or 0: it is not known whether it was appended
-	id     string // where it is known
+	status int    // 201, 200, or 0 if the response was lost
+	id     string // the message id, if known
 }
 
-// keyModel is one key: "" while it is free, else the id that holds it.
+// keyModel models one key. Its state is the id of the message that holds the key, or "" if the
+// key is free.
 var keyModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, _, output any) (bool, any) {
@@ -74,15 +74,16 @@ var keyModel = porcupine.Model{
 			return held == a.id && held != "", held
 		}
 		if held == "" {
-			return true, a.id // it was appended, under the id that was seen
+			return true, a.id // The send appended the message, whose id was observed later.
 		}
 		return false, held
 	},
 	Equal: func(a, b any) bool { return a == b },
 }
 
-// keyOperations leaves out what changed and told nothing: refusals, and
-// attempts of unknown outcome that left no trace.
+// keyOperations converts the sends of a key for the search. It omits rejected sends, and sends
+// with an unknown outcome whose payload was never seen, because they neither changed nor
+// revealed the state.
 func (x *index) keyOperations(k *key) []porcupine.Operation {
 	var list []porcupine.Operation
 	for _, o := range k.attempts {

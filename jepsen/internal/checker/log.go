@@ -10,14 +10,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// place is a command in the log.
+// place is a command and the index of its log entry.
 type place struct {
 	index   uint64
 	command *history.LogCommand
 }
 
-// appended is the id of the message that it appended, "" where it did not, or
-// where nobody knows.
+// appended returns the id of the message that the command appended. It returns "" if the
+// command appended none or its result is unknown.
 func (p place) appended() string {
 	if r := p.command.Result; r != nil && r.Outcome == history.LogAppended {
 		return r.ID
@@ -25,19 +25,18 @@ func (p place) appended() string {
 	return ""
 }
 
-// logs are the nodes' logs, sorted by what is looked for.
+// logs is an index over the merged logs of all nodes.
 type logs struct {
 	entries   map[uint64]*history.LogEntry
-	byPayload map[string][]place // by its digest
-	appends   map[string]place   // by message id
-	oldest    map[string]int     // the lowest message number by queue number, where results are known
-	whole     bool               // nothing is missing at the beginning
-	received  map[string]uint64  // by queue number, the last entry whose message was received
+	byPayload map[string][]place // keyed by payload digest
+	appends   map[string]place   // keyed by message id
+	oldest    map[string]int     // the lowest message number in the logs, keyed by queue number
+	whole     bool               // whether some log starts at entry 1
+	received  map[string]uint64  // the last entry whose message was received, keyed by queue number
 }
 
-// checkLog holds what clients were told against the logs that the nodes left.
-// It is a cross-check: the log is the server's word, as are the answers, and
-// both have to be the same.
+// checkLog compares the responses that clients received with the nodes' logs. Both come from
+// the server, so this checks only that the server is consistent with itself.
 func checkLog(x *index, r *report) {
 	switch {
 	case len(x.h.Logs) == 0:
@@ -70,7 +69,8 @@ func checkLog(x *index, r *report) {
 	r.Note = fmt.Sprintf("%d entries; of %d sends of unknown outcome %d are in it", len(l.entries), unknown, landed)
 }
 
-// checkDamage: no fault of this run excuses a log that cannot be read, or has a hole.
+// checkDamage verifies that every log is readable and has no gaps, unless a fault of the run
+// can explain the damage.
 func checkDamage(x *index, r *report) {
 	if mayExit(x.h.Header.Faults) {
 		return
@@ -88,7 +88,7 @@ func checkDamage(x *index, r *report) {
 	}
 }
 
-// mergeLogs makes one log of all, which have to agree where they overlap.
+// mergeLogs merges the logs of all nodes, and reports a violation if they differ at any index.
 func (x *index) mergeLogs(r *report) *logs {
 	l := &logs{
 		entries: map[uint64]*history.LogEntry{}, byPayload: map[string][]place{},
@@ -138,27 +138,27 @@ func (x *index) file(l *logs, p place) {
 
 func splitID(id string) (queue string, number int) {
 	queue, n, _ := strings.Cut(id, "-")
-	number, _ = strconv.Atoi(n) // an id that is none is in no log
+	number, _ = strconv.Atoi(n) // An invalid id matches no log entry.
 	return queue, number
 }
 
-// mayBeCut reports whether the message may have been appended before the logs
-// begin: a queue's messages are numbered in their order.
+// mayPredateLogs reports whether the message may have been appended before the first entry of
+// the logs. It relies on a queue numbering its messages in order.
 func (l *logs) mayBeCut(id string) bool {
 	queue, number := splitID(id)
 	oldest, ok := l.oldest[queue]
 	return !l.whole && (!ok || number < oldest)
 }
 
-// mayBeLate reports whether a send of unknown outcome may have landed after its queue
-// had been drained: nothing that came after it was received.
+// mayBeLate reports whether a send with an unknown outcome may have been committed after its
+// queue was drained. This is possible if no later message of the queue was received.
 func (l *logs) mayBeLate(o *history.Op, id string, p place) bool {
 	queue, _ := splitID(id)
 	return o.Outcome == history.Unknown && p.index > l.received[queue]
 }
 
-// checkLogged: a message of which an answer tells was appended, once, as what
-// it is said to be, and a majority has it.
+// checkLogged verifies that the message named in a response is in the log, has the expected
+// payload, and is stored on a quorum.
 func (x *index) checkLogged(r *report, l *logs, o *history.Op) {
 	p, ok := l.appends[o.MessageID]
 	switch {
@@ -172,8 +172,8 @@ func (x *index) checkLogged(r *report, l *logs, o *history.Op) {
 	}
 }
 
-// checkMajority: what is answered is in the logs of a majority. A log that
-// begins later is of a node that has a snapshot of what came before.
+// checkQuorum verifies that a quorum of nodes has the entry. A node whose log starts after the
+// entry also counts, because its snapshot includes the entry.
 func (x *index) checkMajority(r *report, p place, o *history.Op) {
 	holders := 0
 	for _, n := range x.h.Logs {
@@ -186,7 +186,7 @@ func (x *index) checkMajority(r *report, p place, o *history.Op) {
 	}
 }
 
-// checkPlaces: the answer to a send agrees with what became of it in the log.
+// checkPlaces verifies that the response to a send agrees with the send's result in the log.
 func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
 	if len(places) > 1 {
 		r.add("proposed-twice", fmt.Sprintf("one send is in the log as entry %d and as entry %d", places[0].index, places[1].index), o)

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// logged writes the same log for every node of a story: an entry for each
-// payload, with what became of it. An empty payload is an entry without commands.
+// logged gives every node the same log, with one entry for each pair of payload and result. An
+// empty payload produces an entry without commands.
 func (s *story) logged(entries ...[2]string) *story {
 	for _, node := range s.h.Header.Nodes {
 		l := &history.NodeLog{Node: node, First: 1, Last: uint64(len(entries))}
@@ -28,7 +28,7 @@ func (s *story) logged(entries ...[2]string) *story {
 	return s
 }
 
-// cut takes the first entries off every log.
+// cut removes the first entries from every log.
 func (s *story) cut(entries int) {
 	for _, l := range s.h.Logs {
 		l.First, l.Entries = l.First+uint64(entries), l.Entries[entries:]
@@ -149,7 +149,7 @@ func TestLogStories(t *testing.T) {
 			s.h.Phases = s.h.Phases[:1]
 		}, nil},
 
-		// Digests of states.
+		// These cases test the rules for state digests.
 		{"equal digests", func(s *story) {
 			s.digest("n1", 256, "aa")
 			s.digest("n2", 256, "aa")

@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkMessages: what was acknowledged is there, once, and nothing else is.
+// checkMessages verifies that each acknowledged send was stored exactly once, and that no
+// rejected or unsent message was stored.
 func checkMessages(x *index, r *report) {
 	r.Checked = len(x.ordered)
 	for _, m := range x.ordered {
@@ -22,11 +23,13 @@ func checkMessages(x *index, r *report) {
 	}
 }
 
-// checkIdentity: one id is one payload, which somebody sent.
+// checkIdentity verifies that a message id always has the same payload, and that a client sent
+// that payload.
 func checkIdentity(x *index, r *report, m *message) {
 	var first *history.Op
 	for _, o := range m.seen {
-		// A duplicate's answer names the original, whose payload is another.
+		// Skip duplicate responses, which name the original message but belong to a different
+		// payload.
 		if o.Status != 201 && o.Kind != history.Recv && o.Kind != history.Inspect {
 			continue
 		}
@@ -53,7 +56,7 @@ func checkIdentity(x *index, r *report, m *message) {
 	}
 }
 
-// checkGhost: nothing of a removed queue is delivered.
+// checkDeletedQueue verifies that a message is not delivered after its queue was deleted.
 func checkGhost(x *index, r *report, m *message) {
 	by := m.existsBy
 	for _, d := range x.queue(m.queue).deletes {
@@ -69,7 +72,8 @@ func checkGhost(x *index, r *report, m *message) {
 	}
 }
 
-// checkAttempt: the answer to a send agrees with what was found.
+// checkAttempt verifies that the response to a send agrees with the messages that were later
+// seen with its payload.
 func checkAttempt(r *report, a *attempt) {
 	if len(a.found) == 0 {
 		return
@@ -94,7 +98,8 @@ func checkAttempt(r *report, a *attempt) {
 	}
 }
 
-// checkLost: a message goes only by what clients did to it.
+// checkLost verifies that a message disappears only if a client removed it or its retention
+// ended.
 func checkLost(x *index, r *report, m *message) {
 	if !x.drained || m.queue == "" || m.generation == 0 {
 		return
@@ -109,8 +114,7 @@ func checkLost(x *index, r *report, m *message) {
 	r.add("lost", fmt.Sprintf("%s was stored and never removed, but could not be received at the end", m.id), m.seen[0], last)
 }
 
-// mayBeGone reports whether something took the message out of its queue, or
-// may have.
+// mayBeGone reports whether a client may have removed the message from its queue.
 func (x *index) mayBeGone(m *message) bool {
 	for _, l := range m.deliveries {
 		if slices.ContainsFunc(l.settles, func(o *history.Op) bool { return x.mayRemove(o) && (o.Outcome == history.OK || x.mayWork(l, o)) }) {
@@ -120,12 +124,13 @@ func (x *index) mayBeGone(m *message) bool {
 	return x.mayBeDiscarded(m)
 }
 
-// mayBeDiscarded reports whether a handle took the message out of its queue, or may have.
+// mayBeDiscarded reports whether a request with a handle may have removed the message from its
+// queue.
 func (x *index) mayBeDiscarded(m *message) bool {
 	return slices.ContainsFunc(m.byHandle, func(o *history.Op) bool { return x.mayRemove(o) && (o.Outcome == history.OK || x.handleMayWork(m, o)) })
 }
 
-// mayRemove reports whether the operation took its message away, or may have.
+// mayRemove reports whether the operation may have removed its message.
 func (x *index) mayRemove(o *history.Op) bool {
 	if !isFinal(o.Kind) || !o.Applied() {
 		return false
@@ -133,7 +138,7 @@ func (x *index) mayRemove(o *history.Op) bool {
 	if o.Kind != history.AckAndSend || o.Outcome == history.OK {
 		return true
 	}
-	// An ack-and-send of unknown outcome took the message along only if what
-	// it sends is there.
+	// An ack-and-send with an unknown outcome removed the old message only if it also appended
+	// the new one.
 	return len(x.attempts[o.Payload].found) > 0 || x.queue(o.Queue).mayBeDeleted(o.Start)
 }

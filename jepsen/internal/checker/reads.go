@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkReads: default reads show everything that had happened before they
-// began; every node's own state is the same at the same point of the log.
+// checkReads verifies that a default read reflects every operation that completed before the
+// read began. It also verifies that stale reads from different nodes agree at the same log
+// index.
 func checkReads(x *index, r *report) {
 	byQueue := map[string][]*history.Op{}
 	for _, o := range x.h.Ops {
@@ -43,7 +44,7 @@ func sortedNames[V any](m map[string]V) []string {
 	return names
 }
 
-// checkSums: the counts of one answer agree with one another.
+// checkSums verifies that the counts in one response are consistent with each other.
 func checkSums(r *report, o *history.Op) {
 	s := o.Stats
 	if sum := s.Delayed + s.Visible + s.Pending + s.Failed + s.Unavailable; sum != s.Total {
@@ -54,7 +55,8 @@ func checkSums(r *report, o *history.Op) {
 	}
 }
 
-// checkListing: what was gone before the listing began is not in it, and all else is.
+// checkListing verifies that a listing includes the stored messages, and omits those that were
+// removed before it began.
 func checkListing(x *index, r *report, o *history.Op) {
 	checkLacks(x, r, o)
 	for _, it := range o.Items {
@@ -70,15 +72,15 @@ func checkListing(x *index, r *report, o *history.Op) {
 	}
 }
 
-// counter is one of the totals: the operations that certainly raise it, and
-// those that may.
+// counter is one of a queue's totals, with the operations that certainly or possibly increment
+// it.
 type counter struct {
 	name          string
 	value         func(*history.Stats) int64
 	surely, maybe []*history.Op
 }
 
-// counters are the totals of every queue.
+// counters maps each queue to its totals.
 type counters map[string][]*counter
 
 func newCounters(x *index) counters {
@@ -110,7 +112,7 @@ func (c counters) of(queue string) []*counter {
 	return c[queue]
 }
 
-// count files the operation under the totals that it raises.
+// count adds the operation to each total that it increments.
 func (c counters) count(x *index, o *history.Op) {
 	if !o.Applied() {
 		return
@@ -140,7 +142,8 @@ func (c counters) count(x *index, o *history.Op) {
 	case history.Release:
 		file(source, released, sure)
 	case history.Recv:
-		if !sure { // granted to a client that had gone, a message is given back
+		// The server releases a message that it granted to a client that has disconnected.
+		if !sure {
 			file(source, released, false)
 		}
 	case history.Discard:
@@ -148,14 +151,16 @@ func (c counters) count(x *index, o *history.Op) {
 	}
 }
 
-// countSend leaves out duplicates, and attempts that left no trace.
+// countSend counts a send, unless it was a duplicate or its outcome is unknown and its payload
+// was never seen.
 func (c counters) countSend(x *index, o *history.Op, file func(string, int, bool)) {
 	if o.Status == 201 || o.Outcome == history.Unknown && (len(x.attempts[o.Payload].found) > 0 || !x.drained) {
 		file(o.Queue, added, o.Status == 201)
 	}
 }
 
-// check compares the reads of one queue with what had happened by then.
+// check verifies each read of a queue's totals against the operations that had completed or
+// started by the time of that read.
 func (c counters) check(x *index, r *report, queue string, reads []*history.Op) {
 	for which, k := range c.of(queue) {
 		unbounded := which == released && x.mayWithhold()
@@ -179,13 +184,13 @@ func (c counters) check(x *index, r *report, queue string, reads []*history.Op) 
 	}
 }
 
-// checkOrder: a total never falls from one read to a later one.
+// checkOrder verifies that a total never decreases from one read to a later one.
 func (k *counter) checkOrder(r *report, queue string, reads []*history.Op) {
 	byEnd := slices.Clone(reads)
 	slices.SortFunc(byEnd, func(a, b *history.Op) int { return int(a.End - b.End) })
 	var highest *history.Op
 	next := 0
-	for _, read := range reads { // in order of start
+	for _, read := range reads { // The reads are sorted by start time.
 		for next < len(byEnd) && byEnd[next].End < read.Start {
 			if highest == nil || k.value(byEnd[next].Stats) > k.value(highest.Stats) {
 				highest = byEnd[next]
@@ -199,8 +204,8 @@ func (k *counter) checkOrder(r *report, queue string, reads []*history.Op) {
 	}
 }
 
-// checkReplicas: reads of the nodes' own states agree where they were made at
-// the same index.
+// checkReplicas verifies that stale reads from different nodes agree if they were served at the
+// same log index.
 func checkReplicas(x *index, r *report) {
 	type point struct {
 		queue string
@@ -224,8 +229,8 @@ func checkReplicas(x *index, r *report) {
 	}
 }
 
-// differ compares what does not depend on the moment of the read: whether a
-// delay or a lease has run out does, and with it state and retries.
+// differ reports whether two reads disagree. It ignores message states and retry counts, which
+// depend on the time of the read because delays and leases expire.
 func differ(a, b *history.Op) bool {
 	if a.Stats != nil && b.Stats != nil {
 		return timeless(*a.Stats) != timeless(*b.Stats)

@@ -62,7 +62,7 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	if prev.settled != nil && prev.settled.Reason != "" {
 		reason = prev.settled.Reason
 	}
-	if l.failed(prev) { // and was recovered
+	if l.failed(prev) { // The message must have been recovered since then.
 		retries, reason = 0, ""
 	}
 	if next.Retries != retries {
@@ -73,7 +73,8 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	}
 }
 
-// visibleFrom is the earliest log time at which the message can be delivered after the lease.
+// visibleFrom returns the earliest log time at which the message can be delivered again after
+// the lease.
 func (l *ledger) visibleFrom(g *grant) int64 {
 	ended := g.at
 	if g.settled == nil {

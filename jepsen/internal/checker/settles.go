@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkSettles: a token works while it names the message as it is, and then
-// no more.
+// checkSettles verifies that a lease or handle is accepted while it is valid, and rejected once
+// it is stale.
 func checkSettles(x *index, r *report) {
 	for _, o := range x.h.Ops {
 		l := x.leases[o.ID]
@@ -33,7 +33,8 @@ func checkSettles(x *index, r *report) {
 	}
 }
 
-// expiresBy is when the lease had certainly ended after some settles.
+// expiresBy returns the latest possible expiry time of the lease, taking into account the
+// renewals among the given operations.
 func (l *lease) expiresBy(x *index, after []*history.Op) int64 {
 	expires := l.expires
 	for _, o := range after {
@@ -48,7 +49,7 @@ func (l *lease) expiresBy(x *index, after []*history.Op) int64 {
 	return expires
 }
 
-// mayWork reports whether the lease could still do what it was asked for.
+// mayWork reports whether the lease may still have been valid when operation s used it.
 func (x *index) mayWork(l *lease, s *history.Op) bool {
 	before := l.settles[:slices.Index(l.settles, s)]
 	if slices.ContainsFunc(before, func(o *history.Op) bool { return o.Outcome == history.OK && ends(o.Kind) && o.End < s.Start }) {
@@ -60,7 +61,7 @@ func (x *index) mayWork(l *lease, s *history.Op) bool {
 	return !slices.ContainsFunc(l.message.deliveries, func(o *lease) bool { return o.granted > l.granted && o.recv.End < s.Start })
 }
 
-// checkTooLate: what a lease did, it could still do.
+// checkTooLate verifies that the lease was still valid when a successful operation used it.
 func checkTooLate(x *index, r *report, l *lease, s *history.Op, before []*history.Op) {
 	for _, o := range before {
 		if o.Outcome == history.OK && ends(o.Kind) && (ends(s.Kind) || s.Start > o.End) {
@@ -80,7 +81,7 @@ func checkTooLate(x *index, r *report, l *lease, s *history.Op, before []*histor
 	}
 }
 
-// checkTooEarly: a lease that is called stale had ended, or may have.
+// checkTooEarly verifies that a lease was rejected as stale only if it may have ended.
 func checkTooEarly(x *index, r *report, l *lease, s *history.Op, before []*history.Op) {
 	expires := l.expires
 	for _, o := range before {
@@ -96,7 +97,8 @@ func checkTooEarly(x *index, r *report, l *lease, s *history.Op, before []*histo
 	}
 }
 
-// handleMayWork reports whether the message may still be as the handle names it.
+// handleMayWork reports whether the handle may still have been valid when the operation used
+// it.
 func (x *index) handleMayWork(m *message, o *history.Op) bool {
 	issued := x.h.Op(o.TokenOp)
 	return !slices.ContainsFunc(m.byHandle, func(p *history.Op) bool {
@@ -106,8 +108,9 @@ func (x *index) handleMayWork(m *message, o *history.Op) bool {
 	})
 }
 
-// checkUsedUp: a handle that is stale although nothing else moved the message has
-// done what it was asked for before.
+// checkStaleHandle examines a handle that was rejected as stale after a discard with an unknown
+// outcome. If nothing else changed the message, the discard must have succeeded, so the message
+// must not be delivered later.
 func checkUsedUp(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	i := slices.IndexFunc(before, func(p *history.Op) bool {
 		return p.Kind == history.Discard && p.Outcome == history.Unknown && p.TokenOp == o.TokenOp
@@ -123,7 +126,8 @@ func checkUsedUp(x *index, r *report, m *message, o *history.Op, before []*histo
 	}
 }
 
-// checkInspected: a message to which nothing has happened yet is as it was sent.
+// checkInspected verifies that an inspection of an untouched message reports its initial state
+// and no retries.
 func checkInspected(x *index, r *report, m *message, o *history.Op) {
 	sent := x.attemptOf(m)
 	if o.Kind != history.Inspect || sent == nil || x.leftAlone(m) < o.End {
@@ -134,7 +138,7 @@ func checkInspected(x *index, r *report, m *message, o *history.Op) {
 	}
 }
 
-// checkHandle: a handle is stale once its message moved.
+// checkHandle verifies that a handle becomes stale when the state of its message changes.
 func checkHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	if o.Status == http.StatusGone {
 		checkUsedUp(x, r, m, o, before)
@@ -162,7 +166,7 @@ func checkHandle(x *index, r *report, m *message, o *history.Op, before []*histo
 	}
 }
 
-// checkAtomicity: an ack-and-send did both, or neither.
+// checkAtomicity verifies that each ack-and-send performed either both of its steps or neither.
 func checkAtomicity(x *index, r *report) {
 	for _, o := range x.h.Ops {
 		if o.Kind != history.AckAndSend {
@@ -191,7 +195,8 @@ func checkAtomicity(x *index, r *report) {
 	}
 }
 
-// checkAnswers: statuses and kinds are those that the contract names.
+// checkResponses verifies that the status and error kind of each response are allowed for its
+// request.
 func checkAnswers(x *index, r *report) {
 	for _, o := range x.h.Ops {
 		r.Checked++
@@ -221,7 +226,8 @@ func (x *index) diskMayFill() bool {
 	return x.h.Header.DiskBytes > 0 || slices.Contains(x.h.Header.Faults, "disk-full")
 }
 
-// roomFor reports whether the cluster certainly held fewer messages than it may.
+// withinQuota reports whether the cluster certainly held fewer messages than its quota during
+// the send.
 func (x *index) roomFor(send *history.Op) bool {
 	limit := x.h.Header.MaxMessages
 	if limit == 0 {
@@ -239,8 +245,8 @@ func (x *index) roomFor(send *history.Op) bool {
 	return held < limit
 }
 
-// mustExist reports whether the operation's queue had been made before, and
-// cannot have been removed.
+// mustExist reports whether the operation's queue was created earlier and cannot have been
+// deleted.
 func (x *index) mustExist(o *history.Op) bool {
 	q := x.queue(o.Queue)
 	return q.created != nil && q.created.End < o.Start && len(q.deletes) == 0

@@ -11,13 +11,16 @@ import (
 )
 
 // sqsLedger indexes the history of an SQS workload. SQS responses have no deadlines, and a
-// delete can succeed without effect. Therefore a grant's times are the earliest possible
-// ones, it counts as settled from the first request that may have ended it in time, and the
-// receive count orders the grants of a message.
+// delete can succeed without effect, so the ledger approximates:
+//
+//   - A grant has the earliest possible start and expiry times.
+//   - A grant counts as settled from the first request that may have ended it before its
+//     expiry.
+//   - The receive count determines the order of a message's grants.
 type sqsLedger struct {
 	*ledger
 	fifo bool
-	uses map[*grant][]*history.Op // all requests with a receipt handle
+	uses map[*grant][]*history.Op // the requests that used each grant's receipt handle
 }
 
 func sqsCheckers(x *index) []checker {
@@ -61,14 +64,14 @@ func newSQSLedger(x *index) *sqsLedger {
 	}
 	for _, s := range l.sent {
 		if l.cloned(s) {
-			s.accepted = nil // it has no single id
+			s.accepted = nil // The payload may be stored under several ids.
 		}
 	}
 	return l
 }
 
-// inTime reports whether a request was answered while the lease was certainly live, unless
-// this very request or an earlier attempt of it had ended the lease.
+// inTime reports whether the response to a request arrived while the lease was certainly live.
+// A lease that was ended by this request, or by an earlier attempt of it, counts as live.
 func (l *sqsLedger) inTime(g *grant, o *history.Op) bool {
 	return o.End < g.expires-l.tolerance && (g.settled == nil || g.settled.Kind == o.Kind)
 }
@@ -82,12 +85,12 @@ func (l *sqsLedger) cloned(s *sending) bool {
 // checkStored verifies that each call stores its message once, however often it was
 // attempted, and that only a delete with the latest receipt handle removes it.
 func (l *sqsLedger) checkStored(r *report) {
-	stored := map[string]*history.Op{} // by payload, the first operation that named a message
-	ids := map[string]string{}         // by payload
+	stored := map[string]*history.Op{} // the first operation that named a message, keyed by payload
+	ids := map[string]string{}         // the message ids, keyed by payload
 	names := func(o *history.Op, payload, id string) {
 		s := l.sent[payload]
 		switch first := stored[payload]; {
-		case s == nil: // checkEnvelopes reports it
+		case s == nil: // checkEnvelopes reports a payload that was never sent.
 		case first == nil:
 			stored[payload], ids[payload] = o, id
 			if !slices.ContainsFunc(s.attempts, (*history.Op).Applied) {
@@ -97,7 +100,7 @@ func (l *sqsLedger) checkStored(r *report) {
 			r.add("appended-twice", fmt.Sprintf("%q was stored as %s and as %s", payload, ids[payload], id), first, o)
 		}
 	}
-	accepted := map[string][]*history.Op{} // by message id
+	accepted := map[string][]*history.Op{} // keyed by message id
 	retried := 0
 	for _, o := range l.h.Ops {
 		for _, d := range o.Deliveries {
@@ -198,7 +201,7 @@ func (l *sqsLedger) checkErrors(r *report) {
 }
 
 // mayBeStale reports whether the request is of a kind that fails once its lease has ended. A
-// delete in a standard queue is not.
+// delete in a standard queue succeeds even then.
 func (l *sqsLedger) mayBeStale(o *history.Op) bool {
 	return o.Kind == history.Renew || o.Kind == history.Release || l.fifo && (o.Kind == history.Ack || o.Kind == history.KeyedRecv)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// sqsStory is a story told through the SQS API. Visibility timeouts last 5 seconds.
+// sqsStory builds a history of SQS requests. Visibility timeouts last 5 seconds.
 type sqsStory struct {
 	*story
 	group string
@@ -38,7 +38,7 @@ func (s sqsStory) send(at int64, payload string, attempt, status int, id string)
 	s.request(at, history.Op{Kind: history.Send, Payload: payload, Attempt: attempt, Status: status, MessageID: id, Envelope: history.Envelope{Group: s.group}})
 }
 
-// receive returns a delivery with the receive count.
+// receive adds a receive, and returns its delivery, which has the given receive count.
 func (s sqsStory) receive(at int64, id, payload string, count int) *history.Delivery {
 	d := history.Delivery{ID: id, Payload: payload, Retries: count - 1, Lease: fmt.Sprint(id, "@", at), Envelope: history.Envelope{Group: s.group}}
 	return &s.request(at, history.Op{Kind: history.KeyedRecv, Status: 200, PerGroup: 10, LeaseSeconds: 5, Deliveries: []history.Delivery{d}}).Deliveries[0]

@@ -8,14 +8,15 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// story writes a history by hand. Times are milliseconds since its start.
+// story builds a history for a test. Times are milliseconds since the start of the history.
 type story struct{ h *history.History }
 
-// began is the start of every story.
+// began is the start time of every story.
 var began = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// newStory has the queue "q" with leases of 5 s, 2 retries and a window of an
-// hour, and "short" with a window of 3 s; they are drained at the end.
+// newStory returns a history with two queues, which are drained at the end. The queue "q" has
+// 5-second leases, 2 retries and a window of one hour. The queue "short" has a window of 3
+// seconds.
 func newStory() *story {
 	s := &story{&history.History{Header: history.Header{StartedAt: began, Nodes: []string{"n1", "n2", "n3"}}}}
 	for name, window := range map[string]int{"q": 3600, "short": 3, "target": 3600} {
@@ -32,7 +33,8 @@ func newStory() *story {
 
 func ms(n int64) int64 { return n * int64(time.Millisecond) }
 
-// add appends an operation; the outcome follows the status, 0 being unknown.
+// add appends an operation and derives its outcome from its status. Status 0 means an unknown
+// outcome.
 func (s *story) add(o history.Op, start, end int64) *history.Op {
 	o.ID = int64(len(s.h.Ops) + 1)
 	o.Start, o.End = ms(start), ms(end)
@@ -49,7 +51,7 @@ func (s *story) add(o history.Op, start, end int64) *history.Op {
 	return &o
 }
 
-// kept has messages of q go after some seconds.
+// retention sets the retention of q, in seconds.
 func (s *story) kept(seconds int) {
 	for _, o := range s.h.Ops {
 		if o.Kind == history.QueueCreate && o.Queue == "q" {
@@ -58,19 +60,19 @@ func (s *story) kept(seconds int) {
 	}
 }
 
-// send is a keyed send to q where the key is not empty.
+// send adds a send to q, with a deduplication key unless key is empty.
 func (s *story) send(start, end int64, key, payload string, status int, id string) *history.Op {
 	return s.add(history.Op{Kind: history.Send, Queue: "q", Key: key, Payload: payload, Status: status, MessageID: id}, start, end)
 }
 
-// recv is a delivery whose lease was granted at its end.
+// recv adds a receive whose lease was granted at the receive's end time.
 func (s *story) recv(start, end int64, id, payload string) *history.Op {
 	o := s.add(history.Op{Kind: history.Recv, Queue: "q", Status: 200, MessageID: id, Payload: payload}, start, end)
 	o.LeaseExpiresAt = began.Add(time.Duration(end)*time.Millisecond + 5*time.Second)
 	return o
 }
 
-// settle does something with a lease.
+// settle adds an operation that uses the lease of a receive.
 func (s *story) settle(start, end int64, lease *history.Op, kind history.Kind, status int) *history.Op {
 	o := s.add(history.Op{Kind: kind, Queue: lease.Queue, TokenOp: lease.ID, TokenMessage: lease.MessageID, Status: status}, start, end)
 	if status == 410 {
@@ -79,12 +81,12 @@ func (s *story) settle(start, end int64, lease *history.Op, kind history.Kind, s
 	return o
 }
 
-// byHandle does something with a handle that the operation issued.
+// byHandle adds an operation that uses the handle returned by issuer.
 func (s *story) byHandle(start, end int64, issuer *history.Op, id string, kind history.Kind, status int) *history.Op {
 	return s.add(history.Op{Kind: kind, Queue: "q", TokenOp: issuer.ID, TokenMessage: id, ByHandle: true, Status: status}, start, end)
 }
 
-// move is an ack-and-send from q to target.
+// move adds an ack-and-send from q to the queue "target".
 func (s *story) move(start, end int64, lease *history.Op, payload string, status int, id string) *history.Op {
 	return s.add(history.Op{
 		Kind: history.AckAndSend, Queue: "target", TokenOp: lease.ID, TokenMessage: lease.MessageID,
@@ -92,7 +94,7 @@ func (s *story) move(start, end int64, lease *history.Op, payload string, status
 	}, start, end)
 }
 
-// stats is a read with sums that agree.
+// stats adds a statistics read whose counts are consistent with each other.
 func (s *story) stats(start, end int64, added, acked int64) *history.Op {
 	left := added - acked
 	return s.add(history.Op{Kind: history.ReadStats, Queue: "q", Status: 200, Stats: &history.Stats{
@@ -100,26 +102,27 @@ func (s *story) stats(start, end int64, added, acked int64) *history.Op {
 	}}, start, end)
 }
 
-// window is a change of the window that answers ok, by a client that read the
-// old one just before.
+// window adds a read of the queue's window, followed by a change of the window by the same
+// client.
 func (s *story) window(start, end int64, from, to int, status int) *history.Op {
 	s.add(history.Op{Kind: history.QueueGet, Client: 3, Queue: "q", Status: 200, Settings: &history.Settings{DedupWindowSeconds: &from}}, start-2, start-1)
 	return s.add(history.Op{Kind: history.QueueUpdate, Client: 3, Queue: "q", Status: status, Settings: &history.Settings{DedupWindowSeconds: &to}}, start, end)
 }
 
-// received is what a good end of a message looks like.
+// received adds a successful receive and ack of a message.
 func (s *story) received(start int64, id, payload string) {
 	s.settle(start+20, start+30, s.recv(start, start+10, id, payload), history.Ack, 204)
 }
 
-// tale is a story and the rules that it breaks.
+// storyCase is a history and the rules that it violates.
 type tale struct {
 	name string
 	tell func(*story)
-	want []string // the first must be found, others may be, none else
+	want []string // The first rule must be reported, the others may be, and no further rule may be.
 }
 
-// judge has each story checked.
+// checkStories runs the checkers on each case and compares the reported violations with the
+// expected ones.
 func judge(t *testing.T, all []tale) {
 	t.Helper()
 	for _, c := range all {

@@ -6,8 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// TestUnknownOutcomesExcuseLittle: what may have happened explains only what follows
-// from it.
+// An operation with an unknown outcome excuses only the effects that it could have had.
 func TestUnknownOutcomesExcuseLittle(t *testing.T) {
 	judge(t, []tale{
 		{"back within its lease after an ack: either it is gone, or it is still held", func(s *story) {
@@ -92,7 +91,7 @@ func TestUnknownOutcomesExcuseLittle(t *testing.T) {
 	})
 }
 
-// TestWhatIsThereIsFound by receives, listings and inspections.
+// Receives, listings and inspections must find the messages that are stored.
 func TestWhatIsThereIsFound(t *testing.T) {
 	empty := func(s *story, start, end int64) {
 		s.add(history.Op{Kind: history.Recv, Queue: "q", Status: 204, WaitSeconds: 1}, start, end)

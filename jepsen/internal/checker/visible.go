@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// leftAlone is until when certainly nobody had received the message, or done anything
-// to it by a handle.
+// untouchedUntil returns the earliest time at which a client may have received the message or
+// changed it through a handle.
 func (x *index) leftAlone(m *message) int64 {
 	until := x.undelivered(m)
 	for _, o := range m.byHandle {
@@ -22,7 +22,7 @@ func (x *index) leftAlone(m *message) int64 {
 	return until
 }
 
-// undelivered is until when certainly nobody had received the message.
+// undeliveredUntil returns the earliest time at which a client may have received the message.
 func (x *index) undelivered(m *message) int64 {
 	sent := x.attemptOf(m)
 	if sent == nil {
@@ -46,15 +46,16 @@ func (x *index) undelivered(m *message) int64 {
 	return until
 }
 
-// shelf is the messages of a queue that were sent without a delay, in log order, and
-// when each was certainly visible.
+// visibility holds the messages of a queue that were sent without a delay, in log order, with
+// the period in which each was certainly visible.
 type shelf struct {
 	messages    []*message
 	from, until []int64
-	longest     []int // of the messages up to each, the one that stayed the longest
+	// longest[i] is the index of the message in messages[:i+1] whose period ends last.
+	longest []int
 }
 
-// shelves are those of all queues, by generation.
+// visibilities returns the visibility of each queue, keyed by generation.
 func (x *index) shelves() map[int]*shelf {
 	all := map[int]*shelf{}
 	for _, m := range x.inLogOrder() {
@@ -82,8 +83,8 @@ func (s *shelf) add(m *message, until int64) {
 	}
 }
 
-// visible returns a message that was visible from the one time to the other, nil where
-// none is known.
+// visible returns a message that was certainly visible throughout the period, or nil if there
+// is none.
 func (s *shelf) visible(from, to int64) *message {
 	n := sort.Search(len(s.from), func(i int) bool { return s.from[i] > from })
 	if n == 0 || s.until[s.longest[n-1]] <= to {
@@ -92,24 +93,24 @@ func (s *shelf) visible(from, to int64) *message {
 	return s.messages[s.longest[n-1]]
 }
 
-// steady reports whether the queue was there all the time, and delivered as fast as it
-// was asked to.
+// steady reports whether the queue was never deleted and never had a receive rate limit.
 func (q *queue) steady() bool {
 	return len(q.deletes) == 0 && !slices.ContainsFunc(q.updates, func(o *history.Op) bool { return o.Settings != nil && o.Settings.RecvRateLimit != nil })
 }
 
-// emptyAfter is how long a message has to be visible for every receive to find it: a
-// receiver that was woken for it has the first go.
+// emptyAfter is how long a message must be visible before an empty receive counts as a
+// violation. The delay is needed because a long poll that was woken for the message has
+// priority.
 const emptyAfter = int64(5 * time.Second)
 
-// checkOrder: a receive finds what is visible, the oldest first.
+// checkOrder verifies that receives return visible messages, oldest first.
 func checkOrder(x *index, r *report) {
 	if x.mayWithhold() {
 		r.Note = "not checked: a message whose payload must be fetched may be passed over"
 		return
 	}
 	shelves := x.shelves()
-	of := map[string]*shelf{} // by queue, where there was only one
+	of := map[string]*shelf{} // keyed by queue name; used only for queues that were never recreated
 	for _, generation := range slices.Sorted(maps.Keys(shelves)) {
 		s := shelves[generation]
 		r.Checked += len(s.messages)
@@ -137,7 +138,8 @@ func checkOrder(x *index, r *report) {
 // time, the leader releases the message with a delay and delivers the next one.
 func (x *index) mayWithhold() bool { return x.h.Header.BacklogBytes > 0 }
 
-// checkLacks: a listing has every message that was there all the time.
+// checkListingComplete verifies that a listing includes every message that was stored for the
+// whole duration of the request.
 func checkLacks(x *index, r *report, o *history.Op) {
 	if o.State != "" || len(x.queue(o.Queue).deletes) > 0 {
 		return
@@ -163,8 +165,8 @@ func checkLacks(x *index, r *report, o *history.Op) {
 	}
 }
 
-// mayLeaveBy reports whether anything may have taken the message out of its queue by
-// then.
+// mayLeaveBy reports whether the message may have been removed from its queue by the given
+// time.
 func (x *index) mayLeaveBy(m *message, by int64) bool {
 	takes := func(o *history.Op) bool { return isFinal(o.Kind) && o.Applied() && o.Start < by }
 	return x.keptUntil(m) < by || slices.ContainsFunc(m.byHandle, takes) ||

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// outcome is what a batch answers for one item.
+// outcome is the result of one item in a batch response.
 type outcome struct {
 	Status         int            `json:"status"`
 	ID             string         `json:"id"`
@@ -23,9 +23,10 @@ type outcome struct {
 	LeaseExpiresAt time.Time      `json:"leaseExpiresAt"`
 }
 
-// batch makes one call that stands for several operations. Each is recorded by itself,
-// with the outcome of its item, or with that of the call where it came to nothing. Of a
-// receive those are left out that got no message, but the first.
+// batch sends one request for several operations, and records each operation separately. An
+// operation gets the outcome of its item, or that of the whole request if the request failed.
+// After a successful receive, operations without a message are not recorded, except for the
+// first.
 func (c *Client) batch(ctx context.Context, at Target, list []*history.Op, r request, item func(i int, raw json.RawMessage) error) {
 	for _, o := range list {
 		o.Node = at.Node
@@ -62,7 +63,7 @@ func (c *Client) batch(ctx context.Context, at Target, list []*history.Op, r req
 	}
 }
 
-// settled files what a batch answers for a send or a settle.
+// settled copies the result of a batch item into its send or settlement operation.
 func settled(o *history.Op, raw json.RawMessage) error {
 	var a outcome
 	if err := json.Unmarshal(raw, &a); err != nil {
@@ -76,7 +77,7 @@ func settled(o *history.Op, raw json.RawMessage) error {
 	return nil
 }
 
-// SendBatch appends several messages to one queue in one call.
+// SendBatch appends several messages to one queue in one request.
 func (c *Client) SendBatch(ctx context.Context, at Target, client int, list []SendRequest) (ops []*history.Op) {
 	type item struct {
 		history.Envelope
@@ -101,9 +102,9 @@ func (c *Client) SendBatch(ctx context.Context, at Target, client int, list []Se
 	return ops
 }
 
-// RecvBatch leases up to limit messages and returns what it got. Each is an operation,
-// and so is each that may have been granted where no answer came. last is how the call
-// ended.
+// RecvBatch leases up to limit messages, and returns one operation for each message received.
+// If the response is lost, it records one operation for each message that may have been
+// granted. The result last has the outcome of the request.
 func (c *Client) RecvBatch(ctx context.Context, at Target, client int, queue string, limit, waitSeconds int) (got []*history.Op, last *history.Op) {
 	all := make([]*history.Op, limit)
 	for i := range all {
@@ -133,7 +134,7 @@ func (c *Client) RecvBatch(ctx context.Context, at Target, client int, queue str
 	return got, all[0]
 }
 
-// SettleBatch settles several leases in one call.
+// SettleBatch settles several leases in one request.
 func (c *Client) SettleBatch(ctx context.Context, at Target, client int, list []SettleRequest) (ops []*history.Op) {
 	type item struct {
 		Lease        string       `json:"lease"`
@@ -156,7 +157,7 @@ func (c *Client) SettleBatch(ctx context.Context, at Target, client int, list []
 func batchRequest(path string, query url.Values, body any) request {
 	r := request{method: http.MethodPost, path: path, query: query}
 	if body != nil {
-		r.body, _ = json.Marshal(body) // texts and numbers always encode
+		r.body, _ = json.Marshal(body) // Encoding strings and numbers cannot fail.
 	}
 	return r
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// KeyHeader is the header by which the harness's channels tell repeats.
+// KeyHeader is the header from which the harness's channels read the deduplication key.
 const KeyHeader = "Idempotency-Key"
 
 // PutChannel configures a channel.
@@ -17,7 +17,7 @@ func (c *Client) PutChannel(ctx context.Context, at Target, client int, name, co
 	return o
 }
 
-// Deliver gives a request with a key to a channel.
+// Deliver sends a request with a deduplication key to a channel.
 func (c *Client) Deliver(ctx context.Context, at Target, client int, name, key, payload string) *history.Op {
 	o := &history.Op{Client: client, Kind: history.Deliver, Key: key, Payload: payload}
 	c.call(ctx, at, o, request{

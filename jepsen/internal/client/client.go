@@ -20,25 +20,25 @@ import (
 // Spool is the spool that the harness works in.
 const Spool = "default"
 
-// maxAnswerBytes bounds what is read of an answer.
+// maxResponseBytes limits how much of a response body is read.
 const maxAnswerBytes = 8 << 20
 
 // Target is one node's API.
 type Target struct {
 	Node string
-	URL  string // without /v1
-	SQS  string // of the SQS listener, if it is open
+	URL  string // the base URL, without /v1
+	SQS  string // the URL of the SQS listener, if it is enabled
 }
 
-// Client calls nodes and records the calls. It is safe for concurrent use.
+// Client sends requests to nodes and records them in a history. It is safe for concurrent use.
 type Client struct {
 	HTTP    *http.Client
 	Key     string
 	Rec     *history.Recorder
-	Timeout time.Duration // of one call, beyond what the call itself waits for
+	Timeout time.Duration // the timeout of one request, in addition to any long-poll wait
 }
 
-// New returns a client whose connections are its own.
+// New returns a client with its own connection pool.
 func New(rec *history.Recorder, key string, timeout time.Duration) *Client {
 	dialer := &net.Dialer{Timeout: timeout}
 	return &Client{
@@ -58,7 +58,7 @@ func New(rec *history.Recorder, key string, timeout time.Duration) *Client {
 // Close drops idle connections.
 func (c *Client) Close() { c.HTTP.CloseIdleConnections() }
 
-// Classify says what a status promises about the change.
+// Classify returns the outcome that an HTTP status guarantees.
 func Classify(status int) history.Outcome {
 	switch {
 	case status >= 200 && status <= 299:
@@ -70,8 +70,8 @@ func Classify(status int) history.Outcome {
 	}
 }
 
-// ClassifyError says what is known when no whole answer came. Only a
-// connection that was never made proves that nothing was sent.
+// ClassifyError returns the outcome of a request that got no complete response. Only a failure
+// to connect proves that the request was not sent.
 func ClassifyError(err error) history.Outcome {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {
@@ -80,25 +80,24 @@ func ClassifyError(err error) history.Outcome {
 	return history.Unknown
 }
 
-// request is what one call puts on the wire.
+// request describes one HTTP request.
 type request struct {
 	method string
-	path   string // below /v1/spools/SPOOL, or below /v1 where beside is set
+	path   string // relative to /v1/spools/SPOOL, or to /v1 if outsideSpool is set
 	beside bool
 	query  url.Values
 	header map[string]string
 	body   []byte
 }
 
-// answer is what came back.
+// response holds the header and body of an HTTP response.
 type answer struct {
 	header http.Header
 	body   []byte
 }
 
-// call makes one request and fills in the operation's outcome. Reading the
-// fields of a good answer is the caller's part, in parse; an answer that
-// cannot be read counts as unknown.
+// call sends one request, sets the operation's outcome and records the operation. It passes a
+// successful response to parse. If parse fails, the outcome is unknown.
 func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, parse func(answer) error) {
 	o.Node = at.Node
 	c.Rec.Begin(o)
@@ -106,7 +105,7 @@ func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, 
 	c.do(ctx, at, o, r, parse)
 }
 
-// do is call without a record.
+// do is like call, but does not record the operation.
 func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, parse func(answer) error) {
 	u := at.URL + "/v1/spools/" + Spool + r.path
 	if r.beside {
@@ -157,7 +156,7 @@ func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r reques
 	}
 }
 
-// errorText leaves out the method and address that url.Error puts in front.
+// errorText returns the error's text without the method and URL that url.Error prepends.
 func errorText(err error) string {
 	var u *url.Error
 	if errors.As(err, &u) {
@@ -166,7 +165,8 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// readError takes kind, message and the id of a claimed key from an error.
+// readError copies the error kind, the message and any message id from an error response into
+// the operation.
 func readError(o *history.Op, body []byte, h http.Header) {
 	var e struct {
 		Kind    string         `json:"kind"`
@@ -187,7 +187,7 @@ func readError(o *history.Op, body []byte, h http.Header) {
 	}
 }
 
-// integer reads a whole number of a header, 0 where it is absent.
+// integer parses an integer header. It returns 0 if the header is absent.
 func integer(h http.Header, name string) (int, error) {
 	s := h.Get(name)
 	if s == "" {
@@ -196,7 +196,7 @@ func integer(h http.Header, name string) (int, error) {
 	return strconv.Atoi(s)
 }
 
-// instant reads a time of a header, the zero time where it is absent.
+// instant parses a timestamp header. It returns the zero time if the header is absent.
 func instant(h http.Header, name string) (time.Time, error) {
 	s := h.Get(name)
 	if s == "" {
@@ -205,7 +205,7 @@ func instant(h http.Header, name string) (time.Time, error) {
 	return time.Parse(time.RFC3339Nano, s)
 }
 
-// required reads a header that must be there.
+// required returns the value of a header, or an error if the header is absent.
 func required(h http.Header, name string) (string, error) {
 	s := h.Get(name)
 	if s == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// newTestClient returns a client over a history that nobody reads.
+// newTestClient returns a client that records into a throwaway history.
 func newTestClient(t *testing.T) *Client {
 	t.Helper()
 	rec, err := history.Create(filepath.Join(t.TempDir(), "h"), history.Header{})

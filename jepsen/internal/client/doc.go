@@ -1,10 +1,9 @@
-// Package client calls the queue's HTTP API and records every call.
+// Package client sends requests to the queue's HTTP API and records each of them.
 //
 // Invariants:
 //
-//   - One call is one request: nothing is retried here, and Go's transport
-//     repeats only requests of which it wrote no byte.
-//   - The outcome follows the status alone, by one table ([Classify]). A call
-//     whose connection was never made is refused; every other call without a
-//     whole answer is unknown.
+//   - Each operation is sent once. This package never retries, and Go's transport retries a
+//     request only if it has not written any of it.
+//   - The outcome depends only on the status (see [Classify]). A request that fails to connect
+//     counts as refused. Any other request without a complete response has an unknown outcome.
 package client

@@ -14,8 +14,8 @@ import (
 // KeyedRecvRequest is a receive that is safe to repeat.
 type KeyedRecvRequest struct {
 	Queue, Key   string
-	Max          int // 0 uses recv instead of recv-batch
-	PerGroup     int // recv-batch only
+	Max          int // the batch size; 0 selects recv instead of recv-batch
+	PerGroup     int // applies only to recv-batch
 	LeaseSeconds int
 	WaitSeconds  int
 	Expect       string

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// SendRequest is one send, keyed where Key is not empty.
+// SendRequest describes one send. If Key is not empty, it is the deduplication key.
 type SendRequest struct {
 	Queue, Key, Payload string
 	DelaySeconds        int
@@ -35,7 +35,7 @@ func (r SendRequest) headers() map[string]string {
 		h["traceparent"] = r.Traceparent
 	}
 	if len(r.Attributes) > 0 {
-		text, _ := json.Marshal(r.Attributes) // a map of strings always encodes
+		text, _ := json.Marshal(r.Attributes) // Encoding a map of strings cannot fail.
 		h["Spooler-Attributes"] = string(text)
 	}
 	return h
@@ -67,8 +67,8 @@ func (c *Client) Send(ctx context.Context, at Target, client int, r SendRequest)
 	return o
 }
 
-// Recv leases the oldest visible message, waiting for one up to waitSeconds.
-// A good answer without a message has no MessageID.
+// Recv leases the oldest visible message, and waits up to waitSeconds for one. If no message
+// arrives, the operation succeeds with an empty MessageID.
 func (c *Client) Recv(ctx context.Context, at Target, client int, queue string, waitSeconds int) *history.Op {
 	o := &history.Op{Client: client, Kind: history.Recv, Queue: queue, WaitSeconds: waitSeconds}
 	req := request{
@@ -98,19 +98,19 @@ func (c *Client) Recv(ctx context.Context, at Target, client int, queue string, 
 // Token is a lease or a handle, and the operation that issued it.
 type Token struct {
 	Secret     string
-	Handle     bool // a handle, not a lease
+	Handle     bool // whether the token is a handle instead of a lease
 	IssuedBy   int64
 	MessageID  string
 	Queue      string
-	Repeatable bool // settlements ask for a receipt
+	Repeatable bool // whether settlements ask for a receipt
 }
 
-// LeaseOf returns the lease that a receive answered.
+// LeaseOf returns the lease from the response to a receive.
 func LeaseOf(recv *history.Op) Token {
 	return Token{Secret: recv.Lease, IssuedBy: recv.ID, MessageID: recv.MessageID, Queue: recv.Queue}
 }
 
-// HandleOf returns the handle that a send answered.
+// HandleOf returns the handle from the response to a send.
 func HandleOf(send *history.Op) Token {
 	return Token{Secret: send.Handle, Handle: true, IssuedBy: send.ID, MessageID: send.MessageID, Queue: send.Queue}
 }
@@ -135,16 +135,16 @@ func (t Token) op(client int, kind history.Kind) *history.Op {
 	return o
 }
 
-// SettleRequest is what to do with the message that a token names.
+// SettleRequest describes an action on the message that a token refers to.
 type SettleRequest struct {
 	Kind         history.Kind // Ack, Nack, Release, Fail, Discard, Renew, Inspect or Recover
 	Token        Token
-	DelaySeconds int    // Nack, Release and Recover
-	Reason       string // Nack and Fail
+	DelaySeconds int    // used by Nack, Release and Recover
+	Reason       string // used by Nack and Fail
 	Expect       string // the error kind that the caller provokes on purpose
 }
 
-// Settle settles, renews, inspects or recovers.
+// Settle settles, renews, inspects or recovers a message, depending on r.Kind.
 func (c *Client) Settle(ctx context.Context, at Target, client int, r SettleRequest) *history.Op {
 	o := r.Token.op(client, r.Kind)
 	o.DelaySeconds, o.Reason, o.Expect = r.DelaySeconds, r.Reason, r.Expect

@@ -10,10 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// pageSize is the largest page that a listing answers.
+// pageSize is the maximum number of messages in one page of a listing.
 const pageSize = 1000
 
-// maxPages bounds one recorded listing.
+// maxPages limits the number of pages that one listing reads.
 const maxPages = 200
 
 // queueBody is the part of a queue's JSON that the harness reads.
@@ -26,7 +26,7 @@ type queueBody struct {
 func (c *Client) queueCall(ctx context.Context, at Target, o *history.Op, method string, query url.Values) {
 	req := request{method: method, path: "/queues/" + o.Queue, query: query}
 	if o.Settings != nil {
-		req.body, _ = json.Marshal(o.Settings) // a struct of pointers to integers always encodes
+		req.body, _ = json.Marshal(o.Settings) // Encoding the settings cannot fail.
 		req.header = map[string]string{"Content-Type": "application/json"}
 	}
 	c.call(ctx, at, o, req, func(a answer) error {
@@ -42,14 +42,14 @@ func (c *Client) queueCall(ctx context.Context, at Target, o *history.Op, method
 	})
 }
 
-// CreateQueue makes a queue.
+// CreateQueue creates a queue.
 func (c *Client) CreateQueue(ctx context.Context, at Target, client int, queue string, s history.Settings) *history.Op {
 	o := &history.Op{Client: client, Kind: history.QueueCreate, Queue: queue, Settings: &s}
 	c.queueCall(ctx, at, o, http.MethodPut, nil)
 	return o
 }
 
-// UpdateQueue changes settings.
+// UpdateQueue changes the settings of a queue.
 func (c *Client) UpdateQueue(ctx context.Context, at Target, client int, queue string, s history.Settings) *history.Op {
 	o := &history.Op{Client: client, Kind: history.QueueUpdate, Queue: queue, Settings: &s}
 	c.queueCall(ctx, at, o, http.MethodPatch, nil)
@@ -63,7 +63,8 @@ func (c *Client) GetQueue(ctx context.Context, at Target, client int, queue stri
 	return o
 }
 
-// DeleteQueue removes a queue, only the one with the uid where one is given.
+// DeleteQueue deletes a queue. If uid is not empty, the queue is deleted only if it has that
+// uid.
 func (c *Client) DeleteQueue(ctx context.Context, at Target, client int, queue, mode, uid string) *history.Op {
 	o := &history.Op{Client: client, Kind: history.QueueDelete, Queue: queue, DeleteMode: mode, QueueUID: uid}
 	query := url.Values{"mode": {mode}}
@@ -122,8 +123,9 @@ func (c *Client) Stats(ctx context.Context, at Target, client int, queue string,
 	return o
 }
 
-// Messages lists a whole queue, page by page. Only a listing that fits one
-// page is a picture of one moment. Handles are asked for on request.
+// Messages lists the messages of a queue, and returns one operation per page. The result is a
+// consistent snapshot only if it fits in one page. If handles is true, each message includes a
+// handle.
 func (c *Client) Messages(ctx context.Context, at Target, client int, queue, state string, handles, stale bool) []*history.Op {
 	var ops []*history.Op
 	after := ""

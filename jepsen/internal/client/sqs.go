@@ -19,7 +19,7 @@ type Attempt struct {
 	Target
 	Client     int
 	Invocation string // a UUID, shared by all attempts of the call
-	Number     int    // from 1
+	Number     int    // the number of the attempt, starting at 1
 }
 
 type members = map[string]any
@@ -38,7 +38,7 @@ func (c *Client) sqs(ctx context.Context, at Attempt, action string, body member
 	if action != "CreateQueue" {
 		body["QueueUrl"] = at.SQS + "/" + Spool + "/" + sqsName(list[0].Queue)
 	}
-	r.body, _ = json.Marshal(body) // texts and numbers always encode
+	r.body, _ = json.Marshal(body) // Encoding strings and numbers cannot fail.
 	whole := &history.Op{WaitSeconds: list[0].WaitSeconds}
 	c.exchange(ctx, at.SQS+"/", whole, r, readSQSError, func(a answer) error {
 		err := parse(a.body)
@@ -68,14 +68,15 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 	if json.Unmarshal(body, &e) != nil || code == "" {
 		code, e.Message = history.Malformed, fmt.Sprintf("%.200s", body)
 	}
-	ms, _ := integer(h, "X-Amz-Retry-After") // SDKs ignore an invalid one too
+	ms, _ := integer(h, "X-Amz-Retry-After") // Like the SDKs, ignore an invalid value.
 	o.ErrorKind, o.Error, o.RetryAfter = code, e.Message, time.Duration(ms)*time.Millisecond
 }
 
-// sqsName is the name that SQS clients use for a queue. Histories hold the native name.
+// sqsName returns the name that SQS clients use for a queue. Histories hold the native name.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
-// nativeID converts a MessageId, which holds the numbers of the queue and the message.
+// nativeID converts an SQS MessageId, which encodes the queue and message numbers, to a native
+// message id.
 func nativeID(uuid string) (string, error) {
 	digits := strings.ReplaceAll(uuid, "-", "")
 	if len(digits) == 32 && digits[12] == '8' {

@@ -17,136 +17,140 @@ import (
 
 // Cluster is a set of nodes.
 type Cluster interface {
-	// Nodes names every node, also one that is down.
+	// Nodes returns the names of all nodes, including those that are down.
 	Nodes() []string
-	// Target is the node's API as clients reach it.
+	// Target returns the API addresses that clients use for the node.
 	Target(node string) client.Target
-	// Leader names the node that leads, "" where none is known.
+	// Leader returns the name of the leader, or "" if no leader is known.
 	Leader(ctx context.Context) string
-	// Ready is nil where the node is up, knows a leader and votes.
+	// Ready returns nil if the node is running, knows a leader and is a voter.
 	Ready(ctx context.Context, node string) error
-	// Running reports whether the node was started and not ended since.
+	// Running reports whether the node is running or paused.
 	Running(node string) bool
-	// Kill ends the node at once.
+	// Kill terminates the node immediately.
 	Kill(node string) error
-	// Stop ends the node gracefully.
+	// Stop shuts the node down gracefully.
 	Stop(ctx context.Context, node string) error
-	// Pause stops the node's processor time, or gives it back.
+	// Pause suspends or resumes the node.
 	Pause(node string, paused bool) error
-	// Start starts the node where it is down.
+	// Start starts the node if it is down.
 	Start(node string) error
-	// Collect copies the nodes' logs, and data where it is wanted, into the
-	// directory.
+	// Collect copies the nodes' logs into dir. If data is true, it also copies their data
+	// directories.
 	Collect(dir string, data bool) error
-	// Close ends every node and frees everything.
+	// Close terminates all nodes and releases their resources.
 	Close() error
 }
 
-// Isolator can take a node off the others and bring it back.
+// Isolator is a cluster that can disconnect a node from its peers and reconnect it.
 type Isolator interface {
 	Isolate(node string, isolated bool) error
 }
 
-// Networked has a proxy on every link. Clients are the party [Clients].
+// Networked is a cluster with a proxy on every link. In its mesh, all clients share the name
+// [Clients].
 type Networked interface {
 	Mesh() *proxy.Mesh
 }
 
-// Clients is the party that calls the API.
+// Clients is the name that stands for all API clients in a proxy mesh.
 const Clients = "clients"
 
-// Disked has disks that can lose power, fill up and hang.
+// Disked is a cluster whose disks can lose power, fill up and hang.
 type Disked interface {
-	// HasDisks says why not, where it has not.
+	// HasDisks returns an error if the cluster was started without such disks.
 	HasDisks() error
-	// PowerLoss ends the nodes at once and makes their disks forget, all in
-	// the same moment.
+	// PowerLoss kills the nodes simultaneously and discards the writes that they have not
+	// fsynced. Each such write survives with probability keep.
 	PowerLoss(nodes []string, keep float64, d dice.Dice) error
-	// HangSyncs makes flushes wait, or go on.
+	// HangSyncs blocks or unblocks fsync on the node's disk.
 	HangSyncs(node string, hung bool) error
-	// HangAt makes flushes wait from the next one of a file on, and closes the
-	// channel then.
+	// HangAt blocks all fsyncs, starting with the next fsync of the file. The returned channel
+	// is closed when that fsync begins.
 	HangAt(node, file string) (reached <-chan struct{})
-	// BreakSyncs makes flushes fail, or work.
+	// BreakSyncs makes fsync fail on the node's disk, or work again.
 	BreakSyncs(node string, broken bool) error
-	// LeaveFree leaves so many bytes on the disk; -1 undoes it.
+	// LeaveFree sets the free space on the node's disk. A value of -1 restores the real amount.
 	LeaveFree(node string, bytes int64) error
-	// RotPayloads flips the chosen bits in each payload file, without stopping the node, and
-	// returns their number.
+	// RotPayloads flips the chosen bits in each payload file while the node runs, and returns
+	// the number of bits flipped.
 	RotPayloads(node string, choose func(content []byte) []fusefs.Flip) (int, error)
 }
 
-// Clocked has nodes whose clocks can be moved.
+// Clocked is a cluster that can shift the clocks of its nodes.
 type Clocked interface {
 	SetClock(node string, offset time.Duration) error
 }
 
-// Stored gives access to a node's data. The node is ended for it, and stays
-// down.
+// Stored is a cluster that can modify a node's data directory. Each method kills the node and
+// does not restart it.
 type Stored interface {
-	// FlipBit changes one bit of a file whose path matches, and says where.
-	// The path is relative to the data directory.
+	// FlipBit flips one bit in a file whose path matches, and returns a description of the
+	// location. The path is relative to the data directory.
 	FlipBit(node string, path *regexp.Regexp, d dice.Dice) (where string, err error)
 	// Wipe empties the data directory.
 	Wipe(node string) error
-	// Save keeps a copy of the data directory, in place of an older one.
+	// Save makes a copy of the data directory, which replaces any earlier copy.
 	Save(node string) error
-	// PutBack has the copy take the place of the data directory.
+	// PutBack replaces the data directory with the saved copy.
 	PutBack(node string) error
 }
 
-// Clonable has nodes of which a second one can run.
+// Clonable is a cluster that can run a second instance of a node.
 type Clonable interface {
-	// Clone starts another node on the copy that was saved of this one, under its name
-	// and at addresses of its own. ready is nil where it takes part; end ends it for good.
+	// Clone starts a second instance of the node on its saved copy, with the same name but
+	// different addresses. The function ready returns nil if the clone is ready, and end
+	// terminates it permanently.
 	Clone(node string) (ready func(context.Context) error, end func() error, err error)
 }
 
-// Movable can give a node other addresses. The node is ended for it, and stays
-// down.
+// Movable is a cluster that can assign new addresses to a node. Move kills the node and does
+// not restart it.
 type Movable interface {
 	Move(node string) error
 }
 
-// Growable can have more nodes than it was started with, and fewer, and moves its
-// lead, as an operator would have it.
+// Growable is a cluster that can add nodes, remove nodes and transfer leadership, as an
+// operator would.
 type Growable interface {
-	// Add makes a further node with an empty directory. It is not started.
+	// Add creates a new node with an empty data directory, but does not start it.
 	Add() (node string, err error)
-	// Retire has the cluster remove the node, ends it and empties its directory. It
-	// stays down, for good where that is wanted. By itself says that it ended before
-	// it was killed, as a removed node should. Where the cluster refuses, the error is
-	// ErrRefused, and the node goes on.
+	// Retire removes the node from the cluster, terminates it and empties its data directory.
+	// If permanent is true, the node can never be started again. The result byItself reports
+	// whether the node exited without being killed, as a removed node should. If the cluster
+	// refuses the removal, Retire returns ErrRefused and the node keeps running.
 	Retire(ctx context.Context, node string, forGood bool) (byItself bool, err error)
-	// Transfer asks the cluster for the node to lead, and tells the answer.
+	// Transfer asks the cluster to transfer leadership to the node, and returns the response
+	// status.
 	Transfer(ctx context.Context, node string) (answer string, err error)
 }
 
-// Versioned has nodes of two versions.
+// Versioned is a cluster whose nodes can run either of two server versions.
 type Versioned interface {
-	// HasVersions says why not, where it has only one.
+	// HasVersions returns an error if only one version is available.
 	HasVersions() error
-	// SwitchVersion has the node start with the other version from now on, and tells
-	// which that is. Who joins with an empty directory starts with the newer one.
+	// SwitchVersion selects the other version for the node's next start, and returns a
+	// description of the change. A node that joins with an empty directory always starts with
+	// the newer version.
 	SwitchVersion(node string) (which string)
 }
 
-// ErrRefused says that the cluster did not do what an operator asked for.
+// ErrRefused means that the cluster rejected an operator's request.
 var ErrRefused = errors.New("refused")
 
-// Exit is a node's end that nobody asked for.
+// Exit describes an unexpected exit of a node.
 type Exit struct {
 	Node   string
 	At     time.Time
 	Detail string
 }
 
-// Supervised starts nodes again that end by themselves, and tells of it.
+// Supervised is a cluster that restarts nodes that exit unexpectedly, and records these exits.
 type Supervised interface {
 	Exits() []Exit
 }
 
-// ErrNoMatch says that no file of the wanted kind exists (yet).
+// ErrNoMatch means that no file of the requested kind exists yet.
 var ErrNoMatch = errors.New("no such file yet")
 
 // AwaitReady waits until every node is ready.
@@ -167,10 +171,10 @@ func AwaitReady(ctx context.Context, c Cluster) error {
 	return nil
 }
 
-// probe is the client that asks nodes how they are.
+// probe is the HTTP client for health checks and metrics.
 var probe = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// get asks a node without a proxy in between.
+// get sends a GET request with the probe client.
 func get(ctx context.Context, url string) (status int, body string, err error) {
 	return ask(ctx, probe, http.MethodGet, url)
 }
@@ -190,7 +194,7 @@ func ask(ctx context.Context, client *http.Client, method, url string) (status i
 	return resp.StatusCode, string(text), err
 }
 
-// readyAt asks /readyz.
+// readyAt returns nil if the node's /readyz endpoint responds with 200.
 func readyAt(ctx context.Context, url string) error {
 	status, body, err := get(ctx, url+"/readyz")
 	if err != nil {
@@ -202,10 +206,10 @@ func readyAt(ctx context.Context, url string) error {
 	return nil
 }
 
-// leaderLine is the metric by which a node says that it leads.
+// leaderLine matches the metric with which a node reports that it is the leader.
 var leaderLine = regexp.MustCompile(`(?m)^spoolraft_raft_(is_)?leader(\{[^}]*\})? 1$`)
 
-// leadsAt asks /metrics.
+// leadsAt reports whether the node's metrics show that it is the leader.
 func leadsAt(ctx context.Context, url string) bool {
 	status, body, err := get(ctx, url+"/metrics")
 	return err == nil && status == http.StatusOK && leaderLine.MatchString(body)

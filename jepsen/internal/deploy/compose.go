@@ -16,18 +16,18 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 )
 
-// ComposeOptions say how to start a cluster of containers.
+// ComposeOptions configure a cluster of containers.
 type ComposeOptions struct {
 	File    string // the compose file
-	Project string // a name of this run's own
+	Project string // a project name that is unique to this run
 	Image   string
-	Network string // of the compose file, that the nodes share
+	Network string // the network in the compose file that the nodes share
 }
 
-// Compose is the three containers of the compose file.
+// Compose is a cluster that consists of the three containers of the compose file.
 type Compose struct {
 	opts    ComposeOptions
-	compose []string // the command, of either version
+	compose []string // either "docker compose" or "docker-compose"
 	env     []string
 	nodes   []*container
 }
@@ -44,10 +44,10 @@ type container struct {
 // composeNodes are the services of the compose file.
 var composeNodes = []string{"n1", "n2", "n3"}
 
-// dockerTimeout bounds every docker command.
+// dockerTimeout is the timeout of each docker command.
 const dockerTimeout = 90 * time.Second
 
-// NewCompose starts the containers. They are not ready yet.
+// NewCompose starts the containers, but does not wait until they are ready.
 func NewCompose(opts ComposeOptions) (*Compose, error) {
 	c := &Compose{opts: opts}
 	if err := c.findCommand(); err != nil {
@@ -79,7 +79,7 @@ func NewCompose(opts ComposeOptions) (*Compose, error) {
 	return c, nil
 }
 
-// findCommand looks for compose 2, then 1.
+// findCommand selects the Compose plugin if it is installed, and docker-compose otherwise.
 func (c *Compose) findCommand() error {
 	if _, err := exec.LookPath("docker"); err != nil {
 		return errors.New("the compose deployment needs docker, which is not installed")
@@ -153,8 +153,8 @@ func (c *Compose) Running(node string) bool {
 	return n.running
 }
 
-// change runs a docker command on the node's container where the state is
-// another, and notes the new one.
+// change calls run if needed reports that the container's state must change. If run succeeds,
+// it calls record to store the new state.
 func (n *container) change(wanted func() bool, noted func(), run func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -168,7 +168,8 @@ func (n *container) change(wanted func() bool, noted func(), run func() error) e
 	return nil
 }
 
-// end stops or kills the container, which must not be paused for it.
+// end stops or kills the container. It unpauses the container first, because Docker requires
+// that.
 func (c *Compose) end(node string, args ...string) error {
 	if err := c.Pause(node, false); err != nil {
 		return err
@@ -208,8 +209,8 @@ func (c *Compose) Pause(node string, paused bool) error {
 	})
 }
 
-// Isolate implements Isolator. A container without its network is cut off
-// from clients, too.
+// Isolate implements Isolator. It disconnects the container from its network, so clients cannot
+// reach it either.
 func (c *Compose) Isolate(node string, isolated bool) error {
 	n := c.node(node)
 	network := c.opts.Project + "_" + c.opts.Network
@@ -226,8 +227,8 @@ func (c *Compose) Isolate(node string, isolated bool) error {
 	return err
 }
 
-// Collect implements Cluster. Data stay in their volumes, which end with the
-// run.
+// Collect implements Cluster. It copies only the logs. The data stays in the volumes, which
+// Close removes.
 func (c *Compose) Collect(dir string, _ bool) error {
 	var errs []error
 	for _, n := range c.nodes {

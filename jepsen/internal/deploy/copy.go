@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// copyDir is where the copy of a node's data directory is kept.
+// copyDir returns the directory for the saved copy of the node's data.
 func (n *process) copyDir() string { return filepath.Join(filepath.Dir(n.dataDir), "copy") }
 
 // Save implements Stored.
@@ -36,7 +36,7 @@ func (p *Process) PutBack(node string) error {
 	return errors.Join(os.CopyFS(n.dataDir, os.DirFS(n.copyDir())), flushAll(n.dataDir))
 }
 
-// flushAll flushes every file and directory below dir.
+// syncAll fsyncs every file and directory under dir.
 func flushAll(dir string) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
@@ -50,7 +50,8 @@ func flushAll(dir string) error {
 	})
 }
 
-// Clone implements Clonable. Its connections to the others count as the node's.
+// Clone implements Clonable. The proxies attribute the clone's outgoing connections to the
+// original node.
 func (p *Process) Clone(node string) (ready func(context.Context) error, end func() error, err error) {
 	n := p.node(node)
 	dir := filepath.Join(p.opts.Dir, node, "clone")

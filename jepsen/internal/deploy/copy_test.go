@@ -6,13 +6,13 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestOlderCopiesAndClones: a copy forgets what came after it, and a clone runs on it
-// beside its original.
+// Restoring a copy discards later changes, and a clone runs on the copy alongside the original
+// node.
 func TestOlderCopiesAndClones(t *testing.T) {
 	for name, disks := range map[string]bool{"directory": false, "disk": true} {
 		t.Run(name, func(t *testing.T) {
 			p := startStubs(t, disks)
-			must(t, p.Save("n1")) // after the first start
+			must(t, p.Save("n1")) // The copy records one start.
 			for range 2 {
 				must(t, p.Start("n1"))
 				awaitAll(t, p)

@@ -16,9 +16,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 )
 
-// mountDisk makes the disk the node's data directory. To mount opens a file that a
-// command which is started meanwhile would keep open (go-fuse leaves O_CLOEXEC out), and
-// the disk be busy for as long as that runs.
+// mountDisk mounts the disk on the node's data directory. No process may start during the
+// mount: go-fuse opens a file without O_CLOEXEC, so the child would inherit it and keep the
+// disk busy.
 func (n *process) mountDisk() error {
 	return inTurn(func() (err error) {
 		if n.mount, err = n.disk.Mount(n.dataDir); err != nil {
@@ -28,9 +28,8 @@ func (n *process) mountDisk() error {
 	})
 }
 
-// whileDown ends the node and does something to its data. The node stays
-// down, and cannot be started meanwhile. Mounting again empties the kernel's
-// caches.
+// whileDown kills the node and calls f, which may modify its data. The node cannot be started
+// during the call, and stays down afterwards.
 func (n *process) whileDown(f func() error) error {
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
@@ -40,7 +39,8 @@ func (n *process) whileDown(f func() error) error {
 	return n.handle(f)
 }
 
-// handle is the second half of whileDown.
+// whileUnmounted calls f with the node's disk unmounted, and then mounts it again, which clears
+// the kernel's caches. The node must be down.
 func (n *process) handle(f func() error) error {
 	if n.mount == nil {
 		return f()
@@ -60,10 +60,10 @@ func (p *Process) HasDisks() error {
 	return nil
 }
 
-// PowerLoss implements Disked. All processes end before any of the disks
-// forgets, so that no node acts on another's loss.
+// PowerLoss implements Disked. It kills all processes before it discards data on any disk, so
+// that no node can react to another node's loss.
 func (p *Process) PowerLoss(nodes []string, keep float64, d dice.Dice) error {
-	nodes = slices.Sorted(slices.Values(nodes)) // one order for the locks
+	nodes = slices.Sorted(slices.Values(nodes)) // A fixed lock order prevents deadlocks.
 	var errs []error
 	for _, name := range nodes {
 		p.node(name).upkeep.Lock()
@@ -71,7 +71,8 @@ func (p *Process) PowerLoss(nodes []string, keep float64, d dice.Dice) error {
 	}
 	for _, name := range nodes {
 		p.node(name).signalKill()
-		p.node(name).disk.AbandonSyncs() // a slow flush must not finish while another node is awaited
+		// A slow fsync must not complete while the loop below waits for another node to exit.
+		p.node(name).disk.AbandonSyncs()
 	}
 	for _, name := range nodes {
 		errs = append(errs, p.node(name).kill())
@@ -122,14 +123,14 @@ func (p *Process) RotPayloads(node string, choose func(content []byte) []fusefs.
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
 	if n.mount == nil {
-		return 0, nil // it was removed for good
+		return 0, nil // The node was removed permanently.
 	}
 	for _, file := range n.disk.Files() {
 		if !strings.HasPrefix(file, payloadDir) {
 			continue
 		}
 		flips, err := n.mount.Rot(file, choose)
-		if flipped += flips; err != nil && !errors.Is(err, fs.ErrNotExist) { // the node may have deleted it
+		if flipped += flips; err != nil && !errors.Is(err, fs.ErrNotExist) { // The node may have deleted the file.
 			return flipped, err
 		}
 	}
@@ -167,8 +168,8 @@ func (n *process) wipe() error {
 	return os.MkdirAll(n.dataDir, 0o755)
 }
 
-// FlipBit implements Stored. Only bytes up to the last one that is not zero
-// are touched: what a file has reserved and never written holds no data.
+// FlipBit implements Stored. It ignores the trailing zero bytes of a file, because preallocated
+// space holds no data.
 func (p *Process) FlipBit(node string, path *regexp.Regexp, d dice.Dice) (where string, err error) {
 	n := p.node(node)
 	err = n.whileDown(func() error {

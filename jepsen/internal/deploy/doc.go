@@ -1,13 +1,13 @@
-// Package deploy starts clusters and hurts them.
+// Package deploy starts clusters and provides the operations that faults use on them.
 //
-// A [Cluster] can be killed, stopped, paused and started, node by node. What
-// else a deployment can do to its nodes is said by the small interfaces beside
-// it ([Networked], [Disked], ...); a fault asks for the one that it needs.
+// Every [Cluster] can kill, stop, pause and start each of its nodes. Optional interfaces such
+// as [Networked] and [Disked] describe further capabilities, and each fault checks for the one
+// that it needs.
 //
 // Invariants:
 //
-//   - Only processes and containers that this package started are touched.
-//   - Operations on one node follow one another, whoever asks for them.
-//   - A node that ends without having been asked to is reported, and started
-//     again, as an init system would do.
+//   - The package affects only processes and containers that it started.
+//   - Operations on one node are serialized.
+//   - A node that exits unexpectedly is reported and restarted, as it would be by an init
+//     system.
 package deploy

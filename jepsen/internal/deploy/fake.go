@@ -9,10 +9,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/fake"
 )
 
-// Fake is the cluster in memory by which the harness proves itself.
+// Fake is an in-memory cluster for testing the harness itself.
 type Fake struct{ cluster *fake.Cluster }
 
-// NewFake starts one with at most one planted bug.
+// NewFake starts an in-memory cluster with at most one planted bug.
 func NewFake(nodes int, seed uint64, bug fake.Bug) (*Fake, error) {
 	c, err := fake.New(nodes, seed, bug)
 	if err != nil {

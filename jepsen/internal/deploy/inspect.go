@@ -13,27 +13,27 @@ import (
 	"strconv"
 )
 
-// Digested tells digests of its nodes' states.
+// Digested is a cluster that can report digests of its nodes' states.
 type Digested interface {
-	// Digest is the latest digest that the node tells of its state, and the entry
-	// of the log that it belongs to. It is not ok where the node tells none.
+	// Digest returns the node's latest state digest and the log index that it belongs to. It
+	// returns false if the node reports no digest.
 	Digest(ctx context.Context, node string) (index uint64, hash string, ok bool)
 }
 
-// Logged can tell what the replicated logs of its nodes hold.
+// Logged is a cluster that can dump the replicated logs of its nodes.
 type Logged interface {
-	// DumpLogs ends all nodes at once and writes the log of each, replayed, into
-	// the file that is named for it.
+	// DumpLogs kills all nodes simultaneously, replays the log of each, and writes the result
+	// to the path that file returns for that node.
 	DumpLogs(ctx context.Context, file func(node string) string) error
 }
 
-// ErrNoLogs says that the server has no command to print its log.
+// ErrNoLogs means that the server has no command to print its log.
 var ErrNoLogs = errors.New("this server cannot print its log")
 
-// digestLine is a metric that is part of a digest.
+// digestLine matches the metrics that make up a state digest.
 var digestLine = regexp.MustCompile(`(?m)^spoolraft_state_hash_(index|high|low) (\S+)$`)
 
-// digestAt asks /metrics.
+// digestAt reads the state digest from a node's metrics.
 func digestAt(ctx context.Context, url string) (index uint64, hash string, ok bool) {
 	status, body, err := get(ctx, url+"/metrics")
 	if err != nil || status != http.StatusOK {
@@ -41,7 +41,8 @@ func digestAt(ctx context.Context, url string) (index uint64, hash string, ok bo
 	}
 	values := map[string]uint64{}
 	for _, m := range digestLine.FindAllStringSubmatch(body, -1) {
-		v, err := strconv.ParseFloat(m[2], 64) // exact: index and halves fit its mantissa
+		// A float64 holds the index and each 32-bit half of the hash exactly.
+		v, err := strconv.ParseFloat(m[2], 64)
 		if err != nil {
 			return 0, "", false
 		}
@@ -70,8 +71,8 @@ func (c *Compose) Digest(ctx context.Context, node string) (index uint64, hash s
 	return digestAt(ctx, c.node(node).url)
 }
 
-// DumpLogs implements Logged. The nodes are killed, so that a log holds no more
-// than what a node had written before it answered.
+// DumpLogs implements Logged. It kills the nodes instead of stopping them, so that a graceful
+// shutdown cannot write entries that a node had acknowledged too early.
 func (p *Process) DumpLogs(ctx context.Context, file func(node string) string) error {
 	for _, n := range p.present() {
 		n.upkeep.Lock()
@@ -92,11 +93,11 @@ func (p *Process) DumpLogs(ctx context.Context, file func(node string) string) e
 	return errors.Join(errs...)
 }
 
-// dumpLog prints the log with the binary under test. A log that is damaged is
-// printed as well, with an exit code of 1.
+// dumpLog writes the node's log to a file, using the binary under test. The binary also prints
+// a damaged log, and then exits with code 1.
 func (n *process) dumpLog(ctx context.Context, file string) error {
 	dir := n.dataDir
-	if n.disk != nil { // which may still refuse to be read
+	if n.disk != nil { // Use a copy, because the simulated disk may still fail reads.
 		dir = filepath.Join(filepath.Dir(n.dataDir), "copy")
 		defer os.RemoveAll(dir)
 		if err := n.disk.Export(dir); err != nil {

@@ -10,10 +10,9 @@ import (
 	"testing"
 )
 
-// stubLog prints what the harness takes for a log: how often the node of the
-// directory was started. It never returns. A damaged directory ends it with the
-// exit code 1, and one without a file with the 2 of a server that does not know
-// the command.
+// stubLog imitates the debug log command, and then exits. It prints the node's number of starts
+// in the format of a log. The exit code is 1 if the directory is damaged. If the file is
+// missing, the exit code is 2, like that of a server without the command.
 func stubLog(dir string) {
 	text, err := os.ReadFile(filepath.Join(dir, "flushed"))
 	if err != nil {

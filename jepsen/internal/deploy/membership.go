@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// operator is the client that changes the cluster, which can take a change of
-// leader.
+// operator is the HTTP client for membership changes. Its timeout allows for a leader election.
 var operator = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Add implements Growable.
@@ -32,22 +31,22 @@ func (p *Process) Add() (string, error) {
 
 const (
 	removeTimeout = 30 * time.Second
-	// partingTime is how long a removed node has to hear of it and to end.
+	// removedExitTimeout is how long a removed node may take to learn of its removal and exit.
 	partingTime = 10 * time.Second
-	// removedCode is what a node ends with that was removed.
+	// removedCode is the exit code of a node that was removed.
 	removedCode = 6
 	askAgain    = 200 * time.Millisecond
 )
 
-// Retire implements Growable. The node cannot be started meanwhile. Whether it was
-// removed has to be known: a member must not lose its directory, and one that was
-// removed must not be started on it.
+// Retire implements Growable. The node cannot be started during the call. Retire needs a
+// definite outcome of the removal, because a member must keep its data directory and a removed
+// node must not restart on it.
 func (p *Process) Retire(ctx context.Context, node string, forGood bool) (byItself bool, err error) {
 	n := p.node(node)
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
 	n.mu.Lock()
-	n.wanted = false // its end will be its own
+	n.wanted = false // The node is expected to exit by itself, and must not be restarted.
 	cmd, done := n.cmd, n.done
 	n.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
@@ -67,7 +66,7 @@ func (p *Process) Retire(ctx context.Context, node string, forGood bool) (byItse
 	n.mu.Lock()
 	n.older = false
 	n.mu.Unlock()
-	if forGood { // what others still want of it does nothing
+	if forGood { // Later attempts by other faults to start the node have no effect.
 		p.mu.Lock()
 		n.dropped = true
 		p.mu.Unlock()
@@ -96,8 +95,8 @@ func (p *Process) SwitchVersion(node string) (which string) {
 	return "to the newer version"
 }
 
-// ends waits for a removed node to end by itself. It may have been stopped or
-// killed meanwhile, or be cut off or paused.
+// awaitRemovedExit waits for a removed node to exit by itself. It is not an error if the node
+// does not, because another fault may have stopped, killed, isolated or paused it.
 func ends(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err error) {
 	select {
 	case <-done:
@@ -114,8 +113,9 @@ func ends(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err error) {
 	}
 }
 
-// remove asks one node after the other until the node is certainly no member, or
-// certainly one. An attempt whose answer is lost may be carried out later.
+// remove sends the removal request to each node in turn, until the removal has definitely
+// succeeded or been refused. A refusal is not definite after a lost response, because that
+// earlier attempt may still take effect.
 func (p *Process) remove(ctx context.Context, node string) error {
 	instance, said, maybe := "", "no node responds", false
 	for {
@@ -150,9 +150,9 @@ func (p *Process) remove(ctx context.Context, node string) error {
 	}
 }
 
-// instanceOf asks a node which knows that the cluster is well for the instance of
-// another. It is "" while that is no member, as it may become one yet, and while
-// there are two of the name, one of which is about to take the other's place.
+// instanceOf returns the instance id of a member, as reported by the node at api. It returns ""
+// if the cluster is unhealthy or the member is still joining. It also returns "" if two members
+// have the name, because one is then about to replace the other.
 func instanceOf(ctx context.Context, api, node string) string {
 	status, body, err := ask(ctx, operator, http.MethodGet, api+"/v1/cluster")
 	var o struct {

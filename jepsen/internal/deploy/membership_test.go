@@ -42,7 +42,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	if must(t, err); !byItself || !slices.Equal(p.Nodes(), []string{"n1", "n2", "n3"}) {
 		t.Errorf("n4 ended by itself: %v, %v are left", byItself, p.Nodes())
 	}
-	must(t, p.Start("n4")) // somebody who has not heard yet
+	must(t, p.Start("n4")) // Another fault may try to start the removed node.
 	if p.Running("n4") {
 		t.Error("a node that has left for good was started")
 	}
@@ -51,7 +51,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	}
 }
 
-// TestARemovedNodeThatDoesNotHearIsKilled has a node paused while it is removed.
+// The node is paused during its removal, so it cannot exit by itself.
 func TestARemovedNodeThatDoesNotHearIsKilled(t *testing.T) {
 	p := startStubs(t, false)
 	must(t, p.Pause("n2", true))
@@ -63,7 +63,7 @@ func TestARemovedNodeThatDoesNotHearIsKilled(t *testing.T) {
 	awaitAll(t, p)
 }
 
-// TestInstanceOf: the one that is removed must be the one that runs.
+// instanceOf must return the running instance, so that the right one is removed.
 func TestInstanceOf(t *testing.T) {
 	var view string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, view) }))

@@ -16,10 +16,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
 )
 
-// restartDelay is how long a node that ended by itself stays down.
+// restartDelay is how long a node stays down after an unexpected exit.
 const restartDelay = time.Second
 
-// endTimeout is how long a killed process may take to go.
+// exitTimeout is how long a killed process may take to exit.
 const endTimeout = 20 * time.Second
 
 // clockVariable names the file with the offset of a node's clock, in
@@ -32,25 +32,25 @@ type process struct {
 	name             string
 	dataDir, logPath string
 	clockFile        string
-	apiURL, sqsURL   string // the proxies in front of its APIs
-	dropped          bool   // it was, for good; the cluster's lock guards it
+	apiURL, sqsURL   string // the URLs of the proxies in front of the node's APIs
+	dropped          bool   // whether the node was removed permanently; guarded by the cluster's lock
 	disk             *fusefs.Disk
 
-	upkeep sync.Mutex // held while it starts, and while its data is handled
+	upkeep sync.Mutex // held while the node starts and while its data is modified
 	mount  *fusefs.Mount
 
-	mu      sync.Mutex // taken after upkeep
+	mu      sync.Mutex // acquired after upkeep
 	addr    addresses
 	cmd     *exec.Cmd
-	done    chan struct{} // closed when the running process has ended
-	wanted  bool          // it should be up
-	ending  bool          // the running process was told to end
+	done    chan struct{} // closed when the running process exits
+	wanted  bool          // whether the node should be running
+	ending  bool          // whether the harness has signaled the process to exit
 	paused  bool
 	closing bool
-	older   bool // it starts with the older version
+	older   bool // whether the node starts with the older version
 }
 
-// addresses are where a node listens, and the proxy that peers dial.
+// addresses holds a node's listen addresses, and the address of the proxy that its peers dial.
 type addresses struct{ http, sqs, peer, gossip, advertise string }
 
 func (n *process) addresses() addresses {
@@ -59,7 +59,8 @@ func (n *process) addresses() addresses {
 	return n.addr
 }
 
-// newAddresses picks listening addresses, and a new proxy that peers dial.
+// newAddresses assigns new listen addresses to the node, and starts a new proxy for its peers
+// to dial.
 func (n *process) newAddresses() error {
 	var a addresses
 	for _, addr := range []*string{&a.http, &a.sqs, &a.peer, &a.gossip} {
@@ -84,7 +85,7 @@ func (n *process) newAddresses() error {
 
 func (n *process) directURL() string { return "http://" + n.addresses().http }
 
-// arguments are those of the node's process.
+// arguments returns the command-line arguments of the node's process.
 func (n *process) arguments() []string {
 	var join []string
 	for _, other := range n.cluster.present() {
@@ -103,7 +104,7 @@ func (n *process) arguments() []string {
 	return append(args, n.cluster.opts.Args...)
 }
 
-// start starts the process where it is down.
+// start starts the process if it is not running.
 func (n *process) start() error {
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
@@ -113,8 +114,8 @@ func (n *process) start() error {
 	})
 }
 
-// launch starts the process where it is down and still should be up, which
-// the function says with the lock held. Upkeep is held.
+// launch starts the process if it is not running and shouldRun returns true. It calls shouldRun
+// with n.mu held. The caller must hold n.upkeep.
 func (n *process) launch(still func() bool) error {
 	args := n.arguments()
 	n.mu.Lock()
@@ -134,7 +135,7 @@ func (n *process) launch(still func() bool) error {
 	cmd := exec.Command(binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), clockVariable+"="+n.clockFile), n.cluster.opts.Env...)
-	// A harness that dies takes its nodes along.
+	// The kernel kills the node if the harness dies.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := startPinned(cmd); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
@@ -147,10 +148,10 @@ func (n *process) launch(still func() bool) error {
 	return nil
 }
 
-// watch waits for the process and starts it again where it should be up: its end
-// was not asked for, or it was to start again before it had ended.
+// watch waits for the process to exit, and restarts it if it should be running. That is the
+// case if the exit was unexpected, or if start was called while the process was shutting down.
 func (n *process) watch(cmd *exec.Cmd, done chan struct{}) {
-	_ = cmd.Wait() // how it ended is in the process's state
+	_ = cmd.Wait() // cmd.ProcessState has the exit status.
 	n.cluster.mu.Lock()
 	delete(n.cluster.pids, cmd.Process.Pid)
 	n.cluster.mu.Unlock()
@@ -173,7 +174,7 @@ func (n *process) watch(cmd *exec.Cmd, done chan struct{}) {
 	}
 }
 
-// lastLogLine is what the node said last.
+// lastLogLine returns the last line of the node's log.
 func (n *process) lastLogLine() string {
 	text, err := os.ReadFile(n.logPath)
 	if err != nil {
@@ -183,8 +184,8 @@ func (n *process) lastLogLine() string {
 	return string(text[bytes.LastIndexByte(text, '\n')+1:])
 }
 
-// signalKill ends the process without waiting for it. done is closed when it
-// has gone; it is nil where none was running.
+// signalKill kills the process without waiting. It returns a channel that is closed when the
+// process has exited, or nil if no process was running.
 func (n *process) signalKill() (done chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -192,18 +193,18 @@ func (n *process) signalKill() (done chan struct{}) {
 	if n.cmd == nil {
 		return nil
 	}
-	_ = n.cmd.Process.Kill() // fails only where it has gone already
+	_ = n.cmd.Process.Kill() // This fails only if the process has already exited.
 	return n.done
 }
 
-// kill ends the process at once and waits for its end.
+// kill kills the process and waits for it to exit.
 func (n *process) kill() error {
 	done := n.signalKill()
 	if done == nil {
 		return nil
 	}
 	if n.disk != nil {
-		n.disk.AbandonSyncs() // a process that waits for its disk cannot end
+		n.disk.AbandonSyncs() // A process cannot exit while it is blocked in fsync.
 	}
 	select {
 	case <-done:
@@ -213,8 +214,8 @@ func (n *process) kill() error {
 	}
 }
 
-// stop ends the process gracefully. One that does not end in time is killed,
-// which is an error.
+// stop shuts the process down gracefully. If ctx ends first, it kills the process and returns
+// an error.
 func (n *process) stop(ctx context.Context) error {
 	n.mu.Lock()
 	n.wanted, n.ending = false, true
@@ -275,7 +276,7 @@ func (n *process) close() error {
 	return n.end()
 }
 
-// end is close with upkeep held.
+// closeLocked is like close, but the caller must hold n.upkeep.
 func (n *process) end() error {
 	n.mu.Lock()
 	n.closing = true

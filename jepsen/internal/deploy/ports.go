@@ -8,22 +8,23 @@ import (
 	"sync"
 )
 
-// Ports are taken from below those that the kernel gives to outgoing
-// connections, so that none of these sits on the port of a node that is down.
+// These ports lie below the kernel's ephemeral range, so that an outgoing connection cannot
+// occupy the port of a node that is down.
 const (
 	firstPort = 15_000
 	lastPort  = 30_000
 )
 
-// reservations keep the ports that were handed out from being chosen again, by this process or
-// another, while their node is down. Each is an abstract socket, named as in package test/parts.
+// reservations prevent this or another process from choosing the port of a node that is down.
+// Each reservation is an abstract Unix socket, with the same naming scheme as in package
+// test/parts.
 var reservations struct {
 	sync.Mutex
 	held []net.Listener
 }
 
-// freeAddress reserves a loopback port that is free for TCP and UDP. Several harnesses may look
-// at the same time, so the choice does not follow from the seed.
+// freeAddress reserves a loopback port that is free for TCP and UDP. The choice does not depend
+// on the seed, because several harnesses may be searching at the same time.
 func freeAddress() (string, error) {
 	reservations.Lock()
 	defer reservations.Unlock()

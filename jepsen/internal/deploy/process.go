@@ -15,20 +15,20 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
 )
 
-// ProcessOptions say how to start a cluster of processes.
+// ProcessOptions configure a cluster of processes.
 type ProcessOptions struct {
 	Binary   string
-	Older    string // another version of it, which the founders start with; empty: there is none
-	Dir      string // for data, logs and mount points
+	Older    string // an optional older binary, which the initial members start with
+	Dir      string // the directory for data, logs and mount points
 	Nodes    int
 	Seed     uint64
 	LogStore string
-	Disks    bool // put a disk that can lose its power under each node
+	Disks    bool // whether each node gets a simulated disk that can lose power
 	Disk     fusefs.Options
-	Args     []string // more flags for serve
+	Args     []string // additional flags for the serve command
 	Env      []string
 
-	SQS       bool          // open the SQS listener
+	SQS       bool          // whether to open the SQS listener
 	LinkDelay time.Duration // one-way latency between nodes
 }
 
@@ -39,12 +39,12 @@ type Process struct {
 	mesh *proxy.Mesh
 
 	mu    sync.Mutex
-	nodes []*process // also those that were dropped
+	nodes []*process // includes nodes that were removed permanently
 	pids  map[int]string
 	exits []Exit
 }
 
-// NewProcess starts the nodes. They are not ready yet.
+// NewProcess starts the nodes, but does not wait until they are ready.
 func NewProcess(opts ProcessOptions) (*Process, error) {
 	p := &Process{opts: opts, mesh: proxy.New(opts.Seed), pids: map[int]string{}}
 	p.mesh.SetDelay(opts.LinkDelay, Clients)
@@ -62,7 +62,7 @@ func NewProcess(opts ProcessOptions) (*Process, error) {
 	return p, nil
 }
 
-// newNode prepares directory, disk, addresses and proxies.
+// newNode prepares the directory, disk, addresses and proxies of a new node.
 func (p *Process) newNode(name string) (*process, error) {
 	n := &process{
 		cluster: p, name: name,
@@ -107,14 +107,15 @@ func (p *Process) node(name string) *process {
 	return p.nodes[i]
 }
 
-// present are the nodes that were not dropped.
+// present returns the nodes that have not been removed permanently.
 func (p *Process) present() []*process {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(p.nodes), func(n *process) bool { return n.dropped })
 }
 
-// processes returns who is who, for the proxies.
+// processes maps process ids to node names, so that the proxies can identify a connection's
+// source.
 func (p *Process) processes() map[int]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

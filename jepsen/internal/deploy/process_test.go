@@ -43,7 +43,7 @@ func startStubs(t *testing.T, disks bool) *Process {
 	return p
 }
 
-// patience is how long anything that is bound to happen may take.
+// waitTimeout limits each wait for an expected event.
 const patience = time.Minute
 
 func awaitAll(t *testing.T, p *Process) {
@@ -62,7 +62,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// starts reads how often a node counted its start in a file.
+// starts returns the number of starts that a node has recorded in a file.
 func starts(p *Process, node, file string) int {
 	text, err := p.node(node).readFile(file)
 	if err != nil {
@@ -81,9 +81,9 @@ func TestNodesAreStartedAndHurt(t *testing.T) {
 	if p.Running("n2") || p.Leader(ctx) != "" || p.Ready(ctx, "n2") == nil {
 		t.Error("a killed node seems to be up")
 	}
-	must(t, p.Kill("n2")) // down already
+	must(t, p.Kill("n2")) // The node is already down.
 	must(t, p.Start("n2"))
-	must(t, p.Start("n2")) // up already
+	must(t, p.Start("n2")) // The node is already running.
 	must(t, p.Stop(ctx, "n1"))
 	if p.Running("n1") {
 		t.Error("a stopped node seems to be up")
@@ -93,7 +93,7 @@ func TestNodesAreStartedAndHurt(t *testing.T) {
 	if p.Ready(ctx, "n3") == nil {
 		t.Error("a paused node seems to be ready")
 	}
-	must(t, p.Stop(ctx, "n3")) // wakes it first
+	must(t, p.Stop(ctx, "n3")) // Stop resumes the paused node first.
 	must(t, p.Start("n3"))
 	awaitAll(t, p)
 	if exits := p.Exits(); len(exits) > 0 {
@@ -104,7 +104,7 @@ func TestNodesAreStartedAndHurt(t *testing.T) {
 	}
 }
 
-// TestStartedWhileItStops: two faults can want different things of a node.
+// One fault can start a node while another fault is stopping it.
 func TestStartedWhileItStops(t *testing.T) {
 	p := startStubs(t, false)
 	n := p.node("n1")
@@ -139,8 +139,8 @@ func TestClientsReachNodesThroughTheProxy(t *testing.T) {
 	}
 }
 
-// reaches lets one node dial another's advertised address, and reports whether
-// an answer came. On a busy machine it may take a few attempts.
+// reaches makes one node dial another's advertised address, and reports whether it got a
+// response. On a busy machine, this may take a few attempts.
 func reaches(t *testing.T, p *Process, from, to string) bool {
 	t.Helper()
 	for range 5 {
@@ -210,8 +210,8 @@ func TestNodeThatEndsByItselfIsReportedAndStartedAgain(t *testing.T) {
 func TestDamagedAndWipedData(t *testing.T) {
 	for _, disks := range []bool{false, true} {
 		p := startStubs(t, disks)
-		// "x" with its lowest bits changed can become "!" only by chance, so
-		// the file is written whole.
+		// A random bit flip is unlikely to turn "x" into the damage marker "!", so write the
+		// marker directly.
 		must(t, p.node("n1").whileDown(func() error { return p.node("n1").writeFile("flushed", []byte("!"), 0) }))
 		must(t, p.Start("n1"))
 		await.Until(t, "an exit is reported", func() bool { return len(p.Exits()) > 0 })
@@ -271,7 +271,7 @@ func TestKilledWhileItsDiskHangs(t *testing.T) {
 	p := startStubs(t, true)
 	must(t, p.Kill("n1"))
 	must(t, p.HangSyncs("n1", true))
-	must(t, p.Start("n1")) // hangs in its first flush
+	must(t, p.Start("n1")) // The node hangs in its first fsync.
 	must(t, p.Kill("n1"))
 	must(t, p.HangSyncs("n1", false))
 	must(t, p.Start("n1"))

@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// starter runs on one thread that lives as long as this process: the kernel
-// ends a child with the thread that started it, not with its process.
+// starter returns a channel of functions to run on a thread that never exits. Children must be
+// started from that thread, because the kernel sends Pdeathsig when the parent thread exits,
+// even if its process is still running.
 var starter = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -19,12 +20,12 @@ var starter = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// inTurn runs f on that thread, while no command is started.
+// onStarterThread runs f on the starter thread, so no command can start while f runs.
 func inTurn(f func() error) error {
 	result := make(chan error)
 	starter() <- func() { result <- f() }
 	return <-result
 }
 
-// startPinned starts the command from that thread.
+// startPinned starts the command from the starter thread.
 func startPinned(cmd *exec.Cmd) error { return inTurn(cmd.Start) }

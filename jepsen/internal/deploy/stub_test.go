@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// TestMain makes the test binary a server when it is started as one.
+// TestMain runs the stub server instead of the tests if the binary is started with the serve
+// command.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		stub(os.Args[2:])
@@ -25,9 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// stub is a server that does the least: it answers what the harness asks,
-// counts its starts in a flushed file and in one that is not, and dials peers
-// on request. It never returns.
+// stub is a minimal server that never returns. It responds to the harness's requests, and dials
+// peers on request. It counts its starts in two files, of which it fsyncs only one.
 func stub(args []string) {
 	flags := map[string]string{}
 	for i := 0; i+1 < len(args); i++ {
@@ -104,7 +104,8 @@ func stub(args []string) {
 	os.Exit(1)
 }
 
-// exitOnceRemoved ends the stub as a removed node ends.
+// exitOnceRemoved waits until the stub is marked as removed, and then exits like a removed
+// node.
 func exitOnceRemoved(mark string) {
 	for {
 		if _, err := os.Stat(mark); err == nil {

@@ -1,9 +1,8 @@
-// Package dice turns the seed of a run into choices.
+// Package dice derives random choices from the seed of a run.
 //
-// Each maker of choices has a stream of its own, named by a path such as
-// ("client", 3, "unit", 17). What one of them draws never shifts what another
-// draws, so that a run with the same seed chooses the same, however the
-// machine interleaves it.
+// Each user of randomness has its own stream, which is named by a path such as ("client", 3,
+// "unit", 17). The streams are independent, so the same seed produces the same choices
+// regardless of how goroutines are scheduled.
 package dice
 
 import (
@@ -17,10 +16,10 @@ import (
 // Dice is one stream of choices. It is not safe for concurrent use.
 type Dice struct{ *rand.Rand }
 
-// New returns the stream of the seed that the path names.
+// New returns the stream for the given seed and path.
 func New(seed uint64, path ...any) Dice {
 	h := sha256.New()
-	_ = binary.Write(h, binary.BigEndian, seed) // a hash takes every write
+	_ = binary.Write(h, binary.BigEndian, seed) // Writing to a hash cannot fail.
 	for _, p := range path {
 		fmt.Fprintf(h, "%T:%v/", p, p)
 	}
@@ -28,18 +27,18 @@ func New(seed uint64, path ...any) Dice {
 	return Dice{rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum), binary.BigEndian.Uint64(sum[8:])))}
 }
 
-// Chance is true with the probability p.
+// Chance returns true with probability p.
 func (d Dice) Chance(p float64) bool { return d.Float64() < p }
 
-// Between draws a duration from low to high, both included.
+// Between returns a random duration from low to high, inclusive.
 func (d Dice) Between(low, high time.Duration) time.Duration {
 	return low + time.Duration(d.Int64N(int64(high-low)+1))
 }
 
-// Pick draws one of the items, which must not be empty.
+// Pick returns a random element of items, which must not be empty.
 func Pick[T any](d Dice, items []T) T { return items[d.IntN(len(items))] }
 
-// Weighted draws an index with a probability in proportion to its weight.
+// Weighted returns a random index into weights, with a probability proportional to its weight.
 func (d Dice) Weighted(weights ...int) int {
 	sum := 0
 	for _, w := range weights {

@@ -2,34 +2,34 @@ package fake
 
 import "slices"
 
-// Bug is a mistake that is made on purpose.
+// Bug is the name of a deliberate defect.
 type Bug string
 
-// The bugs that can be planted.
+// These are the bugs that can be planted.
 const (
-	ForgetKeys       Bug = "forget-keys"         // a failover forgets every remembered key
-	StuckClaim       Bug = "stuck-claim"         // a proposal that failed leaves its key in flight
-	DoubleLease      Bug = "double-lease"        // a leased message is granted again
-	AckWithoutAppend Bug = "ack-without-append"  // ack-and-send acks, and appends nothing
-	AppendWithoutAck Bug = "append-without-ack"  // ack-and-send appends, and acks nothing
-	EarlyAnswer      Bug = "early-answer"        // answered before the flush: a failover loses the newest sends
-	RefuseCommitted  Bug = "refuse-committed"    // 503 after the commit
-	SkewedExpiry     Bug = "skewed-expiry"       // one node expires leases that the others hold
-	HalfWindow       Bug = "half-window"         // a changed window keeps half of the keys
-	DoubleAppend     Bug = "double-append"       // a forwarded send is sent on twice
-	AckedReturns     Bug = "acked-returns"       // a failover brings acked messages back
-	StaleReads       Bug = "stale-reads"         // a follower answers default reads from old state
-	WrongOriginal    Bug = "wrong-original"      // a duplicate is answered with another message's id
-	CountedTwice     Bug = "counted-twice"       // an expired lease counts two retries
-	EarlyWindow      Bug = "early-window"        // keys are freed at half of their window
-	KeyDiesWithAck   Bug = "key-dies-with-ack"   // an acked message takes its key along
-	ExpiredAck       Bug = "expired-ack"         // an expired lease still acks
-	DelayLost        Bug = "delay-lost"          // a delayed send is visible at once
-	GhostOfOldQueue  Bug = "ghost-of-old-queue"  // a queue made again gets messages of the old one
-	StatsDrift       Bug = "stats-drift"         // a release is counted as an added message
-	FailedDelivered  Bug = "failed-delivered"    // a failed message is delivered as if it were visible
-	EarlyExpiry      Bug = "early-expiry"        // leases end at half of their timeout
-	DuplicateWord    Bug = "duplicate-word-only" // a keyed send that never landed is called a duplicate
+	ForgetKeys       Bug = "forget-keys"         // A failover forgets all deduplication keys.
+	StuckClaim       Bug = "stuck-claim"         // A failed proposal leaves its key in flight.
+	DoubleLease      Bug = "double-lease"        // A leased message is granted again.
+	AckWithoutAppend Bug = "ack-without-append"  // An ack-and-send acks but does not append.
+	AppendWithoutAck Bug = "append-without-ack"  // An ack-and-send appends but does not ack.
+	EarlyAnswer      Bug = "early-answer"        // A failover loses the newest acknowledged sends.
+	RefuseCommitted  Bug = "refuse-committed"    // A committed send gets a 503 response.
+	SkewedExpiry     Bug = "skewed-expiry"       // One node expires leases before the others do.
+	HalfWindow       Bug = "half-window"         // A window change keeps half of the keys.
+	DoubleAppend     Bug = "double-append"       // A forwarded send is appended twice.
+	AckedReturns     Bug = "acked-returns"       // A failover brings acked messages back.
+	StaleReads       Bug = "stale-reads"         // A follower serves default reads from old state.
+	WrongOriginal    Bug = "wrong-original"      // A duplicate response has the wrong message id.
+	CountedTwice     Bug = "counted-twice"       // An expired lease counts as two retries.
+	EarlyWindow      Bug = "early-window"        // Keys expire halfway through their window.
+	KeyDiesWithAck   Bug = "key-dies-with-ack"   // Acking a message frees its key.
+	ExpiredAck       Bug = "expired-ack"         // An ack with an expired lease succeeds.
+	DelayLost        Bug = "delay-lost"          // A delayed send is visible immediately.
+	GhostOfOldQueue  Bug = "ghost-of-old-queue"  // A recreated queue inherits the old messages.
+	StatsDrift       Bug = "stats-drift"         // A release is counted as an added message.
+	FailedDelivered  Bug = "failed-delivered"    // A failed message is delivered.
+	EarlyExpiry      Bug = "early-expiry"        // Leases expire halfway through their timeout.
+	DuplicateWord    Bug = "duplicate-word-only" // A send claims its key but stores no message.
 )
 
 // Bugs lists every bug, sorted by name.

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// Cluster is a state with several front ends.
+// Cluster is one in-memory state that several HTTP front ends share.
 type Cluster struct {
 	mu     sync.Mutex
-	wake   *sync.Cond // something may have become visible, or a node changed
+	wake   *sync.Cond // signaled when a message may have become visible or a node has changed
 	state  *state
 	nodes  []*node
 	leader int
@@ -23,9 +23,9 @@ type Cluster struct {
 type node struct {
 	name   string
 	addr   string
-	server *http.Server // nil: not running
+	server *http.Server // nil if the node is not running
 	paused bool
-	cut    bool // off from the others
+	cut    bool // whether the node is isolated from the others
 }
 
 // New starts n front ends on loopback, with at most one planted bug.
@@ -45,7 +45,7 @@ func New(n int, seed uint64, bug Bug) (*Cluster, error) {
 	return c, nil
 }
 
-// Start brings a front end up, on its old address where it had one.
+// Start starts a front end. A restarted front end reuses its previous address.
 func (c *Cluster) Start(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,12 +64,12 @@ func (c *Cluster) Start(i int) error {
 	n.addr = l.Addr().String()
 	server := &http.Server{Handler: c.handler(n), ReadHeaderTimeout: 10 * time.Second}
 	n.server = server
-	go func() { _ = server.Serve(l) }() // ends with Close
+	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed.
 	return nil
 }
 
-// Kill takes a front end down with every connection that it has. Requests
-// that it was working on may have happened.
+// Kill stops a front end and closes all of its connections. Requests in progress may or may not
+// have taken effect.
 func (c *Cluster) Kill(i int) error {
 	c.mu.Lock()
 	n := c.nodes[i]
@@ -86,7 +86,7 @@ func (c *Cluster) Kill(i int) error {
 	return server.Close()
 }
 
-// elect moves the leadership to the next running node. The lock is held.
+// elect transfers leadership to the next running node. The caller must hold c.mu.
 func (c *Cluster) elect() {
 	for step := 1; step <= len(c.nodes); step++ {
 		next := (c.leader + step) % len(c.nodes)
@@ -98,7 +98,7 @@ func (c *Cluster) elect() {
 	c.state.failover()
 }
 
-// Pause stops or resumes a front end's answers.
+// Pause suspends or resumes a front end. A suspended front end does not respond.
 func (c *Cluster) Pause(i int, paused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +109,7 @@ func (c *Cluster) Pause(i int, paused bool) {
 	c.wake.Broadcast()
 }
 
-// Cut takes a front end off the others, or brings it back.
+// Cut isolates a front end from the others, or reconnects it.
 func (c *Cluster) Cut(i int, cut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,7 +120,7 @@ func (c *Cluster) Cut(i int, cut bool) {
 	c.wake.Broadcast()
 }
 
-// Node returns name and URL of a front end.
+// Node returns the name and URL of a front end.
 func (c *Cluster) Node(i int) (name, url string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,28 +134,29 @@ func (c *Cluster) Running(i int) bool {
 	return c.nodes[i].server != nil
 }
 
-// Leader is the front end that leads.
+// Leader returns the index of the leader.
 func (c *Cluster) Leader() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leader
 }
 
-// Len is the number of front ends.
+// Len returns the number of front ends.
 func (c *Cluster) Len() int { return len(c.nodes) }
 
-// Close takes every front end down.
+// Close stops all front ends.
 func (c *Cluster) Close() {
 	for i := range c.nodes {
 		c.Pause(i, false)
-		_ = c.Kill(i) // its listener is gone either way
+		_ = c.Kill(i) // The listener is closed even if Kill fails.
 	}
 }
 
-// errStopped says that the front end went away while a request waited.
+// errStopped means that the front end was stopped while a request was waiting.
 var errStopped = errors.New("stopped")
 
-// ready waits while the node is paused. The lock is held.
+// ready blocks while the node is paused, and returns errStopped if the node is down. The caller
+// must hold c.mu.
 func (c *Cluster) ready(n *node) error {
 	for n.paused {
 		c.wake.Wait()

@@ -1,10 +1,9 @@
-// Package fake is a queue cluster in memory that speaks enough of the HTTP
-// contract for the harness to be tested against: one state, several front
-// ends that can be killed, paused and cut off.
+// Package fake is an in-memory queue cluster that implements enough of the HTTP API to test the
+// harness. Several front ends share one state, and each can be killed, paused or isolated.
 //
-// It exists to prove that the harness can fail. Bugs are planted by name
-// ([Bugs]); without one, no checker may complain.
+// Its purpose is to show that the harness detects bugs. Tests plant a bug by name (see [Bugs]).
+// Without a planted bug, no checker may report a violation.
 //
-// Invariant: the state changes under one lock only, so that without a planted
-// bug every history of it is linearizable.
+// Invariant: a single lock guards the state, so every history is linearizable unless a bug is
+// planted.
 package fake

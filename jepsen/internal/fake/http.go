@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// refusal is an answer that is not a success.
+// refusal is an error response.
 type refusal struct {
 	status  int
 	kind    string
@@ -32,7 +32,7 @@ var (
 	errUnavailable   = refuse(http.StatusServiceUnavailable, "")
 )
 
-// call is one request at one front end, with the lock held.
+// call is one request to one front end. The cluster's lock is held while it is processed.
 type call struct {
 	c     *Cluster
 	n     *node
@@ -42,12 +42,12 @@ type call struct {
 	nowMs int64
 }
 
-// handlerFunc answers with a status, or an error that is a refusal.
+// handlerFunc returns the status and body of a response, or a refusal as the error.
 type handlerFunc func(k *call, h http.Header) (status int, body any, err error)
 
 const base = "/v1/spools/default"
 
-// handler routes the part of the contract that the harness uses.
+// handler returns a handler for the routes that the harness uses.
 func (c *Cluster) handler(n *node) http.Handler {
 	mux := http.NewServeMux()
 	route := func(pattern string, change bool, f handlerFunc) {
@@ -78,7 +78,7 @@ func (c *Cluster) handler(n *node) http.Handler {
 	return mux
 }
 
-// serve runs one handler under the lock and writes its answer.
+// serve runs one handler under the lock and writes its response.
 func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, n *node, change bool, f handlerFunc) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, n *node, change 
 	var no refusal
 	switch {
 	case errors.Is(err, errStopped):
-		panic(http.ErrAbortHandler) // the connection is gone, like the node
+		panic(http.ErrAbortHandler) // A stopped node drops the connection.
 	case errors.As(err, &no):
 		status, answer = no.status, map[string]any{"kind": no.kind, "message": "Refused by the test server.", "details": no.details}
 	case err != nil:
@@ -105,7 +105,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, n *node, change 
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(answer) // the client may be gone
+	_ = json.NewEncoder(w).Encode(answer) // The client may have disconnected.
 }
 
 func (c *Cluster) decide(h http.Header, k *call, change bool, f handlerFunc) (int, any, error) {
@@ -129,8 +129,8 @@ func (c *Cluster) decide(h http.Header, k *call, change bool, f handlerFunc) (in
 	return status, body, err
 }
 
-// decideCutOff is what a node without a leader answers: it refuses, or it
-// does not know, whether or not the change had got through before.
+// decideCutOff responds as a node without a leader does. It either rejects the request or
+// reports an unknown outcome, in which case the change may or may not have been applied.
 func (k *call) decideCutOff(h http.Header, change bool, f handlerFunc) (int, any, error) {
 	if !change || k.s.dice.IntN(2) == 0 {
 		return 0, nil, errUnavailable
@@ -141,7 +141,7 @@ func (k *call) decideCutOff(h http.Header, change bool, f handlerFunc) (int, any
 		}
 	}
 	if k.r.Header.Get("Spooler-Lease") == "" && k.s.dice.IntN(2) == 0 && !strings.HasSuffix(k.r.URL.Path, "/recv") {
-		_, _, _ = f(k, h) // the outcome is what the client does not learn
+		_, _, _ = f(k, h) // The change is applied, but the client does not learn the result.
 	}
 	return 0, nil, errUnconfirmed
 }
@@ -217,7 +217,7 @@ func getQueue(k *call, _ http.Header) (int, any, error) {
 	return http.StatusOK, q.view(), nil
 }
 
-// old reports whether this read is answered from old state.
+// old reports whether the StaleReads bug should serve this read from old state.
 func (k *call) old() bool {
 	return k.s.has(StaleReads) && k.n != k.c.nodes[k.c.leader] && k.s.dice.IntN(2) == 0
 }
@@ -261,5 +261,5 @@ func listMessages(k *call, h http.Header) (int, any, error) {
 	return http.StatusOK, map[string]any{"items": items}, nil
 }
 
-// expiry is a lease's end as the contract writes it.
+// expiry formats the expiry time of a lease as the API does.
 func expiry(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) }

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// token names a message as it is now.
+// token returns a lease or handle that is valid until the message's state changes.
 func token(sort string, q *queue, m *message) string {
 	return fmt.Sprintf("%s.%d.%d.%d", sort, q.number, m.number, m.moves)
 }
 
-// open finds what a token names. The queue of a stale token may be nil.
+// open returns the queue and message that a token refers to, or an error if the token is
+// invalid or stale.
 func (k *call) open(sort, text string) (*queue, *message, error) {
 	var number, message, moves int
 	if n, err := fmt.Sscanf(text, sort+".%d.%d.%d", &number, &message, &moves); n != 3 || err != nil {
@@ -33,7 +34,7 @@ func (k *call) open(sort, text string) (*queue, *message, error) {
 }
 
 func (k *call) delaySeconds() int {
-	n, _ := strconv.Atoi(k.r.Header.Get("Spooler-Delay-Seconds")) // absent is none
+	n, _ := strconv.Atoi(k.r.Header.Get("Spooler-Delay-Seconds")) // A missing header means no delay.
 	return n
 }
 
@@ -104,8 +105,8 @@ func recv(k *call, h http.Header) (int, any, error) {
 	}
 }
 
-// tick wakes waiting receives now and then, so that passing time is noticed,
-// until the returned function is called.
+// tick periodically wakes waiting receives so that they notice expired delays and leases. It
+// runs until stop is called.
 func (c *Cluster) tick() (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -123,7 +124,7 @@ func (c *Cluster) tick() (stop func()) {
 	return func() { close(done) }
 }
 
-// settle answers every verb that takes a lease or a handle.
+// settle returns the handler for an action that takes a lease or a handle.
 func settle(verb string) handlerFunc {
 	return func(k *call, h http.Header) (int, any, error) {
 		lease, handle := k.r.Header.Get("Spooler-Lease"), k.r.Header.Get("Spooler-Handle")

@@ -12,10 +12,10 @@ import (
 type message struct {
 	number, moves        int
 	payload, key         string
-	state                string // visible, pending, failed; a delay is a visible message's time to come
+	state                string // visible, pending or failed; a delayed message is "visible" with a future visibleMs
 	retries              int
 	createdMs, visibleMs int64
-	expiresMs            int64 // of the lease
+	expiresMs            int64 // when the lease expires
 }
 
 // claim is a remembered key.
@@ -34,23 +34,23 @@ type queue struct {
 	keys                              map[string]claim
 	inFlight                          map[string]bool
 	stats                             history.Stats
-	fresh                             []*message // not yet flushed, for EarlyAnswer
-	acked                             []*message // newest acked, for AckedReturns
+	fresh                             []*message // the messages that EarlyAnswer treats as not yet fsynced
+	acked                             []*message // the most recently acked messages, for AckedReturns
 }
 
-// state is the whole cluster's.
+// state is the state that all front ends share.
 type state struct {
 	bug       Bug
 	dice      *rand.Rand
 	queues    map[string]*queue
 	lastQueue int
 	index     uint64
-	ghosts    map[string][]*message // of removed queues, for GhostOfOldQueue
+	ghosts    map[string][]*message // the messages of deleted queues, for GhostOfOldQueue
 }
 
 func (s *state) has(b Bug) bool { return s.bug == b }
 
-// luck makes a planted bug strike one time in n.
+// triggers reports whether bug b takes effect now. If b is planted, the probability is 1/n.
 func (s *state) luck(b Bug, n int) bool { return s.bug == b && s.dice.IntN(n) == 0 }
 
 func (s *state) createQueue(name string, st history.Settings) *queue {
@@ -134,7 +134,7 @@ func (s *state) append(q *queue, key, payload string, delaySeconds int, nowMs in
 	return m
 }
 
-// sweep ends the leases that are over.
+// sweep ends expired leases.
 func (s *state) sweep(q *queue, nowMs int64) {
 	for _, m := range q.messages {
 		early := int64(0)
@@ -142,7 +142,7 @@ func (s *state) sweep(q *queue, nowMs int64) {
 			early = int64(q.leaseSeconds) * 500
 		}
 		if s.has(ExpiredAck) {
-			early = -500 // the sweep alone ends leases, and it is late
+			early = -500 // Only the sweep ends leases, so a late sweep lets expired leases be acked.
 		}
 		if m.state == "pending" && m.expiresMs-early <= nowMs {
 			s.giveBack(q, m, nowMs)
@@ -153,7 +153,8 @@ func (s *state) sweep(q *queue, nowMs int64) {
 	}
 }
 
-// giveBack counts a retry and returns the message, or fails it.
+// giveBack counts a retry and makes the message visible, or fails the message if it has no
+// retries left.
 func (s *state) giveBack(q *queue, m *message, nowMs int64) {
 	m.moves++
 	m.visibleMs = nowMs
@@ -200,7 +201,7 @@ func (s *state) ack(q *queue, m *message) {
 	}
 }
 
-// failover is what a new leader does to the state where a bug is planted.
+// failover applies the planted bugs that take effect when the leader changes.
 func (s *state) failover() {
 	for _, q := range s.queues {
 		if s.has(ForgetKeys) {
@@ -226,7 +227,7 @@ func (s *state) failover() {
 	}
 }
 
-// counts fills in what a listing would show at the moment.
+// counts returns the queue's statistics at the given time.
 func (s *state) counts(q *queue, nowMs int64) history.Stats {
 	st := q.stats
 	for _, m := range q.messages {
@@ -246,7 +247,7 @@ func (s *state) counts(q *queue, nowMs int64) history.Stats {
 	return st
 }
 
-// shown is the state that a reader sees.
+// shown returns the message's state as the API reports it.
 func (m *message) shown(nowMs int64) string {
 	if m.state == "visible" && m.visibleMs > nowMs {
 		return "delayed"

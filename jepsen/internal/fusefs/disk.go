@@ -21,13 +21,13 @@ type page [pageBytes]byte
 // zeroPage is shared by every page that was allocated and never written.
 var zeroPage = &page{}
 
-// Options say how a disk behaves.
+// Options configure a disk.
 type Options struct {
-	Journal       bool  // any fsync makes all names safe
-	CapacityBytes int64 // 0: one tebibyte
-	Lying         bool  // flushes are acknowledged and nothing is made safe
+	Journal       bool  // If set, any fsync makes all directory changes durable.
+	CapacityBytes int64 // 0 means 1 TiB
+	Lying         bool  // If set, fsync succeeds but makes nothing durable.
 
-	SyncDelay time.Duration // each flush takes a random time of up to this before it has any effect
+	SyncDelay time.Duration // the maximum random delay before each fsync takes effect
 }
 
 // Disk is a file system with a volatile and a durable state.
@@ -40,32 +40,34 @@ type Disk struct {
 	used    int64 // bytes of live pages
 	free    int64 // bytes that may still be allocated
 	pending []rename
-	losses  int           // power losses so far
-	hung    chan struct{} // closed when flushes go on again; nil while none hangs
+	losses  int           // the number of power losses so far
+	hung    chan struct{} // closed when fsyncs resume; nil unless fsyncs hang
 	trap    *trap
-	broken  bool // flushes fail
+	broken  bool // whether fsync fails
 	syncs   int64
-	scratch []byte // reused by rot
+	scratch []byte // a buffer that rot reuses
 }
 
-// inode is a file or a directory. What has the prefix saved is durable.
+// inode is a file or a directory. The fields whose names start with "saved" hold its durable
+// state.
 type inode struct {
 	ino      uint64
 	dir      bool
 	mode     uint32
 	modified time.Time
 
-	names, savedNames map[string]*inode // of a directory
+	names, savedNames map[string]*inode // the entries of a directory
 
-	pages, savedPages map[int64]*page // of a file
-	dirty             map[int64]bool  // pages that differ, or may
+	pages, savedPages map[int64]*page // the content of a file
+	dirty             map[int64]bool  // the pages that may differ from the saved ones
 	size, savedSize   int64
 }
 
-// rename is a change of names that is not yet durable. It survives whole.
+// rename is a directory change that is not yet durable. A power loss keeps or discards it
+// atomically.
 type rename []edit
 
-// edit sets one name of one directory; no inode removes it.
+// edit sets one entry of a directory. A nil inode removes the entry.
 type edit struct {
 	in   *inode
 	name string
@@ -120,8 +122,8 @@ func (r rename) save() {
 	}
 }
 
-// saveNames makes the directory's changes durable, or all of them where no
-// directory is given.
+// saveNames makes the pending changes of a directory durable. If dir is nil, it does so for all
+// directories.
 func (d *Disk) saveNames(dir *inode) {
 	d.pending = slices.DeleteFunc(d.pending, func(r rename) bool {
 		if dir != nil && !r.touches(dir) {
@@ -132,7 +134,7 @@ func (d *Disk) saveNames(dir *inode) {
 	})
 }
 
-// write puts data into the file. It stops where the disk is full.
+// write writes data to the file, and stops early if the disk fills up.
 func (d *Disk) write(n *inode, data []byte, off int64) (int, syscall.Errno) {
 	done := 0
 	for done < len(data) {
@@ -152,7 +154,8 @@ func (d *Disk) write(n *inode, data []byte, off int64) (int, syscall.Errno) {
 	return done, 0
 }
 
-// writable returns a page that is the live state's own.
+// writable returns a page that can be modified in place. It first copies a page that is shared
+// with the durable state.
 func (d *Disk) writable(n *inode, index int64) (*page, syscall.Errno) {
 	p := n.pages[index]
 	if p == nil {
@@ -195,7 +198,7 @@ func (d *Disk) allocate(n *inode, off, length int64, keepSize bool) syscall.Errn
 	return 0
 }
 
-// truncate sets the size and drops what lies beyond.
+// truncate sets the file's size and discards any data beyond it.
 func (d *Disk) truncate(n *inode, size int64) syscall.Errno {
 	if size < n.size {
 		for index := range n.pages {
@@ -218,7 +221,7 @@ func (d *Disk) truncate(n *inode, size int64) syscall.Errno {
 	return 0
 }
 
-// read copies what the file holds; holes read as zeros.
+// read copies the file's content into dest. Holes read as zeros.
 func (n *inode) read(dest []byte, off int64) int {
 	if off >= n.size {
 		return 0
@@ -248,7 +251,7 @@ func (n *inode) save() {
 	n.savedSize = n.size
 }
 
-// sync is fsync of a file or a directory.
+// sync performs an fsync of a file or a directory.
 func (d *Disk) sync(n *inode) syscall.Errno {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -287,9 +290,9 @@ func (d *Disk) sync(n *inode) syscall.Errno {
 	return 0
 }
 
-// PowerLoss forgets what is not durable. Each page that was not flushed
-// survives with the chance keep, half of the survivors torn; so do the oldest
-// of the names. The disk must not be mounted.
+// PowerLoss discards the state that is not durable. Each dirty page survives with probability
+// keep, and half of the surviving pages are torn. Pending directory changes survive with the
+// same probability, oldest first, until one is lost. The disk must not be mounted.
 func (d *Disk) PowerLoss(keep float64, choice dice.Dice) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -304,8 +307,8 @@ func (d *Disk) PowerLoss(keep float64, choice dice.Dice) {
 	d.free = d.opts.CapacityBytes - d.used
 }
 
-// lose turns the live state into what is left of it, in the order of names
-// and pages, so that the choices are the same in every run.
+// lose applies a power loss to the inode and its children. It visits names and pages in sorted
+// order, so that the same seed gives the same result.
 func (n *inode) lose(keep float64, choice dice.Dice, count func()) {
 	if n.dir {
 		n.names = map[string]*inode{}
@@ -332,11 +335,11 @@ func (n *inode) lose(keep float64, choice dice.Dice, count func()) {
 	clear(n.dirty)
 }
 
-// survive makes one unflushed page durable, or some of its sectors.
+// survive makes a dirty page durable, either completely or only in some of its sectors.
 func (n *inode) survive(index int64, choice dice.Dice) {
 	after := n.pages[index]
 	if after == nil {
-		return // dropped by a truncate: it stays as it was
+		return // A truncate removed the page, so its durable version stays unchanged.
 	}
 	if choice.Chance(0.5) {
 		n.savedPages[index] = after

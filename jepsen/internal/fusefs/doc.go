@@ -1,18 +1,17 @@
-// Package fusefs is a disk that can lose its power.
+// Package fusefs simulates a disk that can lose power.
 //
-// A [Disk] is a file system in memory that keeps two states: what a process
-// sees, and what it has flushed. [Disk.PowerLoss] forgets the difference, or
-// lets a part of it survive, as a real disk may. Mounted with FUSE under a
-// node's data directory, it also hangs flushes, fails them, and runs full.
+// A [Disk] is an in-memory file system with two states: the live state that a process sees, and
+// the durable state that it has fsynced. [Disk.PowerLoss] discards the difference, or keeps
+// part of it as a real disk might. The harness mounts a disk on a node's data directory with
+// FUSE. The disk can also block fsync, fail fsync, and run out of space.
 //
 // Invariants:
 //
-//   - A file's content is safe up to its last fsync. Pages written since may
-//     survive, or not, or in parts of 512 bytes.
-//   - A name (created, renamed, removed) is safe after an fsync of its
-//     directory. Changes of names since then survive in the order in which
-//     they were made; a rename survives whole.
-//   - Where [Options.Journal] is set, any fsync makes all names safe, as the
-//     journal of a common Linux file system does.
-//   - A flush that was waiting when the power went persists nothing.
+//   - A file's content is durable up to its last fsync. A page that was written later may
+//     survive a power loss completely, in sectors of 512 bytes, or not at all.
+//   - A created, renamed or removed name is durable after an fsync of its directory. Later
+//     directory changes survive in the order in which they were made, and a rename is atomic.
+//   - If [Options.Journal] is set, any fsync makes all directory changes durable, as the
+//     journal of a typical Linux file system does.
+//   - An fsync that is still blocked when the power fails makes nothing durable.
 package fusefs

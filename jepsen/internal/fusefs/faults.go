@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// HangSyncs makes every flush wait until ResumeSyncs.
+// HangSyncs blocks every fsync until ResumeSyncs is called.
 func (d *Disk) HangSyncs() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -17,14 +17,14 @@ func (d *Disk) HangSyncs() {
 	}
 }
 
-// trap waits for the flush of one file.
+// trap starts blocking fsyncs when a given file is fsynced.
 type trap struct {
 	path   string
 	sprung chan struct{}
 }
 
-// HangAt makes every flush wait from the next one of that file on, which closes the
-// channel that it returns.
+// HangAt blocks all fsyncs, starting with the next fsync of the given file. The returned
+// channel is closed when that fsync begins.
 func (d *Disk) HangAt(path string) (sprung <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -32,7 +32,7 @@ func (d *Disk) HangAt(path string) (sprung <-chan struct{}) {
 	return d.trap.sprung
 }
 
-// ResumeSyncs lets waiting flushes go on, and sets no more traps.
+// ResumeSyncs unblocks all fsyncs, and cancels a pending HangAt.
 func (d *Disk) ResumeSyncs() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -43,24 +43,23 @@ func (d *Disk) ResumeSyncs() {
 	}
 }
 
-// AbandonSyncs ends waiting flushes with an error, persisting nothing. A
-// process that was killed in a flush cannot go away before that.
+// AbandonSyncs makes all blocked fsyncs fail without making anything durable. A process that
+// was killed during an fsync cannot exit until the fsync returns.
 func (d *Disk) AbandonSyncs() {
 	d.mu.Lock()
-	d.losses++ // what waits notices that it belongs to the past
+	d.losses++ // A blocked fsync fails when it sees that the count has changed.
 	d.mu.Unlock()
 	d.ResumeSyncs()
 }
 
-// BreakSyncs makes every flush fail, or work again.
+// BreakSyncs makes every fsync fail, or work again.
 func (d *Disk) BreakSyncs(broken bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.broken = broken
 }
 
-// LeaveFree makes the disk have so many bytes left. A negative number undoes
-// it.
+// LeaveFree sets the disk's free space. A negative value restores the real amount.
 func (d *Disk) LeaveFree(bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,14 +69,14 @@ func (d *Disk) LeaveFree(bytes int64) {
 	d.free = bytes
 }
 
-// Syncs counts the flushes that were made.
+// Syncs returns the number of successful fsyncs.
 func (d *Disk) Syncs() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.syncs
 }
 
-// Unsaved counts the pages and names that a power loss would forget.
+// Unsaved returns the number of pages and directory changes that are not yet durable.
 func (d *Disk) Unsaved() (pages, names int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -88,7 +87,7 @@ func (d *Disk) Unsaved() (pages, names int) {
 	return pages, len(d.pending)
 }
 
-// Files lists the regular files, by path.
+// Files returns the paths of all regular files, in order.
 func (d *Disk) Files() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -102,7 +101,7 @@ func (d *Disk) Files() []string {
 	return files
 }
 
-// ReadFile returns what the file holds.
+// ReadFile returns the content of a file.
 func (d *Disk) ReadFile(p string) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -115,7 +114,8 @@ func (d *Disk) ReadFile(p string) ([]byte, error) {
 	return content, nil
 }
 
-// WriteFile overwrites bytes of a file, durably, as a disk that rots does.
+// WriteFile overwrites part of a file and makes the file durable. The harness uses it to
+// simulate corruption.
 func (d *Disk) WriteFile(p string, data []byte, off int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -130,7 +130,7 @@ func (d *Disk) WriteFile(p string, data []byte, off int64) error {
 	return nil
 }
 
-// Wipe removes everything, durably.
+// Wipe removes all files from both the live and the durable state.
 func (d *Disk) Wipe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -140,7 +140,7 @@ func (d *Disk) Wipe() {
 	d.used, d.free = 0, d.opts.CapacityBytes
 }
 
-// Export copies what is visible into an ordinary directory.
+// Export copies the live state into an ordinary directory.
 func (d *Disk) Export(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -167,7 +167,7 @@ func (d *Disk) find(p string) *inode {
 	return n
 }
 
-// walk visits the live tree, directories before what is in them.
+// walk visits the live tree, each directory before its children.
 func (n *inode) walk(p string, visit func(string, *inode) error) error {
 	if err := visit(p, n); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// rig is a disk with its mount, which power losses replace.
+// rig holds a disk and its mount. Each power loss replaces the mount.
 type rig struct {
 	t     *testing.T
 	disk  *Disk
@@ -66,7 +66,7 @@ func (r *rig) fsync(name string) {
 	r.must(f.Sync())
 }
 
-// holds checks a file's content; "-" means that it does not exist.
+// holds checks the content of a file. If want is "-", the file must not exist.
 func (r *rig) holds(name, want string) {
 	r.t.Helper()
 	got, err := os.ReadFile(r.path(name))
@@ -117,7 +117,7 @@ func TestRenameAndRemovalNeedTheDirectory(t *testing.T) {
 
 	r.must(os.Rename(r.path("d/old"), r.path("new")))
 	r.must(os.Remove(r.path("d/gone")))
-	r.fsync(".") // a rename is one change, in whichever directory it is flushed
+	r.fsync(".") // A rename is atomic, so an fsync of either directory makes it durable.
 	r.powerLoss(0)
 	r.holds("d/old", "-")
 	r.holds("new", "x")
@@ -197,7 +197,7 @@ func TestHungFlushPersistsNothingWhenAbandoned(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- f.Sync() }()
 	r.disk.AbandonSyncs()
-	// The flush either waited and was abandoned, or came after and was made.
+	// The fsync either was blocked and then abandoned, or started later and succeeded.
 	failed := <-done != nil
 	r.must(f.Close())
 	r.powerLoss(0)
@@ -340,7 +340,7 @@ func TestRotReachesReadersAndSurvivesPowerLoss(t *testing.T) {
 	r.write("a", "aaaa")
 	r.fsync("a")
 	r.fsync(".")
-	r.holds("a", "aaaa") // the kernel has it cached now
+	r.holds("a", "aaaa") // This read puts the file into the kernel's cache.
 	n, err := r.mount.Rot("a", func(content []byte) []Flip { return []Flip{{Offset: int64(len(content) - 1), Bit: 1}} })
 	if n != 1 || err != nil {
 		t.Fatalf("%d flips, error %v", n, err)

@@ -13,8 +13,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// Available says what this machine lacks for mounting a disk, nil where
-// nothing is missing.
+// Available returns nil if this machine can mount a disk, or else an error that says what is
+// missing.
 func Available() error {
 	f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
@@ -30,7 +30,7 @@ func Available() error {
 	return nil
 }
 
-// Mount makes the disk the content of the directory.
+// Mount is a disk that is mounted on a directory.
 type Mount struct {
 	dir    string
 	root   *node
@@ -42,7 +42,8 @@ func (d *Disk) Mount(dir string) (*Mount, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create the mount point: %w", err)
 	}
-	// Only the kernel changes what it has cached, so it may keep it.
+	// All changes go through the kernel, so it can cache entries and attributes for a long
+	// time.
 	long := time.Hour
 	root := &node{disk: d, inode: d.root}
 	server, err := fs.Mount(dir, root, &fs.Options{
@@ -63,7 +64,7 @@ func (d *Disk) Mount(dir string) (*Mount, error) {
 	return &Mount{dir: dir, root: root, server: server}, nil
 }
 
-// Unmount ends the mount. No process may have a file open on it.
+// Unmount unmounts the disk. No process may have a file open on it.
 func (m *Mount) Unmount() error {
 	if err := m.server.Unmount(); err != nil {
 		return fmt.Errorf("unmount %s: %w", m.dir, err)
@@ -72,7 +73,7 @@ func (m *Mount) Unmount() error {
 	return nil
 }
 
-// node gives an inode to the kernel.
+// node exposes an inode through FUSE.
 type node struct {
 	fs.Inode
 	disk  *Disk
@@ -111,12 +112,12 @@ func (n *inode) attr(out *fuse.Attr) {
 	out.SetTimes(&n.modified, &n.modified, &n.modified)
 }
 
-// child wraps an inode below this one.
+// child returns the FUSE inode for a child of this directory.
 func (n *node) child(ctx context.Context, c *inode) *fs.Inode {
 	return n.NewInode(ctx, &node{disk: n.disk, inode: c}, fs.StableAttr{Mode: c.kind(), Ino: c.ino})
 }
 
-// Lookup finds a name.
+// Lookup finds an entry in the directory.
 func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -128,7 +129,7 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs
 	return n.child(ctx, c), 0
 }
 
-// Getattr tells size and times.
+// Getattr returns the inode's size, mode and times.
 func (n *node) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -136,7 +137,7 @@ func (n *node) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) sy
 	return 0
 }
 
-// Setattr sets size and mode; times are the disk's own.
+// Setattr sets the size and mode. It ignores changes to the times.
 func (n *node) Setattr(_ context.Context, _ fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -152,12 +153,12 @@ func (n *node) Setattr(_ context.Context, _ fs.FileHandle, in *fuse.SetAttrIn, o
 	return 0
 }
 
-// Open needs no handle: files are read and written by inode.
+// Open returns no file handle, because reads and writes go directly to the inode.
 func (n *node) Open(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	return nil, fuse.FOPEN_KEEP_CACHE, 0
 }
 
-// Create makes a file.
+// Create creates a file.
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -170,7 +171,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	return n.child(ctx, c), nil, fuse.FOPEN_KEEP_CACHE, 0
 }
 
-// Mkdir makes a directory.
+// Mkdir creates a directory.
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -214,7 +215,7 @@ func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 // renameNoReplace is the flag of renameat2 that refuses an existing target.
 const renameNoReplace = 1
 
-// Rename moves a name, over another where there is one.
+// Rename renames an entry, and replaces any existing target.
 func (n *node) Rename(_ context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
@@ -266,13 +267,12 @@ func (n *node) Write(_ context.Context, _ fs.FileHandle, data []byte, off int64)
 	return uint32(done), err
 }
 
-// Fsync makes the file or directory durable. An interrupt does not end it,
-// as it does not end that of a real disk.
+// Fsync makes the file or directory durable. As on a real disk, it cannot be interrupted.
 func (n *node) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
 	return n.disk.sync(n.inode)
 }
 
-// keepSize is the mode of fallocate that reserves beyond the end.
+// keepSize is the fallocate mode that reserves space without changing the file's size.
 const keepSize = 1
 
 // Allocate reserves space.
@@ -285,7 +285,7 @@ func (n *node) Allocate(_ context.Context, _ fs.FileHandle, off, size uint64, mo
 	return n.disk.allocate(n.inode, int64(off), int64(size), mode == keepSize)
 }
 
-// Statfs tells how full the disk is.
+// Statfs reports the disk's size and free space.
 func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()

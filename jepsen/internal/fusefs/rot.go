@@ -14,9 +14,9 @@ type Flip struct {
 	Bit    int
 }
 
-// Rot flips bits of a file that may be in use, and returns their number. The function chooses
-// them from the file's current content, which it must not keep.
-// Unlike a write, rot makes nothing else durable.
+// Rot flips bits in a file that may be in use, and returns the number of bits flipped. The
+// function choose selects them from the file's current content, which it must not retain.
+// Unlike [Disk.WriteFile], Rot does not make other changes to the file durable.
 func (m *Mount) Rot(path string, choose func(content []byte) []Flip) (int, error) {
 	flips, err := m.root.disk.rot(path, choose)
 	if err != nil {
@@ -25,7 +25,7 @@ func (m *Mount) Rot(path string, choose func(content []byte) []Flip) (int, error
 	file := m.root.EmbeddedInode()
 	for name := range strings.SplitSeq(path, "/") {
 		if file = file.GetChild(name); file == nil {
-			return len(flips), nil // the kernel has nothing of it cached
+			return len(flips), nil // The kernel has not cached this file.
 		}
 	}
 	for _, f := range flips {
@@ -48,7 +48,8 @@ func (d *Disk) rot(path string, choose func(content []byte) []Flip) ([]Flip, err
 	flips := choose(d.scratch)
 	for _, f := range flips {
 		index := f.Offset / pageBytes
-		if p := n.pages[index]; p != nil && p != zeroPage { // a clean page is also the durable one
+		// A clean page is shared with the durable state, so this damages both.
+		if p := n.pages[index]; p != nil && p != zeroPage {
 			p[f.Offset%pageBytes] ^= 1 << f.Bit
 		}
 	}

@@ -31,7 +31,7 @@ type Delivery struct {
 	MovedFrom      *Origin   `json:"movedFrom,omitempty"`
 }
 
-// Origin says where a moved message had failed.
+// Origin identifies the queue in which a moved message failed, and its id there.
 type Origin struct {
 	Queue  string `json:"queue"`
 	ID     string `json:"id"`

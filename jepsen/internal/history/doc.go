@@ -1,14 +1,15 @@
-// Package history is the record of a run: what was asked, when, by whom, of
-// which node, and what came back.
+// Package history records a run: each request, its timing, its client and node, and the
+// response.
 //
-// A history is a file of JSON lines. The first line is the header; each other
-// line is an operation, a fault, a phase or a digest of a state. Invariants:
+// A history is a file of JSON lines. The first line is the header. Every other line is an
+// operation, a fault, a phase or a state digest.
 //
-//   - An operation is written once, when its outcome is known. "Unknown" is
-//     such an outcome.
-//   - Numbers of operations rise with their start, so that a checker that
-//     sorts by number sees operations in the order in which they began.
-//   - Times are nanoseconds since the start of the run on one monotonic clock.
-//   - No lease, handle or key of the API is written; an operation names the
-//     operation that issued its token instead.
+// Invariants:
+//
+//   - An operation is written once, when it ends, even if its outcome is unknown.
+//   - Operation ids increase with start time, so sorting by id gives the order in which the
+//     operations began.
+//   - Times are nanoseconds since the start of the run, on one monotonic clock.
+//   - API keys and handles are never written, and leases only for keyed receives. Instead of
+//     its token, an operation names the operation that issued the token.
 package history

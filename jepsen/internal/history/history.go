@@ -15,7 +15,7 @@ import (
 // Format is the version of the file format.
 const Format = 1
 
-// Header says how the run was made. With it, the run can be made again.
+// Header holds the parameters of a run, which are enough to repeat it.
 type Header struct {
 	Format      int       `json:"format"`
 	Seed        uint64    `json:"seed"`
@@ -29,39 +29,39 @@ type Header struct {
 	TimeMs      int64     `json:"timeMs"`
 	EveryMs     int64     `json:"everyMs"`
 	StartedAt   time.Time `json:"startedAt"`
-	// ClockToleranceMs is how far the run's faults may carry log time away
-	// from real time. Rules about time allow for it.
+	// ClockToleranceMs is how far the run's faults may shift log time from real time. The
+	// checkers allow for this difference.
 	ClockToleranceMs int64 `json:"clockToleranceMs"`
-	MaxMessages      int   `json:"maxMessages,omitempty"` // that the cluster may hold; 0: any number
+	MaxMessages      int   `json:"maxMessages,omitempty"` // the cluster's message quota; 0 if unlimited
 
-	Messages      int     `json:"messages,omitempty"`      // after which the run ends; 0: it ends by time
+	Messages      int     `json:"messages,omitempty"`      // the number of messages after which the run ends; 0 if it ends after TimeMs
 	DropResponses float64 `json:"dropResponses,omitempty"` // the share of responses dropped throughout the run
 
 	LinkDelay    time.Duration `json:"linkDelayNs,omitempty"`  // one-way latency between nodes
-	FsyncDelay   time.Duration `json:"fsyncDelayNs,omitempty"` // the longest that an fsync takes
-	BacklogBytes int64         `json:"backlogBytes,omitempty"` // that the workload keeps stored
-	DiskBytes    int64         `json:"diskBytes,omitempty"`    // of each node; 0: ample
+	FsyncDelay   time.Duration `json:"fsyncDelayNs,omitempty"` // the maximum delay of an fsync
+	BacklogBytes int64         `json:"backlogBytes,omitempty"` // the size of the backlog that the workload maintains
+	DiskBytes    int64         `json:"diskBytes,omitempty"`    // the size of each node's disk; 0 if effectively unlimited
 }
 
 // Fault is one injected fault, from its start to its end.
 type Fault struct {
 	Name   string `json:"name"`
-	Target string `json:"target,omitempty"` // node or link
+	Target string `json:"target,omitempty"` // the affected nodes or link
 	Detail string `json:"detail,omitempty"`
 	Start  int64  `json:"start"`
-	Struck int64  `json:"struck,omitempty"` // when it had taken effect
+	Struck int64  `json:"struck,omitempty"` // the time at which the fault had taken effect
 	End    int64  `json:"end"`
 	Error  string `json:"error,omitempty"`
-	Broken string `json:"broken,omitempty"` // what the cluster promises for this fault, and did not do
+	Broken string `json:"broken,omitempty"` // a guarantee that the cluster violated during this fault, if any
 }
 
-// Phase marks where a part of the run began.
+// Phase marks the start of a phase of the run.
 type Phase struct {
 	Name string `json:"name"`
 	At   int64  `json:"at"`
 }
 
-// The phases of a run, in their order.
+// These are the phases of a run, in order.
 const (
 	PhaseRun   = "run"
 	PhaseHeal  = "heal"
@@ -71,19 +71,18 @@ const (
 	PhaseEnd   = "end"
 )
 
-// History is a whole run in memory. Ops are sorted by number, which is the
-// order of their start.
+// History is a whole run in memory. Ops is sorted by id, and therefore by start time.
 type History struct {
 	Header Header
 	Ops    []*Op
 	Faults []Fault
 	Phases []Phase
-	// Digests are in no order. Logs come from files beside the history.
+	// Digests is unsorted. Logs is loaded from separate files in the run's directory.
 	Digests []Digest
 	Logs    []*NodeLog
 }
 
-// Op returns the operation with the number, or nil.
+// Op returns the operation with the given id, or nil.
 func (h *History) Op(id int64) *Op {
 	i, ok := slices.BinarySearchFunc(h.Ops, id, func(o *Op, id int64) int { return int(o.ID - id) })
 	if !ok {
@@ -92,8 +91,8 @@ func (h *History) Op(id int64) *Op {
 	return h.Ops[i]
 }
 
-// PhaseStart returns when the phase began. ok is false where the run never
-// reached it.
+// PhaseStart returns the start time of the phase. It returns false if the run never reached the
+// phase.
 func (h *History) PhaseStart(name string) (at int64, ok bool) {
 	for _, p := range h.Phases {
 		if p.Name == name {
@@ -112,8 +111,8 @@ type line struct {
 	Digest *Digest `json:"digest,omitempty"`
 }
 
-// Recorder writes a history while the run goes on. It is safe for concurrent
-// use. The first error of the writer is kept for Close.
+// Recorder writes a history during a run. It is safe for concurrent use. Write errors are
+// returned by Close.
 type Recorder struct {
 	started time.Time
 
@@ -124,7 +123,7 @@ type Recorder struct {
 	err  error
 }
 
-// Create makes the file, writes the header and starts the run's clock.
+// Create creates the history file, writes the header and starts the run's clock.
 func Create(path string, h Header) (*Recorder, error) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -137,10 +136,10 @@ func Create(path string, h Header) (*Recorder, error) {
 	return r, nil
 }
 
-// Now is the time since the run began.
+// Now returns the nanoseconds since the start of the run.
 func (r *Recorder) Now() int64 { return int64(time.Since(r.started)) }
 
-// Begin numbers the operation and stamps its start.
+// Begin assigns the operation's id and start time.
 func (r *Recorder) Begin(o *Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,16 +148,16 @@ func (r *Recorder) Begin(o *Op) {
 	o.Start = r.Now()
 }
 
-// End stamps the operation's end and writes it.
+// End sets the operation's end time and writes the operation.
 func (r *Recorder) End(o *Op) {
 	o.End = r.Now()
 	r.write(line{Op: o})
 }
 
-// Fault writes a fault that is over.
+// Fault writes a fault that has ended.
 func (r *Recorder) Fault(f Fault) { r.write(line{Fault: &f}) }
 
-// Digest writes what a node told of its state just now.
+// Digest writes a state digest, with the current time.
 func (r *Recorder) Digest(d Digest) {
 	d.At = r.Now()
 	r.write(line{Digest: &d})
@@ -177,7 +176,7 @@ func (r *Recorder) write(l line) {
 	r.err = errors.Join(r.err, err)
 }
 
-// Close flushes the file and returns the first error of the whole recording.
+// Close flushes and closes the file, and returns any errors that occurred during the recording.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,8 +186,8 @@ func (r *Recorder) Close() error {
 	return nil
 }
 
-// Load reads a history. A last line that was cut short, as a killed run
-// leaves it, is left out; any other damage is an error.
+// Load reads a history file. It ignores a truncated last line, which a killed run can leave
+// behind. Any other damage is an error.
 func Load(path string) (*History, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -202,7 +201,7 @@ func Load(path string) (*History, error) {
 	return h, nil
 }
 
-// Read is Load over any reader.
+// Read is like Load, but reads from an io.Reader.
 func Read(in io.Reader) (*History, error) {
 	h := &History{}
 	r := bufio.NewReaderSize(in, 1<<16)

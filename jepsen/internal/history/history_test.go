@@ -19,7 +19,7 @@ func TestWrittenHistoryReadsBack(t *testing.T) {
 	second := &Op{Kind: Recv, Queue: "q", Outcome: Unknown}
 	rec.Begin(first)
 	rec.Begin(second)
-	rec.End(second) // ends out of order
+	rec.End(second) // The operations end out of order.
 	rec.End(first)
 	rec.Fault(Fault{Name: "kill", Target: "n1", Start: 1, End: 2})
 	rec.Digest(Digest{Node: "n1", Index: 256, Hash: "0123456789abcdef"})

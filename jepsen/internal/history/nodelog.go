@@ -13,21 +13,19 @@ import (
 	"slices"
 )
 
-// Digest is a digest of one node's state after an entry of its log, as the node
-// told it while it ran.
+// Digest is the hash of a node's state after a log entry, as reported by the running node.
 type Digest struct {
 	Node  string `json:"node"`
-	At    int64  `json:"at"` // when it was asked for
+	At    int64  `json:"at"` // the time at which the harness read the digest
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"` // 16 hex digits
 }
 
-// NodeLog is what a node left behind: its replicated log, as the server's own
-// binary reads and replays it.
+// NodeLog is a node's replicated log after the run, as read and replayed by the server binary.
 type NodeLog struct {
 	Node        string
-	First, Last uint64     // entries of the log; 0: none
-	Entries     []LogEntry // by index; damaged ones are left out
+	First, Last uint64     // the indexes of the first and last entries; 0 if the log is empty
+	Entries     []LogEntry // sorted by index, without damaged entries
 	Damages     []string
 }
 
@@ -36,10 +34,10 @@ type LogEntry struct {
 	Index    uint64       `json:"index"`
 	Term     uint64       `json:"term"`
 	Kind     string       `json:"kind"`
-	Hash     string       `json:"hash"` // of the state after it; "" where it was not replayed
+	Hash     string       `json:"hash"` // the state digest after the entry; empty if it was not replayed
 	Commands []LogCommand `json:"commands"`
 
-	// Content stands for all that every node's log has to agree on.
+	// Content is a digest of the fields that must be equal in the logs of all nodes.
 	Content string `json:"-"`
 }
 
@@ -48,10 +46,10 @@ type LogCommand struct {
 	Op            string     `json:"op"`
 	Queue         string     `json:"queue"`
 	PayloadDigest string     `json:"payloadDigest"`
-	Result        *LogResult `json:"result"` // nil: it was not replayed
+	Result        *LogResult `json:"result"` // nil if the command was not replayed
 }
 
-// LogResult is what became of a command.
+// LogResult is the result of applying a command.
 type LogResult struct {
 	Outcome string `json:"outcome"`
 	Kind    string `json:"kind"`
@@ -61,10 +59,10 @@ type LogResult struct {
 // LogAppended is the outcome of a command that appended a message.
 const LogAppended = "appended"
 
-// logKindDamaged is an entry that could not be read.
+// logKindDamaged is the kind of an entry that could not be read.
 const logKindDamaged = "damaged"
 
-// PayloadDigest is what stands for a payload in a log.
+// PayloadDigest returns the digest that represents a payload in a log dump.
 func PayloadDigest(payload string) string {
 	sum := sha256.Sum256([]byte(Wire(payload)))
 	return hex.EncodeToString(sum[:8])
@@ -106,7 +104,8 @@ func ReadNodeLog(node string, in io.Reader) (*NodeLog, error) {
 	}
 }
 
-// contentOf leaves out what a replay adds, and when a node took the entry.
+// contentOf returns a digest of a log entry. It excludes the fields that a replay adds, and the
+// time at which the node appended the entry.
 func contentOf(text []byte) (string, error) {
 	var fields map[string]any
 	if err := json.Unmarshal(text, &fields); err != nil {
@@ -125,11 +124,11 @@ func contentOf(text []byte) (string, error) {
 	return PayloadDigest(string(b)), err
 }
 
-// LogFile is the file with the log of a node, below the directory of the node.
+// LogFile is the name of the log dump in each node's results directory.
 const LogFile = "raftlog.jsonl"
 
-// LoadNodeLogs reads the logs below the directories of the nodes. There are none
-// where the deployment cannot tell them.
+// LoadNodeLogs reads the log dump in each node's results directory. It returns no logs if the
+// deployment could not dump them.
 func LoadNodeLogs(nodesDir string) ([]*NodeLog, error) {
 	paths, err := filepath.Glob(filepath.Join(nodesDir, "*", LogFile))
 	if err != nil {

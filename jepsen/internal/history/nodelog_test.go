@@ -34,8 +34,8 @@ func TestReadNodeLog(t *testing.T) {
 	}
 }
 
-// TestContentIsWhatNodesAgreeOn: results, digests and when a node took an entry
-// are left out.
+// An entry's Content must not depend on results, state digests or the time at which a node
+// appended it.
 func TestContentIsWhatNodesAgreeOn(t *testing.T) {
 	content := func(old, with string) string {
 		l, err := ReadNodeLog("n1", strings.NewReader(strings.Replace(printedLog, old, with, 1)))

@@ -2,20 +2,20 @@ package history
 
 import "time"
 
-// Outcome is what a caller knows about a change after its answer.
+// Outcome is what a client knows about the effect of a request once the request has ended.
 type Outcome string
 
-// The three outcomes. They follow the status of an answer, never its text.
+// These are the three outcomes. They depend on the status of a response, never on its text.
 const (
-	OK      Outcome = "ok"      // 2xx: it happened
-	Refused Outcome = "refused" // 4xx, 503, 507, or never sent: it did not happen and never will
-	Unknown Outcome = "unknown" // anything else, and a lost connection: it may have happened
+	OK      Outcome = "ok"      // 2xx: the request took effect
+	Refused Outcome = "refused" // 4xx, 503, 507 or never sent: the request will never take effect
+	Unknown Outcome = "unknown" // any other status or a lost connection: the request may take effect
 )
 
-// Kind names what an operation asked for.
+// Kind is the type of an operation.
 type Kind string
 
-// The kinds of operation.
+// These are the kinds of operation.
 const (
 	Send        Kind = "send"
 	Recv        Kind = "recv"
@@ -37,14 +37,14 @@ const (
 	ReadStats   Kind = "stats"
 	ReadItems   Kind = "messages"
 	ChannelPut  Kind = "channel_put"
-	Deliver     Kind = "deliver" // to a channel
-	Step        Kind = "step"    // a channel's request to the harness's server; ok: it was answered that it is done
+	Deliver     Kind = "deliver" // a delivery to a channel
+	Step        Kind = "step"    // a channel's request to the harness's backend; OK if the backend reported success
 )
 
-// Op is one call and its outcome. Fields that a kind does not use stay empty.
+// Op is one request and its outcome. Fields that do not apply to its kind are empty.
 type Op struct {
 	ID     int64  `json:"id"`
-	Client int    `json:"client"` // -1: the runner itself
+	Client int    `json:"client"` // the client's number, or -1 for the runner
 	Kind   Kind   `json:"kind"`
 	Node   string `json:"node"`
 	Start  int64  `json:"start"` // nanoseconds since the run began
@@ -52,30 +52,30 @@ type Op struct {
 
 	Queue        string    `json:"queue,omitempty"`
 	Key          string    `json:"key,omitempty"`
-	Payload      string    `json:"payload,omitempty"` // sent, or received
+	Payload      string    `json:"payload,omitempty"` // the payload that was sent or received
 	DelaySeconds int       `json:"delaySeconds,omitempty"`
 	WaitSeconds  int       `json:"waitSeconds,omitempty"`
 	TokenOp      int64     `json:"tokenOp,omitempty"` // the operation that issued the lease or handle used
 	TokenMessage string    `json:"tokenMessage,omitempty"`
-	ByHandle     bool      `json:"byHandle,omitempty"`   // the token is a handle, not a lease
+	ByHandle     bool      `json:"byHandle,omitempty"`   // whether the token is a handle instead of a lease
 	Expect       string    `json:"expect,omitempty"`     // the error kind that the caller provoked
-	Settings     *Settings `json:"settings,omitempty"`   // asked for, or answered
-	StaleRead    bool      `json:"staleRead,omitempty"`  // the node's own state was asked for
+	Settings     *Settings `json:"settings,omitempty"`   // the settings in the request or the response
+	StaleRead    bool      `json:"staleRead,omitempty"`  // whether the request asked for the node's local state
 	DeleteMode   string    `json:"deleteMode,omitempty"` // force or drain
 
-	Envelope            // of a send
+	Envelope            // the envelope of a send
 	Batch        int64  `json:"batch,omitempty"` // the first operation of the same batch request
 	LeaseSeconds int    `json:"leaseSeconds,omitempty"`
 	PerGroup     int    `json:"perGroup,omitempty"`
 	Settles      string `json:"settles,omitempty"` // the lease of a repeatable settlement
 	Reason       string `json:"reason,omitempty"`
 
-	Invocation string `json:"invocation,omitempty"` // of an SQS request, the id of its SDK call
-	Attempt    int    `json:"attempt,omitempty"`    // within that call, from 1
+	Invocation string `json:"invocation,omitempty"` // the id of the SDK call that an SQS request belongs to
+	Attempt    int    `json:"attempt,omitempty"`    // the attempt within that SDK call, starting at 1
 
 	Deliveries     []Delivery `json:"deliveries,omitempty"`
 	Outcome        Outcome    `json:"outcome"`
-	Status         int        `json:"status,omitempty"` // 0: no answer
+	Status         int        `json:"status,omitempty"` // 0 if there was no response
 	ErrorKind      string     `json:"errorKind,omitempty"`
 	Error          string     `json:"error,omitempty"`
 	MessageID      string     `json:"messageId,omitempty"`
@@ -86,26 +86,26 @@ type Op struct {
 	AppliedIndex   uint64     `json:"appliedIndex,omitempty"`
 	Stats          *Stats     `json:"stats,omitempty"`
 	Items          []Item     `json:"items,omitempty"`
-	After          string     `json:"after,omitempty"` // the listing begins behind this message
-	More           bool       `json:"more,omitempty"`  // and goes on behind its last
+	After          string     `json:"after,omitempty"` // the id after which the listing starts
+	More           bool       `json:"more,omitempty"`  // whether the listing has another page
 
-	Lease  string `json:"-"` // the token answered; kept in memory only
+	Lease  string `json:"-"` // the lease from the response; kept in memory only
 	Handle string `json:"-"`
 
-	RetryAfter time.Duration `json:"-"` // that an SQS response asks for
+	RetryAfter time.Duration `json:"-"` // the delay that an SQS response asks for
 }
 
-// Error kinds of SQS requests.
+// These are error kinds of SQS requests.
 const (
 	Throttled        = "RequestThrottled"
 	InvalidParameter = "InvalidParameterValue"
-	Malformed        = "malformed_response" // the harness's own: an SDK would reject the response
+	Malformed        = "malformed_response" // set by the harness if an SDK would reject the response
 )
 
-// Applied reports whether the change may have happened.
+// Applied reports whether the operation may have taken effect.
 func (o *Op) Applied() bool { return o.Outcome != Refused }
 
-// Settings are those of a queue. A nil field was not given.
+// Settings holds the settings of a queue. A nil field is unspecified.
 type Settings struct {
 	LeaseTimeoutSeconds *int `json:"leaseTimeoutSeconds,omitempty"`
 	MaxRetries          *int `json:"maxRetries,omitempty"`
@@ -119,13 +119,13 @@ type Settings struct {
 	UnlimitedRetries bool       `json:"unlimitedRetries,omitempty"`
 }
 
-// RateLimit is a token bucket for deliveries. Both 0: there is none.
+// RateLimit is a token bucket for deliveries. The zero value means no limit.
 type RateLimit struct {
 	IntervalMicros int `json:"intervalMicros"`
 	Burst          int `json:"burst"`
 }
 
-// Stats are the counts of a queue, as answered.
+// Stats holds the counts of a queue, as returned by the API.
 type Stats struct {
 	Total          int64 `json:"total"`
 	DataBytes      int64 `json:"dataBytes"`

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// A payload that ends with "~N" has N more bytes on its way and in the server, which a
-// history need not hold.
+// A payload that ends with "~N" is padded with N filler bytes when it is sent. The history
+// stores the short form, which keeps it small.
 const (
 	moreMark = "~"
 	filler   = "."
 )
 
-// Wire is the payload as it is sent.
+// Wire returns the payload with its padding, as it is sent to the server.
 func Wire(payload string) string {
 	_, more, _ := strings.Cut(payload, moreMark)
 	n, err := strconv.Atoi(more)
@@ -24,7 +24,7 @@ func Wire(payload string) string {
 	return payload + strings.Repeat(filler, n)
 }
 
-// Unwire is the payload that was sent so. What is not whole stays as it is.
+// Unwire reverses Wire. It returns the text unchanged if the padding is incomplete or damaged.
 func Unwire(text string) string {
 	if short := strings.TrimRight(text, filler); Wire(short) == text {
 		return short

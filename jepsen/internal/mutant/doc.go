@@ -1,27 +1,27 @@
-// Package mutant plants bugs in the real server, so that the harness and the
-// cluster simulator can show that they find them.
+// Package mutant plants bugs in the real server, to verify that the harness and the cluster
+// simulator detect them.
 //
-// A bug is a file below bugs: what it breaks, the flags of a run that finds it,
-// the checkers of which one has to, and texts of the server's source with what
-// takes their place. The server is built with them through an overlay: neither
-// the source nor a server built without them knows of it.
+// Each bug is a file in the bugs directory. The file states what the bug breaks, the flags of a
+// run that detects it, and the checkers of which at least one must report it. It then lists
+// pieces of the server's source and their replacements. The build applies these through an
+// overlay, so the source tree does not change.
 //
-//	breaks: an answer comes before the flush
+//	breaks: the response is sent before the fsync
 //	run: --workload keyed-send --faults power-all --time 15s --seed 7
 //	found by: messages, log
 //	quick: yes
 //
 //	--- cluster/storage/lateflush.go
-//	the text as it is
+//	the original text
 //	+++
-//	the text that takes its place
+//	the replacement
 //
-// A line "simulator: keys, reads" names rules of which the bug must break one in
-// the simulator. It can take the place of "run" and "found by".
+// A line such as "simulator: keys, reads" names simulator rules, of which the bug must violate
+// at least one. A bug with this line may omit "run" and "found by".
 //
 // Invariants:
 //
-//   - Every text to be replaced is in its file exactly once; a test says so when
-//     the source has moved on.
-//   - A bug that is quick shows in nearly every run of a few seconds.
+//   - Each original text occurs exactly once in its file. A test fails if a change to the
+//     source breaks this rule.
+//   - A bug that is marked quick is detected in nearly every run of a few seconds.
 package mutant

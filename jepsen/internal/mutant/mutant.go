@@ -17,24 +17,24 @@ import (
 //go:embed bugs/*.txt
 var files embed.FS
 
-// Mutant is the server with one bug.
+// Mutant describes one bug that can be planted in the server.
 type Mutant struct {
 	Name   string
-	Breaks string   // in a few words
-	Args   []string // of the run that finds it
-	Finder []string // the checkers of which one has to find it
-	Rules  []string // the simulator's rules, of which it must break one
-	Quick  bool     // a few seconds are enough
+	Breaks string   // a short description of what the bug breaks
+	Args   []string // the flags of a run that detects the bug
+	Finder []string // the checkers, of which at least one must report the bug
+	Rules  []string // the simulator rules, of which the bug must violate at least one
+	Quick  bool     // whether a run of a few seconds detects the bug
 	Edits  []Edit
 }
 
-// Edit is a change of one file of the server.
+// Edit is a text replacement in one source file of the server.
 type Edit struct {
-	File     string // from the root of the module
+	File     string // the path, relative to the module root
 	Old, New string
 }
 
-// All are the bugs, by name.
+// All returns all bugs, sorted by name.
 func All() ([]Mutant, error) {
 	names, err := fs.Glob(files, "bugs/*.txt")
 	if err != nil {
@@ -75,7 +75,7 @@ const (
 	replaceMark = "+++\n"
 )
 
-// parse reads what doc.go describes.
+// parse parses a bug file. The package documentation describes the format.
 func parse(text string) (m Mutant, err error) {
 	head, rest, _ := strings.Cut(text, "\n"+editMark)
 	for line := range strings.Lines(head) {
@@ -112,7 +112,8 @@ func parse(text string) (m Mutant, err error) {
 	return m, nil
 }
 
-// Sources returns the changed files, by their path from the root.
+// Sources returns the content of each file with the bug applied, keyed by its path relative to
+// root.
 func (m Mutant) Sources(root string) (map[string][]byte, error) {
 	changed := map[string][]byte{}
 	for _, e := range m.Edits {
@@ -131,7 +132,7 @@ func (m Mutant) Sources(root string) (map[string][]byte, error) {
 	return changed, nil
 }
 
-// Root is the directory of the module in whose tree the program runs.
+// Root returns the root directory of the module that contains the working directory.
 func Root(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
@@ -140,14 +141,14 @@ func Root(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// The programs that can have a bug.
+// These are the programs in which a bug can be planted.
 const (
 	Server    = "./cmd/spoolraft"
 	Simulator = "./cluster/internal/sim/simulate"
 )
 
-// Build builds a program with the bug into the file. The directory takes the
-// changed sources.
+// Build compiles a program with the bug and writes the binary to file. It stores the modified
+// sources in dir.
 func (m Mutant) Build(ctx context.Context, program, dir, file string) error {
 	root, err := Root(ctx)
 	if err != nil {
@@ -184,7 +185,7 @@ func (m Mutant) Build(ctx context.Context, program, dir, file string) error {
 	return nil
 }
 
-// BuildServer builds the server without a bug into the file.
+// BuildServer compiles the unmodified server and writes the binary to file.
 func BuildServer(ctx context.Context, file string) error { return build(ctx, Server, file) }
 
 func build(ctx context.Context, program, file string, flags ...string) error {

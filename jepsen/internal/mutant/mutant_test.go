@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestBugsFitTheSource: every text that a bug replaces is in the source, once,
-// and the source is still Go with the bug in it.
+// Each text that a bug replaces must occur exactly once in the source, and the result must
+// parse as Go.
 func TestBugsFitTheSource(t *testing.T) {
 	root, err := Root(t.Context())
 	if err != nil {

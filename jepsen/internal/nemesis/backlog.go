@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// The faults that the backlog workload implies.
+// The backlog workload always injects these faults.
 const (
 	PayloadRot = "payload-rot"
 	Replace    = "replace"
@@ -21,8 +21,9 @@ const (
 // rotChance is the share of a node's eligible payloads that one fault damages.
 const rotChance = 0.1
 
-// payloadRot damages payloads on all running nodes at once. A payload's length decides the
-// only node that may damage it, so one good copy remains even while another node is replaced.
+// payloadRot damages payloads on all running nodes at once. A payload's length determines the
+// only node on which it may be damaged, so one good copy remains even while another node is
+// replaced.
 func payloadRot(_ context.Context, e *env) (injury, error) {
 	if len(e.founders) < 3 {
 		return injury{}, errNothing

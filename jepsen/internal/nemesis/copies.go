@@ -9,9 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
 )
 
-// copied saves the data directory of a node while all others are well, and gives it
-// time to go on. It returns "" where nobody is fit for it. Nobody else operates until
-// surgery is unlocked.
+// saveCopy waits until all nodes are ready, saves the data directory of a random node, restarts
+// that node and lets it run for runFor. On success it returns with e.maintenance locked, and
+// the caller must unlock it. It returns errNoTarget if the nodes do not become ready.
 func (e *env) copied(ctx context.Context, goesOn time.Duration) (node string, err error) {
 	e.surgery.Lock()
 	node = e.some(1)[0]
@@ -21,7 +21,7 @@ func (e *env) copied(ctx context.Context, goesOn time.Duration) (node string, er
 	}
 	err = errors.Join(e.cluster.(deploy.Stored).Save(node), e.cluster.Start(node))
 	if err == nil && (e.awaitReady(ctx, readyTimeout, node) != nil || !e.sleep(ctx, goesOn)) {
-		err = errNothing // the run is over
+		err = errNothing // The run has ended, or the node did not become ready.
 	}
 	if err != nil {
 		e.surgery.Unlock()
@@ -29,8 +29,9 @@ func (e *env) copied(ctx context.Context, goesOn time.Duration) (node string, er
 	return node, err
 }
 
-// oldCopy puts back what a node had some time ago, as from a backup of its disk. It
-// has voted since, and told of entries that it does not know any more.
+// oldCopy restores an earlier copy of a node's data directory, as if from a disk backup. The
+// node thereby forgets votes that it cast and entries that it acknowledged, so the cluster must
+// not accept it.
 func oldCopy(ctx context.Context, e *env) (injury, error) {
 	node, err := e.copied(ctx, e.dice.Between(time.Second, 5*time.Second))
 	if err != nil {
@@ -49,11 +50,11 @@ func oldCopy(ctx context.Context, e *env) (injury, error) {
 	return hurt, nil
 }
 
-// noticeTime is how long the others have to find out who has come back.
+// noticeTime is how long the cluster has to detect that a node is running on a copy.
 const noticeTime = 8 * time.Second
 
-// clone has a second node run on a copy of the first one's data, as a cloned machine
-// does.
+// clone starts a second instance of a node on a copy of its data, as if its machine had been
+// cloned.
 func clone(ctx context.Context, e *env) (injury, error) {
 	node, err := e.copied(ctx, 0)
 	if err != nil {

@@ -1,12 +1,12 @@
 // Package nemesis injects faults.
 //
-// Each fault that a run names has a loop of its own: wait, inject, hold,
-// heal. Invariants:
+// Each fault of a run has its own loop, which waits, injects the fault, holds it and heals it.
 //
-//   - What, whom and how long is drawn from dice of the fault's own, so that
-//     a seed gives the same plan. Who leads at the moment is the cluster's
-//     choice.
-//   - Every fault heals what it broke, also when the run ends meanwhile.
-//   - Faults that destroy a node's data strike one node at a time, and only
-//     while all others are well: what a majority has lost nobody can keep.
+// Invariants:
+//
+//   - Each fault draws its targets, parameters and durations from its own random stream, so the
+//     same seed gives the same plan. Only the identity of the leader depends on the cluster.
+//   - Every fault heals what it broke, even if the run ends while it is active.
+//   - Faults that destroy data affect one node at a time, and only while all other nodes are
+//     healthy, because no cluster can keep data that a quorum has lost.
 package nemesis

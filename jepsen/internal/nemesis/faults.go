@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
 )
 
-// all is every fault, in the order of the documentation.
+// all lists every fault, in the same order as the documentation.
 var all = []Fault{
 	{"kill", "kill -9 of one node", nothing, kill(one), 1 * time.Second, 4 * time.Second, 0},
 	{"kill-leader", "kill -9 of the leader", nothing, kill(theLeader), 1 * time.Second, 4 * time.Second, 0},
@@ -60,7 +60,7 @@ var all = []Fault{
 	{"lag", "a node stays down until it needs a snapshot", nothing, kill(one), 10 * time.Second, 15 * time.Second, 0},
 }
 
-// need is what a fault needs of a deployment.
+// need is a capability that a fault requires of a deployment.
 type need int
 
 const (
@@ -76,7 +76,7 @@ const (
 	clones
 )
 
-// missing says why the deployment has not what is needed, nil where it has.
+// missing returns an error if the deployment lacks the capability.
 func (n need) missing(c deploy.Cluster) error {
 	switch n {
 	case isolation:
@@ -114,7 +114,7 @@ func has[T any](c deploy.Cluster) error {
 	return nil
 }
 
-// choose says whom a fault strikes.
+// choose selects the nodes that a fault affects.
 type choose func(ctx context.Context, e *env) ([]string, error)
 
 func one(_ context.Context, e *env) ([]string, error) {
@@ -175,10 +175,10 @@ func (e *env) stop(ctx context.Context, node string) error {
 	return e.cluster.Stop(ctx, node)
 }
 
-// readyTimeout is how long a node may take to be well again.
+// readyTimeout is how long a node may take to become ready again.
 const readyTimeout = 30 * time.Second
 
-// awaitReady waits until the nodes are ready, those that have not left meanwhile.
+// awaitReady waits until each of the nodes is ready or has left the cluster.
 func (e *env) awaitReady(ctx context.Context, timeout time.Duration, nodes ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

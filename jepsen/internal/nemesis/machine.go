@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// maxClockJump is the furthest that a clock is moved.
+// maxClockJump is the largest offset that the clock fault applies.
 const maxClockJump = 10 * time.Second
 
 func clock(_ context.Context, e *env) (injury, error) {
@@ -26,8 +26,9 @@ func clock(_ context.Context, e *env) (injury, error) {
 	return injury{target: node, detail: offset.String(), heal: func(context.Context) error { return c.SetClock(node, 0) }}, err
 }
 
-// clockBesideDead ends one node and moves the clock of one of those that are left, half of
-// the time the leader's. Nobody is there who could tell which of them is right.
+// clockBesideDead kills one node and shifts the clock of another, which is the leader at least
+// half of the time. With three nodes, no third clock then remains to show which of the two is
+// right.
 func clockBesideDead(ctx context.Context, e *env) (injury, error) {
 	wrong, err := e.leaderOrAny(ctx)
 	if err != nil {
@@ -41,7 +42,7 @@ func clockBesideDead(ctx context.Context, e *env) (injury, error) {
 		errors.Join(e.cluster.Kill(down), c.SetClock(wrong, offset))
 }
 
-// leaderOrAny picks the leader half of the time.
+// leaderOrAny returns the leader half of the time, and a random running node otherwise.
 func (e *env) leaderOrAny(ctx context.Context) (string, error) {
 	any, err := e.anyRunning()
 	if e.dice.Chance(0.5) {
@@ -52,7 +53,7 @@ func (e *env) leaderOrAny(ctx context.Context) (string, error) {
 	return any, err
 }
 
-// onDisk does something to the disk of the leader, or of any node.
+// onDisk returns a fault that acts on the disk of the leader or of a random node.
 func onDisk(what func(d deploy.Disked, e *env, node string) (detail string, undo func() error, err error)) func(context.Context, *env) (injury, error) {
 	return func(ctx context.Context, e *env) (injury, error) {
 		node, err := e.leaderOrAny(ctx)
@@ -74,16 +75,18 @@ var hungFsync = onDisk(func(d deploy.Disked, _ *env, node string) (string, func(
 })
 
 const (
-	// idleTime is after how long without calls nothing is left to be written: leases
-	// have ended, and delayed messages are visible.
+	// idleTime is how long the cluster needs without requests before it has nothing left to
+	// write. By then, all leases and delays have expired.
 	idleTime = 6 * time.Second
-	// giveAwayTime is how long a leader may lead whose disk hangs. After 15 s its
-	// process ends, which is too late.
+	// stepDownTimeout is how long a node may remain the leader after its disk hangs. It is
+	// below the 15 seconds after which the process exits, so that an exit does not count as
+	// stepping down.
 	giveAwayTime = 13 * time.Second
 	look         = 100 * time.Millisecond
 )
 
-// hungIdle hangs the leader's disk while nobody calls. Another has to lead soon.
+// hungIdle blocks fsync on the leader while clients send no requests. Another node must soon
+// become the leader.
 func hungIdle(ctx context.Context, e *env) (injury, error) {
 	resume := e.quiet()
 	defer resume()
@@ -109,14 +112,14 @@ func hungIdle(ctx context.Context, e *env) (injury, error) {
 	return hurt, nil
 }
 
-// segmentList is the file in which the log notes that one of its files is full.
+// segmentList is the file in which the log store records that a segment is full.
 const segmentList = "log/wal-meta.db"
 
-// fillTime is how long a file of the log may take to fill up.
+// fillTime is how long a log segment may take to fill up.
 const fillTime = 15 * time.Second
 
-// killFull ends every node between the last write to a file of its log and the note
-// that it is full. Nodes fill theirs at the same entries.
+// killFull kills every node after the last write to a log segment, but before the node has
+// recorded that the segment is full. All nodes fill their segments at the same entry.
 func killFull(ctx context.Context, e *env) (injury, error) {
 	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
 	ctx, cancel := context.WithTimeout(ctx, fillTime)
@@ -156,7 +159,8 @@ func power(whom choose) func(context.Context, *env) (injury, error) {
 		if err != nil {
 			return injury{}, err
 		}
-		// Half of the time nothing unflushed survives, else some of it.
+		// Half of the time, all writes without an fsync are lost. Otherwise a random share
+		// survives.
 		keep := 0.0
 		if e.dice.Chance(0.5) {
 			keep = e.dice.Float64()
@@ -174,8 +178,9 @@ const (
 	headStart = 10 * time.Second
 )
 
-// powerHung lets only a minority store the last entries, cuts all power, and has the majority elect
-// a leader before the minority returns. Any of those entries that was acknowledged is then lost.
+// powerHung lets only a minority store the last entries, cuts the power of all nodes, and lets
+// the majority elect a leader before the minority restarts. If the cluster acknowledged any of
+// those entries, the checkers report it as lost.
 func powerHung(ctx context.Context, e *env) (injury, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {
@@ -201,7 +206,7 @@ func powerHung(ctx context.Context, e *env) (injury, error) {
 	return injury{target: list(nodes), detail: "after fsync hung on " + list(hung), heal: heal}, errors.Join(errs...)
 }
 
-// files names the files of each kind below a data directory.
+// files maps each kind of file to a pattern for its path in a data directory.
 var files = map[string]*regexp.Regexp{
 	"log":      regexp.MustCompile(`\.wal$|(^|/)(wal|log)[^/]*\.(db|bolt)$`),
 	"vote":     regexp.MustCompile(`(^|/)(raft|stable|votes?)[^/]*\.(db|bolt)$`),
@@ -209,8 +214,8 @@ var files = map[string]*regexp.Regexp{
 	"any":      regexp.MustCompile(``),
 }
 
-// operate destroys a node's data while all others are well, and has the node
-// brought back. Nobody else operates meanwhile.
+// destroyData destroys the data of one node while all others are healthy, and restarts the
+// node. Healing the fault calls bringBack. No other maintenance can start until then.
 func (e *env) operate(ctx context.Context, destroy func(s deploy.Stored, node string) (string, error), bringBack func(context.Context, string) error) (injury, error) {
 	e.surgery.Lock()
 	node := e.some(1)[0]
@@ -232,11 +237,12 @@ func (e *env) operate(ctx context.Context, destroy func(s deploy.Stored, node st
 	return injury{target: node, detail: detail, heal: heal}, err
 }
 
-// refusalTimeout is how long a node has that may have found its data damaged.
+// refusalTimeout is how long repair waits for a node before it assumes that the node has
+// rejected its data.
 const refusalTimeout = 10 * time.Second
 
-// repair does what an operator does with a node that refuses its data: it
-// takes the data away and lets the node fetch them from the others.
+// repair acts like an operator whose node rejects its data. If the node does not become ready,
+// repair wipes its data directory so that it copies the state from its peers.
 func (e *env) repair(ctx context.Context, node string) error {
 	if e.awaitReady(ctx, refusalTimeout, node) == nil {
 		return nil

@@ -10,14 +10,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// Operations are what an operator does to a cluster: nothing is broken, but what
-// is under way has to come through.
+// Operations returns the names of the faults that are routine operator actions. They break
+// nothing, and requests in progress must survive them.
 func Operations() []string { return []string{"join", "leave", "transfer", "rolling"} }
 
-// mostExtra is how many nodes a cluster grows by.
+// maxExtraNodes is the maximum number of nodes that the join fault adds.
 const mostExtra = 2
 
-// join has a further node join, or one that has joined before leave for good.
+// join either adds a new node, or permanently removes a node that it added earlier.
 func join(ctx context.Context, e *env) (injury, error) {
 	e.surgery.Lock()
 	defer e.surgery.Unlock()
@@ -34,8 +34,7 @@ func join(ctx context.Context, e *env) (injury, error) {
 	return hurt, errors.Join(e.cluster.Start(node), e.awaitMember(ctx, node))
 }
 
-// leave removes a node, the leader as often as any, and has it join again with an
-// empty directory.
+// leave removes the leader or a random node, and lets it rejoin with an empty data directory.
 func leave(ctx context.Context, e *env) (injury, error) {
 	node, err := e.leaderOrAny(ctx)
 	if err != nil {
@@ -53,8 +52,8 @@ func leave(ctx context.Context, e *env) (injury, error) {
 	return hurt, err
 }
 
-// retire removes a node. That the cluster refuses it, as it has to while others are
-// down, is no failure.
+// retire removes a node from the cluster. A refusal is not an error, because the cluster must
+// refuse while other nodes are down.
 func (e *env) retire(ctx context.Context, node string, forGood bool) (injury, error) {
 	byItself, err := e.cluster.(deploy.Growable).Retire(ctx, node, forGood)
 	hurt := injury{target: node, detail: "is removed and killed"}
@@ -69,8 +68,7 @@ func (e *env) retire(ctx context.Context, node string, forGood bool) (injury, er
 
 func (e *env) present(node string) bool { return slices.Contains(e.cluster.Nodes(), node) }
 
-// awaitMember waits until a node that joins is ready. Only a run that has ended
-// waits no longer.
+// awaitMember waits until a joining node is ready. It returns nil if the run ends first.
 func (e *env) awaitMember(ctx context.Context, node string) error {
 	if err := e.awaitReady(ctx, readyTimeout, node); err != nil && ctx.Err() == nil {
 		return err
@@ -78,8 +76,7 @@ func (e *env) awaitMember(ctx context.Context, node string) error {
 	return nil
 }
 
-// upgrade restarts a node with the other version. It may go back, too, as an
-// operator does who does not like what he sees.
+// upgrade restarts a node with the other version, so it performs both upgrades and rollbacks.
 func upgrade(ctx context.Context, e *env) (injury, error) {
 	node, err := e.anyRunning()
 	if err != nil {
@@ -98,7 +95,7 @@ func upgrade(ctx context.Context, e *env) (injury, error) {
 func transfer(ctx context.Context, e *env) (injury, error) {
 	node := e.some(1)[0]
 	answer, err := e.cluster.(deploy.Growable).Transfer(ctx, node)
-	if err != nil { // the node that was asked went, say
+	if err != nil { // For example, the node that received the request was killed.
 		answer = err.Error()
 	}
 	return injury{target: node, detail: fmt.Sprintf("receives leadership: %s", answer)}, nil

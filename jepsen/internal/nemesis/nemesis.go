@@ -18,36 +18,36 @@ import (
 type Fault struct {
 	Name, About string
 	needs       need
-	// inject breaks something and says how to heal it.
+	// inject starts the fault, and returns an injury that can heal it.
 	inject func(ctx context.Context, e *env) (injury, error)
-	// hold is how long it lasts.
+	// shortest and longest bound how long the fault is held before it is healed.
 	shortest, longest time.Duration
-	// ClockToleranceMs is how far it may move log time away from real time.
+	// ClockToleranceMs is how far the fault may shift log time from real time.
 	ClockToleranceMs int64
 }
 
 // injury is one fault that was injected.
 type injury struct {
 	target, detail string
-	broken         string                          // what the cluster promises, and did not do
-	heal           func(ctx context.Context) error // nil: nothing to heal
+	broken         string                          // a guarantee that the cluster violated, if any
+	heal           func(ctx context.Context) error // nil if there is nothing to heal
 }
 
-// env is what a fault works with.
+// env gives a fault access to the cluster, to randomness and to time.
 type env struct {
 	cluster  deploy.Cluster
-	founders []string // the nodes at the start
+	founders []string // the cluster's members at the start of the run
 	dice     dice.Dice
-	surgery  *sync.Mutex // held while a node's data is destroyed
+	surgery  *sync.Mutex // held while a fault destroys data or changes the membership
 	quiet    func() (resume func())
-	sleep    func(context.Context, time.Duration) bool // false where the run ended meanwhile
+	sleep    func(context.Context, time.Duration) bool // returns false if the run ends first
 	now      func() time.Time
 }
 
-// errNothing says that there is nobody to strike now.
+// errNoTarget means that no node is currently eligible for the fault.
 var errNothing = errors.New("no node is eligible at the moment")
 
-// Known is nil where there is a fault for every name.
+// Known returns an error if any name is not the name of a fault.
 func Known(names []string) error {
 	for _, name := range names {
 		if !slices.Contains(Names(), name) {
@@ -57,8 +57,7 @@ func Known(names []string) error {
 	return nil
 }
 
-// Find returns the faults with the names, and checks that the deployment can
-// have them.
+// Find returns the named faults, or an error if the deployment does not support one of them.
 func Find(names []string, c deploy.Cluster) ([]Fault, error) {
 	if err := Known(names); err != nil {
 		return nil, err
@@ -83,7 +82,7 @@ func Names() []string {
 	return names
 }
 
-// List describes the faults, one a line.
+// List returns a description of the faults, one per line.
 func List() string {
 	var b strings.Builder
 	for _, f := range all {
@@ -92,7 +91,7 @@ func List() string {
 	return b.String()
 }
 
-// NeedsDisks reports whether any of the names is a fault of the disk.
+// NeedsDisks reports whether any of the named faults requires simulated disks.
 func NeedsDisks(names []string) bool {
 	return slices.ContainsFunc(all, func(f Fault) bool { return f.needs == disks && slices.Contains(names, f.Name) })
 }
@@ -103,12 +102,12 @@ type Plan struct {
 	Every   time.Duration // the mean time between two faults
 	Seed    uint64
 	Cluster deploy.Cluster
-	Quiet   func() (resume func()) // has no client call until resume is
+	Quiet   func() (resume func()) // stops client requests until resume is called
 	Rec     *history.Recorder
-	Log     func(format string, args ...any) // tells a person what happens, from several goroutines
+	Log     func(format string, args ...any) // prints progress; must be safe for concurrent use
 }
 
-// Run injects until ctx is done, then heals.
+// Run injects faults until ctx is done, and returns once they are healed.
 func (p *Plan) Run(ctx context.Context) {
 	var surgery sync.Mutex
 	var loops sync.WaitGroup
@@ -120,8 +119,8 @@ func (p *Plan) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// loop injects one fault again and again. With several faults each is as much
-// rarer, so that the cluster gets no less time to live.
+// loop injects one fault repeatedly. The interval grows with the number of faults in the plan,
+// so that the overall rate of faults stays the same.
 func (p *Plan) loop(ctx context.Context, f Fault, e *env) {
 	mean := p.Every * time.Duration(len(p.Faults))
 	for {
@@ -134,7 +133,7 @@ func (p *Plan) loop(ctx context.Context, f Fault, e *env) {
 	}
 }
 
-// once injects, holds, heals and records.
+// once injects a fault, holds it, heals it and records it.
 func (p *Plan) once(ctx context.Context, f Fault, e *env, hold time.Duration) {
 	record := history.Fault{Name: f.Name, Start: p.Rec.Now()}
 	hurt, err := f.inject(ctx, e)
@@ -145,7 +144,7 @@ func (p *Plan) once(ctx context.Context, f Fault, e *env, hold time.Duration) {
 	p.Log("%s %s %s", f.Name, hurt.target, hurt.detail)
 	sleep(ctx, hold)
 	if hurt.heal != nil {
-		// The end of the run must not keep a fault from being healed.
+		// The fault must be healed even if the run has ended.
 		err = errors.Join(err, hurt.heal(context.WithoutCancel(ctx)))
 	}
 	record.End = p.Rec.Now()
@@ -156,7 +155,7 @@ func (p *Plan) once(ctx context.Context, f Fault, e *env, hold time.Duration) {
 	p.Rec.Fault(record)
 }
 
-// sleep is false where ctx ended before the time was over.
+// sleep waits for d, and returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -168,9 +167,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// anyRunning picks a node that runs.
+// anyRunning returns a random running node.
 func (e *env) anyRunning() (string, error) {
-	// Drawn among all, so that the plan does not depend on who runs.
+	// Draw from all nodes, so that the random stream does not depend on which nodes are
+	// running.
 	nodes := e.cluster.Nodes()
 	first := e.dice.IntN(len(nodes))
 	for i := range nodes {
@@ -181,7 +181,7 @@ func (e *env) anyRunning() (string, error) {
 	return "", errNothing
 }
 
-// leader returns the node that leads.
+// leader returns the current leader, or errNoTarget if there is none.
 func (e *env) leader(ctx context.Context) (string, error) {
 	node := e.cluster.Leader(ctx)
 	if node == "" || !e.cluster.Running(node) {
@@ -190,7 +190,7 @@ func (e *env) leader(ctx context.Context) (string, error) {
 	return node, nil
 }
 
-// some picks n different nodes.
+// some returns n distinct random nodes, sorted by name.
 func (e *env) some(n int) []string {
 	nodes := slices.Clone(e.cluster.Nodes())
 	e.dice.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
@@ -199,10 +199,10 @@ func (e *env) some(n int) []string {
 	return nodes
 }
 
-// majority is how many nodes are one more than half.
+// majority returns the size of a quorum.
 func (e *env) majority() int { return len(e.cluster.Nodes())/2 + 1 }
 
-// startAll starts the nodes where they are down.
+// startAll starts each of the nodes that is down.
 func (e *env) startAll(nodes ...string) error {
 	var errs []error
 	for _, node := range nodes {
@@ -211,7 +211,7 @@ func (e *env) startAll(nodes ...string) error {
 	return errors.Join(errs...)
 }
 
-// Heal undoes everything that a fault may have left.
+// Heal undoes any remaining effects of faults.
 func Heal(c deploy.Cluster) error {
 	var errs []error
 	if n, ok := c.(deploy.Networked); ok {

@@ -20,14 +20,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
 )
 
-// board is a cluster that only notes what is done to it.
+// recordingCluster is a fake cluster that only records the calls that it receives.
 type board struct {
 	mesh *proxy.Mesh
 
 	mu     sync.Mutex
 	down   map[string]bool
 	paused map[string]bool
-	hurt   map[string]bool // disks, clocks and links that are not as they were
+	hurt   map[string]bool // the disks, clocks and links that currently have a fault
 	log    []string
 
 	now      time.Time     // advanced by sleep and by Leader
@@ -126,7 +126,7 @@ func (b *board) LeaveFree(node string, n int64) error {
 // RotPayloads offers a file with payloads of many lengths, and notes the length of each that is damaged.
 func (b *board) RotPayloads(node string, choose func([]byte) []fusefs.Flip) (int, error) {
 	var file []byte
-	var lengths []int // by offset
+	var lengths []int // the length of the payload at each offset
 	for n := range 300 {
 		file = append(file, history.Wire(fmt.Sprint("m~", n))...)
 		lengths = append(lengths, slices.Repeat([]int{n}, len(file)-len(lengths))...)
@@ -163,11 +163,11 @@ func (b *board) HasVersions() error          { return nil }
 func (b *board) SwitchVersion(string) string { return "to the other version" }
 func (b *board) Move(node string) error      { return b.set(b.down, node, true, "move %s", node) }
 
-// bare is a cluster that can do nothing beyond Cluster.
+// bare is a cluster that implements none of the optional interfaces.
 type bare struct{ deploy.Cluster }
 
-// strike injects one fault once, and returns what was done before its healing
-// and in all.
+// injectOnce injects and heals one fault. It returns the calls that the cluster received before
+// the healing, and all calls.
 func strike(t *testing.T, b *board, name string, seed uint64) (injected, all []string) {
 	t.Helper()
 	found, err := Find([]string{name}, b)
@@ -182,7 +182,7 @@ func strike(t *testing.T, b *board, name string, seed uint64) (injected, all []s
 	p := &Plan{Faults: found, Every: time.Millisecond, Seed: seed, Cluster: b, Rec: rec, Log: func(string, ...any) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		injected = slices.Clone(b.log) // said between injection and healing
+		injected = slices.Clone(b.log) // The plan logs between injecting and healing.
 	}}
 	var surgery sync.Mutex
 	p.once(context.Background(), found[0], &env{
@@ -333,7 +333,7 @@ func TestRunEndsWithItsContextAndHeals(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var first sync.Once
 	p := &Plan{Faults: found, Every: 5 * time.Millisecond, Seed: 1, Cluster: b, Rec: rec, Log: func(string, ...any) {
-		first.Do(cancel) // in the middle of the first fault
+		first.Do(cancel) // End the run during the first fault.
 	}}
 	p.Run(ctx)
 	if len(b.down)+len(b.paused)+len(b.hurt) > 0 {

@@ -14,7 +14,7 @@ import (
 
 func list(nodes []string) string { return strings.Join(nodes, ",") }
 
-// condition sets the links, and heals by clearing them.
+// condition applies c to the links, and returns a function that clears them.
 func (e *env) condition(c proxy.Condition, on ...proxy.Link) func(context.Context) error {
 	mesh := e.cluster.(deploy.Networked).Mesh()
 	for _, l := range on {
@@ -26,7 +26,7 @@ func (e *env) condition(c proxy.Condition, on ...proxy.Link) func(context.Contex
 	}
 }
 
-// between are the links from any of the one group to any of the other.
+// between returns the links from each node in from to each node in to.
 func between(from, to []string) []proxy.Link {
 	var all []proxy.Link
 	for _, f := range from {
@@ -105,11 +105,12 @@ func lossy(_ context.Context, e *env) (injury, error) {
 	return injury{target: "all links", detail: detail, heal: heal}, nil
 }
 
-// lateTime is for how long links are slow after a pause.
+// lateTime is how long the links stay slow after a pause.
 const lateTime = 2 * time.Second
 
-// pauseLate pauses the leader until others have long gone on without it. What it is
-// sent then comes late, one connection after the other.
+// pauseLate pauses the leader until long after the other nodes have replaced it. After it
+// resumes, its incoming traffic has a random delay, so its connections catch up at different
+// times.
 func pauseLate(ctx context.Context, e *env) (injury, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {

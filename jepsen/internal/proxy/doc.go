@@ -1,16 +1,14 @@
-// Package proxy stands between nodes, and between clients and nodes, and
-// makes networks go bad.
+// Package proxy injects network faults between nodes, and between clients and nodes.
 //
-// Each node has one listener in front of its peer port. Who dials is found by
-// asking the kernel which process owns the other end of the connection, so
-// that the proxy needs no knowledge of the protocol, and conditions are kept
-// per ordered pair of nodes.
+// Each node has one listener in front of its peer port. The proxy identifies the source of a
+// connection by asking the kernel which process owns the other end, so it needs no knowledge of
+// the protocol. Each direction between two parties has its own condition.
 //
 // Invariants:
 //
-//   - Bytes are delayed or withheld, never reordered, altered or lost inside
-//     a living connection: below TCP a lost packet is a delay. A link that
-//     loses too much resets its connections.
-//   - A cut from A to B holds what flows from A to B in every connection
-//     between them, whoever dialed. What was held arrives after the cut.
+//   - The proxy may delay or withhold bytes, but never reorders, alters or drops them within an
+//     open connection. Packet loss appears as a delay or a connection reset, as it does with
+//     TCP.
+//   - A cut from A to B withholds the data from A to B in every connection between them,
+//     regardless of which side dialed. The data arrives when the cut ends.
 package proxy

@@ -12,30 +12,29 @@ import (
 // Link is one direction between two parties.
 type Link struct{ From, To string }
 
-// Condition is what happens to the bytes of a link. The zero value is a good
-// link.
+// Condition describes the faults of a link. The zero value is a healthy link.
 type Condition struct {
-	Cut         bool          // nothing passes
-	Latency     time.Duration // added to every chunk
-	Jitter      time.Duration // up to so much more
-	StallChance float64       // of a chunk: it waits Stall, as after a lost packet
+	Cut         bool          // whether the link withholds all data
+	Latency     time.Duration // the delay of every chunk
+	Jitter      time.Duration // the maximum additional random delay
+	StallChance float64       // the probability that a chunk is delayed by Stall, as after packet loss
 	Stall       time.Duration
-	ResetChance float64 // of a chunk: its connection is reset
-	DropAnswers float64 // chance that an answer is swallowed and its connection reset
+	ResetChance float64 // the probability that a chunk resets its connection
+	DropAnswers float64 // the probability that a response is dropped and its connection reset
 }
 
-// Identify names the party that made a connection, "" where it is unknown.
+// Identify returns the name of the party that opened a connection, or "" if it is unknown.
 type Identify func(remote, local *net.TCPAddr) string
 
-// Mesh is all listeners and the conditions between all parties.
+// Mesh holds all listeners and the conditions of all links.
 type Mesh struct {
 	seed uint64
 
 	mu        sync.Mutex
 	links     map[Link]Condition
-	delay     time.Duration // added to the latency of every link, except those of exempt
+	delay     time.Duration // added to the latency of every link that does not involve exempt
 	exempt    string
-	changed   chan struct{} // closed, and made anew, at each change
+	changed   chan struct{} // closed and replaced on every change
 	listeners map[string]*listener
 	accepted  int
 	closed    bool
@@ -53,7 +52,7 @@ type listener struct {
 	target string
 }
 
-// New returns a mesh of good links.
+// New returns a mesh in which all links are healthy.
 func New(seed uint64) *Mesh {
 	return &Mesh{
 		seed: seed, links: map[Link]Condition{}, changed: make(chan struct{}),
@@ -61,8 +60,8 @@ func New(seed uint64) *Mesh {
 	}
 }
 
-// Listen puts a proxy in front of the party's target and returns its
-// address. The name tells several listeners of one party apart.
+// Listen starts a proxy in front of the party's target address, and returns the proxy's
+// address. The name distinguishes several listeners of one party.
 func (m *Mesh) Listen(name, party, target string, identify Identify) (string, error) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -81,7 +80,7 @@ func (m *Mesh) Listen(name, party, target string, identify Identify) (string, er
 	return l.Addr().String(), nil
 }
 
-// Set gives the link a condition.
+// Set sets the condition of a link.
 func (m *Mesh) Set(l Link, c Condition) {
 	m.change(func() { m.links[l] = c })
 }
@@ -92,7 +91,7 @@ func (m *Mesh) SetDelay(d time.Duration, exempt string) {
 	m.change(func() { m.delay, m.exempt = d, exempt })
 }
 
-// Clear makes the links good again, all of them where none is given.
+// Clear removes the conditions of the given links, or of all links if none are given.
 func (m *Mesh) Clear(links ...Link) {
 	m.change(func() {
 		if len(links) == 0 {
@@ -112,7 +111,7 @@ func (m *Mesh) change(f func()) {
 	m.changed = make(chan struct{})
 }
 
-// Close closes every listener and connection and waits for them.
+// Close closes all listeners and connections, and waits for their goroutines to return.
 func (m *Mesh) Close() {
 	m.change(func() {
 		m.closed = true
@@ -123,7 +122,7 @@ func (m *Mesh) Close() {
 	m.working.Wait()
 }
 
-// look returns the link's condition, and what is closed when it changes.
+// condition returns the link's condition, and a channel that is closed when the mesh changes.
 func (m *Mesh) look(l Link) (c Condition, changed <-chan struct{}, closed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,8 +133,8 @@ func (m *Mesh) look(l Link) (c Condition, changed <-chan struct{}, closed bool) 
 	return c, m.changed, m.closed
 }
 
-// passable waits until nothing is cut on any of the links. It is false when
-// gone is closed, or the mesh, before that.
+// passable waits until none of the links is cut. It returns false if gone or the mesh is closed
+// first.
 func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 	for {
 		open := true
@@ -146,7 +145,7 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 				return false
 			}
 			if changed == nil {
-				changed = ch // the oldest look misses no change
+				changed = ch // The first channel is closed by any change during this loop.
 			}
 			open = open && !c.Cut
 		}
@@ -187,13 +186,13 @@ func (in *listener) accept() {
 	}
 }
 
-// serve carries one connection.
+// serve proxies one connection.
 func (in *listener) serve(client *net.TCPConn, n int) {
 	defer client.Close()
 	m := in.mesh
 	from := in.identify(client.RemoteAddr().(*net.TCPAddr), client.LocalAddr().(*net.TCPAddr))
 	there, back := Link{from, in.party}, Link{in.party, from}
-	// A connection is made by a packet each way: it needs both directions.
+	// A TCP handshake needs both directions.
 	if !m.passable(nil, there, back) {
 		return
 	}
@@ -202,7 +201,7 @@ func (in *listener) serve(client *net.TCPConn, n int) {
 	in.mu.Unlock()
 	up, err := net.DialTimeout("tcp", target, 5*time.Second)
 	if err != nil {
-		_ = client.SetLinger(0) // a closed port answers with a reset
+		_ = client.SetLinger(0) // Reset the connection, as a closed port would.
 		return
 	}
 	defer up.Close()

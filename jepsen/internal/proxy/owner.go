@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// ByOwner identifies a connection by the process that owns its other end.
-// Names returns the processes to look among.
+// ByOwner identifies a connection by the process that owns its other end. The function names
+// returns the candidate processes, as a map from process id to name.
 func ByOwner(names func() map[int]string) Identify {
 	o := &owners{names: names}
 	return func(remote, local *net.TCPAddr) string {
@@ -23,13 +23,13 @@ func ByOwner(names func() map[int]string) Identify {
 	}
 }
 
-// As identifies every connection as the same party's.
+// As attributes every connection to the same party.
 func As(party string) Identify {
 	return func(_, _ *net.TCPAddr) string { return party }
 }
 
-// owners looks sockets up. To read the kernel's tables takes milliseconds, so
-// one reading serves everybody who asked before it began.
+// owners finds the processes that own sockets. Reading the kernel's tables takes milliseconds,
+// so one read serves all lookups that were waiting when it began.
 type owners struct {
 	names func() map[int]string
 
@@ -38,13 +38,14 @@ type owners struct {
 	reading bool
 }
 
-// lookup is one question.
+// lookup is a request for the owner of one socket.
 type lookup struct {
 	socket socket
-	found  chan string // takes the answer, "" where there is none
+	found  chan string // receives the owner's name, or "" if it is unknown
 }
 
-// socket is a connection as the kernel writes it: own address, then peer.
+// socket holds the local and remote addresses of a connection, in the format of the kernel's
+// table.
 type socket struct{ own, peer string }
 
 func (o *owners) find(l *lookup) {
@@ -57,7 +58,7 @@ func (o *owners) find(l *lookup) {
 	}
 }
 
-// read answers until nobody waits.
+// read serves lookups until none are waiting.
 func (o *owners) read() {
 	for {
 		o.mu.Lock()
@@ -80,8 +81,8 @@ func (o *owners) read() {
 	}
 }
 
-// readInodes fills in the inodes of sockets from the kernel's table of IPv4
-// connections. Those that are not there stay without one.
+// readInodes sets the inode of each wanted socket from the kernel's table of IPv4 connections.
+// It skips sockets that are not in the table.
 func readInodes(table string, wanted map[socket]string) {
 	f, err := os.Open(table)
 	if err != nil {
@@ -100,8 +101,8 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 }
 
-// tableAddress writes an address as the kernel's table does: the four bytes
-// as a number of this machine's order, in hexadecimal.
+// tableAddress formats an address as the kernel's table does: the IP address as a hexadecimal
+// number in native byte order, followed by the port.
 func tableAddress(a *net.TCPAddr) string {
 	ip := a.IP.To4()
 	if ip == nil {
@@ -112,13 +113,13 @@ func tableAddress(a *net.TCPAddr) string {
 	return strings.ToUpper(hex.EncodeToString(raw[:])) + fmt.Sprintf(":%04X", a.Port)
 }
 
-// ownersOf names the processes by the inodes of the sockets that they have open.
+// ownersOf maps the inode of each open socket to the name of the process that owns it.
 func ownersOf(names map[int]string) map[string]string {
 	owner := map[string]string{}
 	for pid, name := range names {
 		links, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		if err != nil {
-			continue // the pattern is good
+			continue // Glob fails only for an invalid pattern.
 		}
 		for _, l := range links {
 			if to, err := os.Readlink(l); err == nil {

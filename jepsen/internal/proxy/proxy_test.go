@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// echoServer answers every line with itself.
+// echoServer starts a server that echoes every line, and returns its address.
 func echoServer(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -31,7 +31,8 @@ func echoServer(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// world is a mesh with b behind a proxy, dialed as a.
+// newTestMesh returns a mesh with an echo server as party b, and a function that dials it as
+// party a.
 func world(t *testing.T) (*Mesh, func() net.Conn) {
 	t.Helper()
 	m := New(1)
@@ -66,8 +67,8 @@ func hear(t *testing.T, c net.Conn, want string) {
 	}
 }
 
-// silent fails if anything arrives within a short time. A slow machine can
-// only make it pass.
+// expectSilence fails the test if any data arrives within a short time. A slow machine cannot
+// cause a false failure.
 func silent(t *testing.T, c net.Conn) {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -174,13 +175,13 @@ func TestResetEndsTheConnection(t *testing.T) {
 func TestClosedPortResets(t *testing.T) {
 	m := New(1)
 	defer m.Close()
-	addr, err := m.Listen("b/peer", "b", "127.0.0.1:1", As("a")) // a port that the system gives to nobody
+	addr, err := m.Listen("b/peer", "b", "127.0.0.1:1", As("a")) // Port 1 is never assigned automatically.
 	if err != nil {
 		t.Fatal(err)
 	}
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
-		return // reset before the dial was over
+		return // The reset arrived before the dial returned.
 	}
 	defer c.Close()
 	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -216,7 +217,7 @@ func TestDialerIsFoundByItsProcess(t *testing.T) {
 	}
 }
 
-// TestOwnersOfManyConnections asks at the same time: each gets its own answer.
+// Each of many concurrent lookups must get the result for its own connection.
 func TestOwnersOfManyConnections(t *testing.T) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -272,7 +273,7 @@ func TestDelayCombinesWithConditions(t *testing.T) {
 func TestLatencyDoesNotLimitBandwidth(t *testing.T) {
 	w, data := newWire(), make([]byte, chunkBytes)
 	const chunks = 4 * bufferBytes / chunkBytes
-	for range chunks { // a wire that limits bytes in transit blocks here
+	for range chunks { // This would block if the wire limited the bytes in transit.
 		w.put(chunk{data, time.Now().Add(time.Hour)})
 	}
 	w.close()
@@ -293,7 +294,7 @@ func TestAStalledReceiverBlocksTheSender(t *testing.T) {
 	select {
 	case <-accepted:
 		t.Fatal("a full wire accepted another chunk")
-	case <-time.After(50 * time.Millisecond): // a slow machine can only make this pass
+	case <-time.After(50 * time.Millisecond): // A slow machine cannot cause a false failure here.
 	}
 	w.take()
 	if !<-accepted {

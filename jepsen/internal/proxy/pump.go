@@ -9,35 +9,35 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// chunkBytes is the most that is read at once.
+// chunkBytes is the maximum size of one read.
 const chunkBytes = 32 << 10
 
-// pair is the two halves of one proxied connection.
+// pair holds the client and upstream sides of one proxied connection.
 type pair struct {
 	mesh  *Mesh
 	a, up *net.TCPConn
 	gone  chan struct{} // closed when the pair is torn down
 	once  sync.Once
-	asked atomic.Bool // bytes went up since the last came back
+	asked atomic.Bool // whether the client has sent data since the last response
 }
 
 func newPair(m *Mesh, a, up *net.TCPConn) *pair {
 	return &pair{mesh: m, a: a, up: up, gone: make(chan struct{})}
 }
 
-// reset ends both halves, as a link that lost too much does.
+// reset closes both sides with a TCP reset.
 func (p *pair) reset() {
 	p.once.Do(func() {
 		close(p.gone)
 		for _, c := range []*net.TCPConn{p.a, p.up} {
-			_ = c.SetLinger(0) // what is closed already needs no reset
+			_ = c.SetLinger(0) // This fails only if the connection is already closed.
 			c.Close()
 		}
 	})
 }
 
-// pump carries one direction. It reads ahead of what it may write, so that
-// latency costs time and no throughput.
+// pump forwards data in one direction. It keeps reading while earlier data is delayed, so that
+// latency does not reduce throughput.
 func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, answers bool) {
 	queue := newWire()
 	var reading sync.WaitGroup
@@ -50,7 +50,8 @@ func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, answers bool) {
 	reading.Wait()
 }
 
-// read takes chunks in and decides over each.
+// read reads chunks and applies the link's condition to each: it either resets the connection
+// or queues the chunk with a delay.
 func (p *pair) read(from *net.TCPConn, queue *wire, l Link, d dice.Dice, answers bool) {
 	buf := make([]byte, chunkBytes)
 	for {
@@ -93,8 +94,8 @@ func delay(c Condition, d dice.Dice) time.Duration {
 	return wait
 }
 
-// write lets chunks out when they are due and the link is not cut. An end of
-// the stream passes the same way, so that a cut hides it too.
+// write forwards each chunk once it is due and the link is not cut. A cut also withholds the
+// end of the stream.
 func (p *pair) write(to *net.TCPConn, queue *wire, l Link) {
 	for {
 		c, more := queue.take()
@@ -111,7 +112,7 @@ func (p *pair) write(to *net.TCPConn, queue *wire, l Link) {
 			return
 		}
 		if !more {
-			_ = to.CloseWrite() // the other side may be gone already
+			_ = to.CloseWrite() // The other side may have closed already.
 			return
 		}
 		if _, err := to.Write(c.data); err != nil {

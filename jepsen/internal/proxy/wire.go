@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// bufferBytes is how much a wire accepts while its receiver, or a cut, holds chunks back.
+// bufferBytes is how much data a wire buffers while a slow receiver or a cut blocks it.
 const bufferBytes = 4 << 20
 
-// chunk is the bytes of one read, and the time at which they arrive.
+// chunk holds the bytes of one read, and the time at which they are due at the receiver.
 type chunk struct {
 	data []byte
 	due  time.Time

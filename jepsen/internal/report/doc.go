@@ -1,5 +1,5 @@
-// Package report tells people what a run showed: a summary for the terminal,
-// and a page with a timeline for the browser.
+// Package report presents the results of a run as a text summary and as an HTML page with a
+// timeline.
 //
-// The page is one file that asks for nothing from any host.
+// The page is a single file that makes no network requests.
 package report

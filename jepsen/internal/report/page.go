@@ -21,10 +21,10 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"join":    func(names []string) string { return orNone(names) },
 }).Parse(pageText))
 
-// timelineOps is how many operations the timeline shows at most.
+// timelineOps is the approximate limit on the number of operations in the timeline.
 const timelineOps = 40_000
 
-// page is what the template gets.
+// page is the data for the HTML template.
 type page struct {
 	*Summary
 	Shown    []shownViolation
@@ -32,7 +32,7 @@ type page struct {
 	AllFault []history.Fault
 }
 
-// shownViolation is a violation with its operations and the faults around.
+// shownViolation is a violation with its operations and the faults that overlap them.
 type shownViolation struct {
 	checker.Violation
 	Ops    []*history.Op
@@ -40,26 +40,27 @@ type shownViolation struct {
 	Faults []bar
 }
 
-// bar is something on a small timeline, in hundredths of its width.
+// bar is an operation or fault on a violation's timeline. Its position and width are
+// percentages.
 type bar struct {
 	Label       string
 	Class       string
 	Left, Width float64
 }
 
-// timeline is the data of the large timeline, packed: each operation is
-// client, kind, start and end in microseconds, outcome and number.
+// timeline is the data of the timeline for the whole run. Each operation is packed into an
+// array of its client, kind, start, end, outcome and id. Times are in microseconds.
 type timeline struct {
 	Kinds   []string   `json:"kinds"`
 	Clients []int      `json:"clients"`
 	Ops     [][6]int64 `json:"ops"`
 	Faults  []mark     `json:"faults"`
 	Phases  []mark     `json:"phases"`
-	Marked  []int64    `json:"marked"` // operations of violations
-	Left    int        `json:"left"`   // operations that are not shown
+	Marked  []int64    `json:"marked"` // the ids of the operations that are part of a violation
+	Left    int        `json:"left"`   // the number of omitted operations
 }
 
-// mark is a named time or span, in microseconds.
+// mark is a named point in time or period, in microseconds.
 type mark struct {
 	Name   string `json:"name"`
 	Detail string `json:"detail,omitempty"`
@@ -67,7 +68,7 @@ type mark struct {
 	End    int64  `json:"end"`
 }
 
-// WritePage writes the page of a run.
+// WritePage writes the HTML report of a run.
 func WritePage(w io.Writer, h *history.History, s *Summary) error {
 	p := page{Summary: s, Timeline: newTimeline(h, s.Violations()), AllFault: h.Faults}
 	for _, v := range s.Violations() {
@@ -79,8 +80,8 @@ func WritePage(w io.Writer, h *history.History, s *Summary) error {
 	return nil
 }
 
-// newTimeline packs the operations. Of a long history it leaves out good ones
-// first, evenly.
+// newTimeline packs the operations of a history. It samples a long history evenly, and prefers
+// to omit successful operations.
 func newTimeline(h *history.History, violations []checker.Violation) timeline {
 	t := timeline{Ops: [][6]int64{}, Faults: []mark{}, Phases: []mark{}, Marked: []int64{}}
 	for _, v := range violations {
@@ -121,8 +122,8 @@ func outcomeNumber(o history.Outcome) int64 {
 	return int64(slices.Index([]history.Outcome{history.OK, history.Refused, history.Unknown}, o))
 }
 
-// newShown gathers the operations of a violation, and the faults that were
-// active between the first and the last.
+// newShown collects the operations of a violation, and the faults that were active between the
+// first and the last of them.
 func newShown(h *history.History, v checker.Violation) shownViolation {
 	s := shownViolation{Violation: v}
 	for _, id := range v.Ops {
@@ -154,7 +155,7 @@ func newShown(h *history.History, v checker.Violation) shownViolation {
 	return s
 }
 
-// answerText is an outcome in a few words.
+// responseText returns a short description of the operation's response.
 func answerText(o *history.Op) string {
 	if o.Status == 0 {
 		return string(o.Outcome)

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// Summary is what a run comes down to.
+// Summary holds the statistics and checker results of a run.
 type Summary struct {
 	Header  history.Header
 	Kinds   []KindCount
@@ -20,7 +20,7 @@ type Summary struct {
 	Gap     Gap
 	Results []checker.Result
 	Ops     int
-	Began   time.Duration // when clients and faults began
+	Began   time.Duration // the time at which the clients and faults started
 	Length  time.Duration
 }
 
@@ -34,13 +34,12 @@ type KindCount struct {
 type FaultCount struct {
 	Name       string
 	Count      int
-	Failed     int // could not be injected or healed
+	Failed     int // the number that could not be injected or healed
 	recoveries []time.Duration
 }
 
-// Recovery is the time from a fault to the answer of the first new send that
-// succeeded: the median over all of its kind, and the longest. ok is false
-// where no send followed.
+// Recovery returns the median and the maximum time from a fault of this kind until a new send
+// succeeded. It returns false if no successful send followed any of the faults.
 func (f *FaultCount) Recovery() (median, longest time.Duration, ok bool) {
 	if len(f.recoveries) == 0 {
 		return 0, 0, false
@@ -49,19 +48,19 @@ func (f *FaultCount) Recovery() (median, longest time.Duration, ok bool) {
 	return f.recoveries[len(f.recoveries)/2], f.recoveries[len(f.recoveries)-1], true
 }
 
-// Gap is the longest time of the run in which no change succeeded.
+// Gap is the longest period of the run in which no write succeeded.
 type Gap struct{ From, To time.Duration }
 
-// Length is how long it was.
+// Length returns the duration of the gap.
 func (g Gap) Length() time.Duration { return g.To - g.From }
 
-// Passed reports whether nothing was violated.
+// Passed reports whether the run had no violations.
 func (s *Summary) Passed() bool { return len(s.Violations()) == 0 }
 
-// Violations are those of every checker.
+// Violations returns the violations of all checkers.
 func (s *Summary) Violations() []checker.Violation { return checker.Violations(s.Results) }
 
-// Summarize counts.
+// Summarize computes the summary of a run from its history and checker results.
 func Summarize(h *history.History, results []checker.Result) *Summary {
 	s := &Summary{Header: h.Header, Results: results, Ops: len(h.Ops), Gap: longestGap(h)}
 	if at, ok := h.PhaseStart(history.PhaseRun); ok {
@@ -92,15 +91,15 @@ func Summarize(h *history.History, results []checker.Result) *Summary {
 	return s
 }
 
-// countFaults also finds out how soon sends succeeded again.
+// countFaults counts the faults of each kind, and measures how soon sends succeeded after each.
 func (s *Summary) countFaults(h *history.History) {
-	var sends []*history.Op // good ones, in order of start
+	var sends []*history.Op // the successful sends, sorted by start time
 	for _, o := range h.Ops {
 		if o.Kind == history.Send && o.Outcome == history.OK {
 			sends = append(sends, o)
 		}
 	}
-	soonest := make([]int64, len(sends)) // end among this and all later ones
+	soonest := make([]int64, len(sends)) // soonest[i] is the earliest end time in sends[i:].
 	for i := len(sends) - 1; i >= 0; i-- {
 		soonest[i] = sends[i].End
 		if i+1 < len(sends) {
@@ -124,7 +123,7 @@ func (s *Summary) countFaults(h *history.History) {
 	}
 }
 
-// isChange reports whether the kind changes something.
+// isChange reports whether an operation of this kind is a write.
 func isChange(k history.Kind) bool {
 	switch k {
 	case history.Inspect, history.QueueGet, history.ReadStats, history.ReadItems:
@@ -133,7 +132,8 @@ func isChange(k history.Kind) bool {
 	return true
 }
 
-// longestGap looks at changes that succeeded while clients were at work.
+// longestGap returns the longest period without a successful write while the clients were
+// running.
 func longestGap(h *history.History) Gap {
 	from, ok := h.PhaseStart(history.PhaseRun)
 	if !ok {
@@ -144,7 +144,7 @@ func longestGap(h *history.History) Gap {
 		to = from
 	}
 	if worked := from + h.Header.TimeMs*int64(time.Millisecond); h.Header.TimeMs > 0 {
-		to = min(to, worked) // healing the last fault can take longer
+		to = min(to, worked) // The clients may stop before the last fault is healed.
 	}
 	var ends []int64
 	for _, o := range h.Ops {
@@ -213,7 +213,8 @@ func (s *Summary) Write(w io.Writer) {
 	s.writeVerdict(w)
 }
 
-// shownViolations is how many a terminal shows; the page has them all.
+// shownViolations is the number of violations in the text summary. The HTML report shows all of
+// them.
 const shownViolations = 5
 
 func (s *Summary) writeVerdict(w io.Writer) {

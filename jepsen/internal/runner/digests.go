@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// digestEvery is how often the nodes are asked for digests of their states.
+	// digestEvery is the interval at which the runner reads the nodes' state digests.
 	digestEvery = 300 * time.Millisecond
-	// digestTries is how often they are asked at the end until all have told one
-	// of the same entry.
+	// digestTries limits the attempts, at the end of a run, to get digests of the same log
+	// entry from all nodes.
 	digestTries = 10
 )
 
-// watchDigests asks all nodes for digests until the returned function is called.
+// watchDigests periodically records the digests of all nodes, until stop is called.
 func (r *run) watchDigests(ctx context.Context) (stop func()) {
 	d, ok := r.Cluster.(deploy.Digested)
 	if !ok {
@@ -51,8 +51,8 @@ func (r *run) watchDigests(ctx context.Context) (stop func()) {
 	}
 }
 
-// recordDigests asks every node, all at the same time. It is true where all
-// told a digest of the same entry.
+// recordDigests records the digests of all nodes concurrently, and reports whether all of them
+// belong to the same log entry.
 func (r *run) recordDigests(ctx context.Context, d deploy.Digested) bool {
 	nodes := r.Cluster.Nodes()
 	indexes := make([]uint64, len(nodes))
@@ -75,7 +75,7 @@ func (r *run) recordDigests(ctx context.Context, d deploy.Digested) bool {
 	return true
 }
 
-// dumpLogs ends the nodes and keeps what their logs hold.
+// dumpLogs kills the nodes and saves their replicated logs.
 func (r *run) dumpLogs(ctx context.Context) error {
 	l, ok := r.Cluster.(deploy.Logged)
 	if !ok {

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// drainers is how many clients receive what is left of a queue.
+	// drainers is the number of clients that drain each queue.
 	drainers = 4
-	// readTries is how often the nodes' own states are read until all were
-	// read at one point of the log.
+	// readTries limits the attempts to read all nodes' local states at the same log index.
 	readTries = 5
 )
 
-// readAll reads every queue: by the cluster, and each node's own state.
+// readAll reads every queue, first with default consistency and then from each node's local
+// state.
 func (r *run) readAll() {
 	ctx := context.Background()
 	for _, q := range r.Workload.Queues() {
@@ -33,15 +33,15 @@ func (r *run) readAll() {
 	}
 }
 
-// readReplicas reads each node's own state of a queue. It is true where
-// another try would show nothing more.
+// readReplicas reads a queue's statistics from each node's local state. It returns false if the
+// caller should retry, because a read failed or the nodes were at different log indexes.
 func (r *run) readReplicas(ctx context.Context, queue string) bool {
 	var first *history.Op
 	same := true
 	for _, t := range r.targets {
 		o := r.api.Stats(ctx, t, Runner, queue, true)
 		if o.Outcome != history.OK {
-			return o.Status == 400 // the server does not have such reads
+			return o.Status == 400 // The server does not support stale reads.
 		}
 		if first == nil {
 			first = o
@@ -51,7 +51,7 @@ func (r *run) readReplicas(ctx context.Context, queue string) bool {
 	return same
 }
 
-// drainAll receives and acks everything. It is false where time ran out.
+// drainAll receives and acks all messages. It returns false if ctx ends first.
 func (r *run) drainAll(ctx context.Context) bool {
 	var busy sync.WaitGroup
 	var left atomic.Int32
@@ -67,8 +67,8 @@ func (r *run) drainAll(ctx context.Context) bool {
 	return left.Load() == 0
 }
 
-// drain empties one queue: what is visible is received and acked, what has
-// failed is recovered, what is leased or delayed is waited for.
+// drain empties one queue. It receives and acks visible messages, recovers failed ones, and
+// waits for leased and delayed ones.
 func (r *run) drain(ctx context.Context, queue string) bool {
 	for ctx.Err() == nil {
 		var busy sync.WaitGroup
@@ -85,7 +85,7 @@ func (r *run) drain(ctx context.Context, queue string) bool {
 	return false
 }
 
-// drainer receives and acks until nothing is visible.
+// drainer receives and acks messages until none is visible.
 func (r *run) drainer(ctx context.Context, number int, queue string) {
 	for i := 0; ctx.Err() == nil; i++ {
 		target := r.targets[(number+i)%len(r.targets)]

@@ -17,37 +17,39 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// The files of a run.
+// These are the names in a run's results directory.
 const (
 	HistoryFile = "history.jsonl"
 	NodesDir    = "nodes"
 )
 
-// Runner is the number of the client that is the harness itself.
+// Runner is the client number of the requests that the runner itself sends.
 const Runner = -1
 
-// Config says what to run.
+// Config describes a run.
 type Config struct {
 	Cluster  deploy.Cluster
 	Workload workload.Workload
 	Faults   []nemesis.Fault
-	Header   history.Header // Seed, Workload, Faults, Deploy, Concurrency, Rate, TimeMs and EveryMs are set
+	// The caller sets Seed, Workload, Faults, Deploy, Concurrency, Rate, TimeMs and EveryMs.
+	Header   history.Header
 	Dir      string
-	Timeout  time.Duration                    // of one call
-	Patience time.Duration                    // for the cluster to be well, and for each step after the run
-	Log      func(format string, args ...any) // tells a person what happens, from several goroutines
+	Timeout  time.Duration                    // the timeout of one request
+	Patience time.Duration                    // the timeout for the cluster to become ready, and for each phase after the faults
+	Log      func(format string, args ...any) // prints progress; must be safe for concurrent use
 }
 
-// run is a run under way.
+// run is the state of a run in progress.
 type run struct {
 	Config
 	rec     *history.Recorder
 	api     *client.Client
-	targets []client.Target // the nodes as of the last step of the run
+	targets []client.Target // the nodes at the start of the current phase
 }
 
-// Run makes the run. An error means that it could not be made, and says
-// nothing about the cluster; what the cluster did is in the history.
+// Run executes a run and writes its history. An error means that the run could not be
+// completed, and implies nothing about the cluster's correctness. The checkers judge that from
+// the history.
 func Run(ctx context.Context, c Config) error {
 	c.Header.Nodes = append(c.Header.Nodes, c.Cluster.Nodes()...)
 	for _, f := range c.Faults {
@@ -77,7 +79,7 @@ func Run(ctx context.Context, c Config) error {
 	return err
 }
 
-// nodes are those that there are now.
+// nodes returns the targets of the cluster's current nodes.
 func (r *run) nodes() (targets []client.Target) {
 	for _, node := range r.Cluster.Nodes() {
 		targets = append(targets, r.Cluster.Target(node))
@@ -85,8 +87,8 @@ func (r *run) nodes() (targets []client.Target) {
 	return targets
 }
 
-// all makes the phases. A phase that the cluster does not get through ends
-// the run without an error: its absence in the history is the finding.
+// all executes the phases in order. If the cluster does not complete a phase, all returns nil,
+// and the checkers report that the next phase is missing from the history.
 func (r *run) all(ctx context.Context) error {
 	if err := r.setUp(ctx); err != nil {
 		return err
@@ -124,19 +126,19 @@ func (r *run) all(ctx context.Context) error {
 	return nil
 }
 
-// within gives a step the patience of the run.
+// within runs a step with r.Patience as its timeout.
 func (r *run) within(ctx context.Context, step func(context.Context) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
 	return step(ctx)
 }
 
-// session is one of the harness itself.
+// session returns a session for the runner's own requests.
 func (r *run) session(unit int64) *workload.Session {
 	return workload.NewSession(r.api, r.targets, r.Header.Seed, Runner, unit)
 }
 
-// setUp waits for the cluster and makes the queues.
+// setUp waits until the cluster is ready, and creates the queues.
 func (r *run) setUp(ctx context.Context) error {
 	ready, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
@@ -167,7 +169,7 @@ func (r *run) setUp(ctx context.Context) error {
 	return nil
 }
 
-// load runs clients and faults for the time of the run.
+// load runs the clients and faults for the configured duration.
 func (r *run) load(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(r.Header.TimeMs)*time.Millisecond)
 	defer cancel()
@@ -185,7 +187,7 @@ func (r *run) load(ctx context.Context) {
 	if r.Header.DropResponses > 0 {
 		nemesis.DropResponses(r.Cluster, r.Header.DropResponses)
 	}
-	var calling sync.RWMutex // read-locked by each client that has a unit under way
+	var calling sync.RWMutex // read-locked by each client while it executes a unit
 	plan := nemesis.Plan{
 		Quiet: func() func() {
 			calling.Lock()
@@ -201,7 +203,7 @@ func (r *run) load(ctx context.Context) {
 	busy.Wait()
 }
 
-// client does unit after unit, at its share of the rate.
+// client executes units of work in a loop, at its share of the total rate.
 func (r *run) client(ctx context.Context, number int, calling *sync.RWMutex) {
 	var interval time.Duration
 	if r.Header.Rate > 0 {
@@ -226,7 +228,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// sleepUntil is false where ctx ended before the time came.
+// sleepUntil waits until the given time, and returns false if ctx ends first.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	t := time.NewTimer(time.Until(at))
 	defer t.Stop()
@@ -238,13 +240,13 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 	}
 }
 
-// settle lets the workload finish.
+// settle lets the workload resolve its open requests, and returns false if ctx ends first.
 func (r *run) settle(ctx context.Context) bool {
 	r.Workload.Finish(ctx, r.session(1))
 	return ctx.Err() == nil
 }
 
-// recordExits notes nodes that ended by themselves.
+// recordExits adds each unexpected exit of a node to the history.
 func (r *run) recordExits() {
 	s, ok := r.Cluster.(deploy.Supervised)
 	if !ok {
@@ -257,12 +259,12 @@ func (r *run) recordExits() {
 	}
 }
 
-// crash is what a node's log says when it must not go on.
+// crash matches a log line that reports a panic, a fatal error or a data race.
 var crash = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE).*$`)
 
-// recordCrashes searches the nodes' logs.
+// recordCrashes adds each crash that appears in the nodes' logs to the history.
 func (r *run) recordCrashes() {
-	logs, _ := filepath.Glob(filepath.Join(r.Dir, NodesDir, "*", "log")) // the pattern is good
+	logs, _ := filepath.Glob(filepath.Join(r.Dir, NodesDir, "*", "log")) // The pattern is valid, so Glob cannot fail.
 	for _, path := range logs {
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -15,20 +15,21 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// trial is a short run against the cluster in memory.
+// trial is a short run against the in-memory cluster.
 type trial struct {
 	workload string
 	bug      fake.Bug
 	length   time.Duration
 	faults   []string
-	finder   string // the checker that has to find something; "": any outcome ends it
+	finder   string // the checker that must report a violation; if empty, the run is not repeated
 }
 
-// tries is how often a bug that was not found is looked for, each time for
-// twice as long: what strikes now and then can miss a short run.
+// tries limits the number of runs for one bug. Each run is twice as long as the previous one,
+// because a short run can miss an intermittent bug.
 const tries = 3
 
-// look makes the run, and makes it longer while nothing is found.
+// runUntilFound repeats the run with a longer duration until the expected checker reports a
+// violation.
 func (tr trial) look(dir string) (r result) {
 	for range tries {
 		if r = tr.run(dir); r.err != nil || r.found(tr.finder) {
@@ -39,19 +40,19 @@ func (tr trial) look(dir string) (r result) {
 	return r
 }
 
-// result is what came of a trial.
+// result is the outcome of a trial.
 type result struct {
 	history    *history.History
 	violations []checker.Violation
 	err        error
 }
 
-// found reports whether the checker found something.
+// found reports whether the named checker reported a violation.
 func (r result) found(checkerName string) bool {
 	return checkerName == "" || slices.ContainsFunc(r.violations, func(v checker.Violation) bool { return v.Checker == checkerName })
 }
 
-// run makes the run and checks it.
+// run executes the trial once and checks its history.
 func (tr trial) run(dir string) (r result) {
 	const seed = 11
 	c, err := deploy.NewFake(3, seed, tr.bug)
@@ -84,8 +85,8 @@ func (tr trial) run(dir string) (r result) {
 	return r
 }
 
-// together makes the trials, several at a time since a run mostly waits, and
-// judges each in a test of its own.
+// runTrials runs the trials concurrently, because a run mostly waits. It judges each result in
+// a subtest.
 func together(t *testing.T, trials map[string]trial, judge func(t *testing.T, name string, r result)) {
 	results := map[string]chan result{}
 	room := make(chan struct{}, 10)
@@ -109,14 +110,14 @@ func together(t *testing.T, trials map[string]trial, judge func(t *testing.T, na
 	}
 }
 
-// roughly are the faults of most trials.
+// defaultFaults are the faults that most trials use.
 var roughly = []string{"kill-leader", "partition"}
 
 func TestCleanRunsPass(t *testing.T) {
 	trials := map[string]trial{}
 	for _, name := range workload.Names() {
 		if name == workload.Channel || name == workload.Bulk || name == workload.Backlog || workload.RetrySafe(name) || workload.UsesSQS(name) {
-			continue // the cluster in memory has no channels, batches, disks, receive keys or SQS API
+			continue // The in-memory cluster has no channels, batches, disks, receive keys or SQS API.
 		}
 		trials[name] = trial{workload: name, length: 3 * time.Second, faults: roughly}
 	}
@@ -134,12 +135,12 @@ func TestCleanRunsPass(t *testing.T) {
 	})
 }
 
-// foundBy says in which workload each planted bug shows, and which checker
-// must name it.
+// foundBy maps each planted bug to the workload that exposes it and the checker that must
+// report it.
 var foundBy = map[fake.Bug]struct {
 	workload string
 	checker  string
-	calm     bool // shows only where no answer is lost
+	calm     bool // whether the bug is detectable only if no response is lost
 }{
 	fake.ForgetKeys:       {workload.KeyedSend, "keys", false},
 	fake.StuckClaim:       {workload.KeyedSend, "keys", false},
@@ -166,7 +167,7 @@ var foundBy = map[fake.Bug]struct {
 	fake.DuplicateWord:    {workload.KeyedSend, "keys", false},
 }
 
-// briefly are the bugs that a short test looks for.
+// shortBugs are the bugs that the test plants with -short.
 var briefly = []fake.Bug{fake.ForgetKeys, fake.DoubleLease, fake.AckWithoutAppend, fake.EarlyAnswer, fake.RefuseCommitted}
 
 func TestPlantedBugsAreFound(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// The queues of the backlog workload. Their payloads are interleaved on disk, so a deletion
-// frees space only through compaction.
+// These are the queues of the backlog workload. Their payloads are interleaved on disk, so a
+// deletion frees space only through compaction.
 const (
 	keptQueue    = "backlog"
 	ballastQueue = "backlog-ballast"
@@ -42,7 +42,8 @@ func (w *backlog) Queues() []Queue {
 	return []Queue{{Name: keptQueue, Settings: s}, {Name: ballastQueue, Settings: s}}
 }
 
-// Fill implements Prefilled. It ends when the kept queue has its size and the disks are full.
+// Fill implements Prefilled. It returns when keptQueue has reached its target size and the
+// disks are full.
 func (w *backlog) Fill(ctx context.Context, s *Session, bytes int64) {
 	w.targetBytes = bytes
 	var kept atomic.Int64
@@ -71,8 +72,8 @@ func (w *backlog) Unit(ctx context.Context, s *Session) {
 		}
 		return
 	}
-	// Consumers may take a little more than producers replace, so that they go on while the
-	// disks are full.
+	// Consumers may shrink the backlog slightly below its target, so that they keep running
+	// while full disks block the producers.
 	o := s.API.Stats(ops(), s.Anywhere(), s.Client, keptQueue, false)
 	switch {
 	case o.Stats == nil:

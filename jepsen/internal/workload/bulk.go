@@ -10,12 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// bulk sends, receives and settles many messages a call.
+// bulk is the workload that sends, receives and settles messages in batches.
 type bulk struct {
-	queue, brief string // brief is drained and made again, again and again
-	kept         string // its messages go after a minute
+	queue, brief string // The queue brief is repeatedly drained and recreated.
+	kept         string // a queue with a retention of one minute
 	keys         ledger
-	turn         chan struct{} // held by the one client that changes a queue
+	turn         chan struct{} // held by a client while it changes a queue
 }
 
 func newBulk() *bulk {
@@ -23,11 +23,11 @@ func newBulk() *bulk {
 }
 
 const (
-	bulkItems = 20 // in a call at most
-	bulkWait  = 5  // seconds
+	bulkItems = 20 // the maximum number of items in a batch
+	bulkWait  = 5  // the maximum long-poll wait, in seconds
 )
 
-// bulkSizes are how many bytes payloads have beyond their names.
+// bulkSizes lists the amounts of padding for payloads, in bytes.
 var bulkSizes = []int{0, 100, 5_000, 200_000}
 
 // Queues implements Workload.
@@ -59,7 +59,7 @@ func (w *bulk) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// send repeats those of a batch whose outcome is not definite, in batches that get smaller.
+// send sends a batch, and resends the items without a definite outcome until none remain.
 func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 	var open []*keyed
 	for i := range 1 + s.Dice.IntN(bulkItems) {
@@ -94,7 +94,7 @@ func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 	}
 }
 
-// work receives some messages and settles them in one call, most of them for good.
+// work receives a batch of messages and settles them in one request, mostly with acks.
 func (w *bulk) work(ctx context.Context, s *Session, queue string) {
 	got, last := s.API.RecvBatch(ops(), s.Anywhere(), s.Client, queue, 1+s.Dice.IntN(bulkItems), s.Dice.IntN(bulkWait+1))
 	if last.Outcome != history.OK {
@@ -128,24 +128,25 @@ func (w *bulk) work(ctx context.Context, s *Session, queue string) {
 	}
 }
 
-// limit bounds how fast the queue delivers; 0: not at all.
+// limit sets the queue's receive rate limit. An interval of 0 removes the limit.
 func (w *bulk) limit(s *Session, intervalMicros int) {
 	l := &history.RateLimit{IntervalMicros: intervalMicros}
 	if intervalMicros > 0 {
 		l.Burst = 2 * bulkItems
 	}
-	s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.queue) // for the checkers: the window stays as it was
+	// This read shows the checkers that the update does not change the window.
+	s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.queue)
 	s.API.UpdateQueue(ops(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }
 
-// drain has the queue go with its last message, and makes it again.
+// drain deletes the queue brief in drain mode, and then recreates it.
 func (w *bulk) drain(ctx context.Context, s *Session) {
 	s.API.DeleteQueue(ops(), s.Anywhere(), s.Client, w.brief, "drain", "")
 	w.remake(ctx, s)
 }
 
-// remake waits for the end of a queue that drains, helps it to come, and makes sure that
-// there is one.
+// recreate consumes the messages of the queue brief while it drains, and creates the queue
+// again once it is gone.
 func (w *bulk) remake(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
 		o := s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.brief)

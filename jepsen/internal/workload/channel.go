@@ -12,16 +12,16 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout bounds the steps of a delivery. A claim whose node died lapses
-	// ten seconds later.
+	// channelTimeout is the timeout for the steps of a delivery. If a node dies, its claim
+	// expires ten seconds after this timeout.
 	channelTimeout = time.Second
 )
 
-// channel is deliveries that a server behind a channel processes, each repeated
-// at other nodes until it is known to be done.
+// channel is the workload that sends deliveries through a channel to a backend. It retries each
+// delivery at other nodes until a response confirms it.
 type channel struct {
 	mu    sync.Mutex
-	steps *stepServer // nil: the channel is not configured yet
+	steps *stepServer // nil until the channel is configured
 	open  []*delivery
 }
 
@@ -29,13 +29,14 @@ type channel struct {
 type delivery struct {
 	key      string
 	attempts int
-	last     string // node asked last
+	last     string // the node that received the last attempt
 }
 
 // Queues implements Workload.
 func (*channel) Queues() []Queue { return nil }
 
-// configure makes the channel, once. It is false where the run ended before that.
+// configure creates the channel on first use. It returns false if the channel could not be
+// created before the run ended.
 func (w *channel) configure(ctx context.Context, s *Session) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,12 +74,13 @@ func (w *channel) Unit(ctx context.Context, s *Session) {
 		w.mu.Unlock()
 		return
 	}
-	if s.Dice.Chance(0.2) { // as a client that never saw the answer
+	if s.Dice.Chance(0.2) { // Repeat the delivery, like a client that missed the response.
 		d.confirm(ctx, s)
 	}
 }
 
-// confirm delivers until the answer says that the key is done.
+// confirm repeats the delivery until a response reports that its key is completed. It returns
+// false if ctx ends first.
 func (d *delivery) confirm(ctx context.Context, s *Session) bool {
 	for ctx.Err() == nil {
 		target := s.Elsewhere(d.last)

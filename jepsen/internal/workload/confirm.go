@@ -11,13 +11,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// How long a client waits before it tries again.
+// A client waits for one of these durations before it retries.
 const (
-	backoff      = 100 * time.Millisecond // after a refusal that asks for a retry
+	backoff      = 100 * time.Millisecond // after a retryable rejection
 	shortBackoff = 20 * time.Millisecond  // after an unknown outcome
 )
 
-// backOff waits as the answer asks. It is false where the run ended meanwhile.
+// backOff waits before a retry, for a time that depends on the operation's outcome. It returns
+// false if ctx ends first.
 func backOff(ctx context.Context, o *history.Op) bool {
 	if o.Outcome == history.Unknown {
 		return wait(ctx, shortBackoff)
@@ -28,15 +29,15 @@ func backOff(ctx context.Context, o *history.Op) bool {
 // keyed is a keyed send and the state of its retries.
 type keyed struct {
 	queue, key   string
-	branch       string // tells senders of one key apart
+	branch       string // distinguishes the payloads of senders that share a key
 	delaySeconds int
-	moreBytes    int // of the payload
+	moreBytes    int // the payload's padding
 	attempts     int
-	last         string // node asked last
+	last         string // the node that received the last attempt
 	answer       *history.Op
 }
 
-// payload is that of the next attempt.
+// payload returns the payload of the next attempt.
 func (k *keyed) payload() string {
 	p := fmt.Sprintf("%s#%s%d", k.key, k.branch, k.attempts)
 	if k.moreBytes > 0 {
@@ -45,12 +46,12 @@ func (k *keyed) payload() string {
 	return p
 }
 
-// request is the next attempt.
+// request returns the request for the next attempt.
 func (k *keyed) request() client.SendRequest {
 	return client.SendRequest{Queue: k.queue, Key: k.key, Payload: k.payload(), DelaySeconds: k.delaySeconds}
 }
 
-// status is that of the definite response, or 0 if there was none.
+// status returns the status of the definite response, or 0 if there was none.
 func (k *keyed) status() int {
 	if k.answer == nil {
 		return 0
@@ -60,7 +61,7 @@ func (k *keyed) status() int {
 
 func (k *keyed) accepted() bool { return client.Classify(k.status()) == history.OK }
 
-// again reports whether a client tries once more with the same key.
+// shouldRetry reports whether a client should repeat the request with the same key.
 func again(o *history.Op) bool {
 	switch {
 	case o.Outcome == history.OK:
@@ -72,8 +73,8 @@ func again(o *history.Op) bool {
 	}
 }
 
-// confirm sends until the answer is definite: at another node after every
-// one that is not. It is false where ctx ended before that.
+// confirm repeats the send, each time at another node, until it gets a definite response. It
+// returns false if ctx ends first.
 func (k *keyed) confirm(ctx context.Context, s *Session) bool {
 	for ctx.Err() == nil {
 		target := s.Elsewhere(k.last)
@@ -94,7 +95,8 @@ func (k *keyed) confirm(ctx context.Context, s *Session) bool {
 	return false
 }
 
-// ledger remembers keys: those that are still open, and some that are not.
+// ledger holds all keyed sends that still lack a definite response, and a random sample of the
+// confirmed ones.
 type ledger struct {
 	mu     sync.Mutex
 	open   []*keyed
@@ -102,10 +104,10 @@ type ledger struct {
 	seen   int
 }
 
-// ledgerKeys bounds how many confirmed keys are remembered for resending.
+// ledgerKeys limits the number of confirmed keys that are kept for resending.
 const ledgerKeys = 2000
 
-// add files the key under open or closed.
+// add records a keyed send as open or as confirmed. It drops a send that was rejected.
 func (l *ledger) add(s *Session, k *keyed, confirmed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,11 +122,11 @@ func (l *ledger) add(s *Session, k *keyed, confirmed bool) {
 	if len(l.closed) < ledgerKeys {
 		l.closed = append(l.closed, k)
 	} else if i := s.Dice.IntN(l.seen); i < ledgerKeys {
-		l.closed[i] = k // every key ever added has the same chance to be here
+		l.closed[i] = k // Reservoir sampling keeps every key with the same probability.
 	}
 }
 
-// old returns a confirmed key as another sender of it would see it.
+// old returns a new send that reuses a random confirmed key, or nil if there is none.
 func (l *ledger) old(s *Session) *keyed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,7 +137,7 @@ func (l *ledger) old(s *Session) *keyed {
 	return &keyed{queue: k.queue, key: k.key, branch: s.name("again") + "."}
 }
 
-// take empties the list of open keys.
+// take returns the open sends and removes them from the ledger.
 func (l *ledger) take() []*keyed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,10 +146,10 @@ func (l *ledger) take() []*keyed {
 	return open
 }
 
-// finishers is how many clients settle open keys at the end.
+// finishers is the number of clients that confirm open sends at the end of a run.
 const finishers = 4
 
-// settleAll confirms what is open, and sends some confirmed keys once more.
+// settleAll confirms all open sends, and resends the given number of confirmed keys.
 func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	work := make(chan *keyed)
 	var busy sync.WaitGroup
@@ -164,7 +166,7 @@ func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	}
 	for i := range resend {
 		f := s.fork(finishers + i)
-		f.Unit = -int64(i) - 1 // a name of its own for each
+		f.Unit = -int64(i) - 1 // A unique unit number makes the payload unique.
 		if k := l.old(f); k != nil {
 			work <- k
 		}

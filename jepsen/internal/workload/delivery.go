@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// The queues of the delivery workload.
+// These are the queues of the delivery workload.
 const (
 	blockingQueue = "blocking" // a failure stops its group until a job recovers the message
 	retriedQueue  = "retried"  // failed messages go to deadQueue
@@ -101,8 +101,8 @@ func (w *retries) produce(s resolver, queue string) {
 	s.send(list...)
 }
 
-// consume receives and settles. It sometimes repeats a request that has succeeded, as a
-// client does that never saw the response.
+// consume receives and settles messages. It sometimes repeats a successful request, like a
+// client that missed the response.
 func (w *retries) consume(ctx context.Context, s resolver, queue string) {
 	r, got := w.keys.receive(s, client.KeyedRecvRequest{
 		Queue: queue, Key: s.name("recv"), LeaseSeconds: dice.Pick(s.Dice, []int{1, 2, 6}), WaitSeconds: s.Dice.Weighted(70, 30),
@@ -112,7 +112,7 @@ func (w *retries) consume(ctx context.Context, s resolver, queue string) {
 		return
 	}
 	if r.LeaseSeconds == 1 && s.Dice.Chance(0.05) {
-		wait(ctx, s.Dice.Between(900*time.Millisecond, 1100*time.Millisecond)) // race the deadline
+		wait(ctx, s.Dice.Between(900*time.Millisecond, 1100*time.Millisecond)) // Settle at about the time when the lease expires.
 	}
 	for _, d := range got.Deliveries {
 		if s.Dice.Chance(0.15) {
@@ -138,7 +138,7 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		if got.Queue != deadQueue { // a failure there would replace the origin
+		if got.Queue != deadQueue { // Failing a dead letter would overwrite its origin.
 			r.Kind, r.Reason = history.Fail, s.name("declined")
 		}
 	case 4:
@@ -165,7 +165,7 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	empty := func(s resolver) bool {
 		s.API.OpenJob(ops(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 		for _, queue := range queues {
-			s.pause(queue, false) // an abandoned request may have paused it again
+			s.pause(queue, false) // An abandoned request may have paused the queue again.
 		}
 		return nothingLeft(s)
 	}
@@ -194,7 +194,9 @@ func probeWakeUps(ctx context.Context, session *Session) {
 		f := newResolver(s.fork(i))
 		polls.Go(func() { f.ackAll(poll(f, queue, "waiting")) })
 	}
-	wait(ctx, 3*backoff) // a poll that has not arrived by then finds its message at once
+	// Give the polls time to arrive. A late poll is harmless, because it finds its message
+	// immediately.
+	wait(ctx, 3*backoff)
 	for _, d := range head.Deliveries {
 		s.settle(client.SettleRequest{Kind: history.Fail, Token: client.RepeatableLease(head, d)})
 	}

@@ -1,14 +1,16 @@
-// Package workload is what clients do during a run.
+// Package workload defines what clients do during a run.
 //
-// A workload is a source of units: one unit is one thing that a careful
-// client would do, with all of its retries. Invariants:
+// A workload consists of units. A unit is one action of a careful client, including all of its
+// retries.
 //
-//   - Every attempt has a payload of its own, so that what is found in a queue
-//     names the attempt that put it there.
-//   - A unit makes its choices with dice of its own, so that one seed gives
-//     the same choices whatever the answers.
-//   - A unit ends with the run, leaving open keys behind; Finish settles them
-//     once the cluster is well again.
+// Invariants:
+//
+//   - Every attempt has a unique payload, so a message in a queue identifies the attempt that
+//     stored it.
+//   - Each unit has its own random stream, so the responses to one unit cannot change the
+//     choices of another.
+//   - A unit stops when the run ends, and may leave sends without a definite outcome. Finish
+//     resolves them once the cluster is healthy again.
 //
 // The [RetrySafe] workloads differ: they repeat the identical request until its outcome is
 // known, so a payload identifies a message instead of an attempt.

@@ -12,11 +12,12 @@ import (
 const (
 	longWindowSeconds  = 24 * 60 * 60
 	shortWindowSeconds = 3
-	// resendAtEnd is how many confirmed keys are sent once more at the end.
+	// resendAtEnd is the number of confirmed keys that are sent again at the end of a run.
 	resendAtEnd = 200
 )
 
-// keyedSend is the main workload: producers that retry, and consumers.
+// keyedSend is the main workload. Producers retry sends with deduplication keys while consumers
+// receive the messages.
 type keyedSend struct {
 	long, short string
 	keys        ledger
@@ -58,7 +59,7 @@ func (w *keyedSend) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// race sends one key at several nodes at once.
+// race sends the same key from several goroutines concurrently, each to a random node.
 func (w *keyedSend) race(ctx context.Context, s *Session, queue string) {
 	var racing sync.WaitGroup
 	for i := range 2 + s.Dice.IntN(2) {
@@ -74,7 +75,7 @@ func (w *keyedSend) race(ctx context.Context, s *Session, queue string) {
 // Finish implements Workload.
 func (w *keyedSend) Finish(ctx context.Context, s *Session) { w.keys.settleAll(ctx, s, resendAtEnd) }
 
-// consume receives one message and mostly acks it.
+// consume receives one message and usually acks it.
 func consume(ctx context.Context, s *Session, queue string) {
 	got := s.API.Recv(ops(), s.Anywhere(), s.Client, queue, 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
@@ -89,18 +90,19 @@ func consume(ctx context.Context, s *Session, queue string) {
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Ack, Token: lease})
 	case 1:
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Nack, Token: lease})
-	case 2: // left to expire
+	case 2: // Let the lease expire.
 	case 3:
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Ack, Token: lease})
 		s.API.Settle(ops(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Ack, Token: lease, Expect: "stale_token"})
 	}
 }
 
-// settleTries bounds how often a consumer repeats a settle: its lease ends.
+// settleTries limits the attempts of a settlement, because retries are pointless once the lease
+// has expired.
 const settleTries = 5
 
-// settleUntilKnown repeats a settle at other nodes while the outcome is not
-// definite. The last answer is returned.
+// settleUntilKnown retries a settlement at other nodes until its outcome is definite, up to
+// settleTries times. It returns the last attempt.
 func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *history.Op {
 	target := s.Anywhere()
 	var o *history.Op
@@ -117,8 +119,8 @@ func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *
 	return o
 }
 
-// leaseOver is how long a client sleeps to be sure that a lease of so many
-// seconds has ended.
+// leaseOver returns how long a client must sleep to be sure that a lease of the given length
+// has expired.
 func leaseOver(seconds int) time.Duration {
 	return time.Duration(seconds)*time.Second + 200*time.Millisecond
 }

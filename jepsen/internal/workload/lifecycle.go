@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// lifecycle walks messages through every state, with tokens of every age: in
-// one queue leases end soon, in the other they outlast a failover.
+// lifecycle is the workload that takes messages through every state, using both valid and stale
+// tokens. Leases are short in one queue, and outlast a failover in the other.
 type lifecycle struct{ brief, long stage }
 
 // stage is a queue and its lease timeout.
@@ -48,10 +48,10 @@ func (w *lifecycle) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// Finish implements Workload. Nothing is open.
+// Finish implements Workload. This workload leaves no open requests.
 func (w *lifecycle) Finish(context.Context, *Session) {}
 
-// send appends, and sometimes looks at the message or cancels it.
+// send sends a message, and sometimes inspects or discards it.
 func (w stage) send(ctx context.Context, s *Session) {
 	o := s.API.Send(ops(), s.Anywhere(), s.Client, client.SendRequest{
 		Queue: w.queue, Payload: s.name("life"), DelaySeconds: s.Dice.Weighted(70, 30), WantHandle: true,
@@ -69,7 +69,7 @@ func (w stage) send(ctx context.Context, s *Session) {
 	}
 }
 
-// work receives one message and does one of the things that can be done.
+// work receives one message and performs a random action on its lease.
 func (w stage) work(ctx context.Context, s *Session) {
 	got := s.API.Recv(ops(), s.Anywhere(), s.Client, w.queue, 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
@@ -85,7 +85,7 @@ func (w stage) work(ctx context.Context, s *Session) {
 			Kind: dice.Pick(s.Dice, kinds), Token: lease, Expect: "stale_token",
 		})
 	}
-	// Some hold the lease for most of its time, or for longer.
+	// Some consumers hold the lease for a while, possibly until after it has expired.
 	if s.Dice.Chance(0.2) && !wait(ctx, s.Dice.Between(0, leaseOver(w.leaseSeconds))) {
 		return
 	}
@@ -104,12 +104,12 @@ func (w stage) work(ctx context.Context, s *Session) {
 		if settle(history.Renew, 0).Outcome == history.OK {
 			settle(history.Ack, 0)
 		}
-	case 6: // too late
+	case 6: // Use the lease after it has expired.
 		if wait(ctx, leaseOver(w.leaseSeconds)) {
 			stale()
 		}
 		return
-	case 7: // left to expire
+	case 7: // Let the lease expire.
 		return
 	}
 	if s.Dice.Chance(0.3) {
@@ -117,8 +117,7 @@ func (w stage) work(ctx context.Context, s *Session) {
 	}
 }
 
-// handleFailed recovers or discards a failed message, and uses its handle
-// once more.
+// handleFailed recovers or discards a failed message, and sometimes reuses the stale handle.
 func (w stage) handleFailed(ctx context.Context, s *Session) {
 	pages := s.API.Messages(ops(), s.Anywhere(), s.Client, w.queue, "failed", true, false)
 	var failed []history.Item
@@ -142,7 +141,7 @@ func (w stage) handleFailed(ctx context.Context, s *Session) {
 	}
 }
 
-// badToken uses something that is no token.
+// badToken sends a settlement with a malformed token.
 func (w stage) badToken(s *Session) {
 	s.API.Settle(ops(), s.Anywhere(), s.Client, client.SettleRequest{
 		Kind:   dice.Pick(s.Dice, []history.Kind{history.Ack, history.Renew, history.Fail}),

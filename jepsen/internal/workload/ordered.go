@@ -19,7 +19,8 @@ var pipelineStages = []string{"ordered-1", "ordered-2", "ordered-3"}
 
 // Bounded is a workload that can end after a number of messages.
 type Bounded interface {
-	// Limit sets that number, before the run. The channel is closed when all have arrived.
+	// Limit sets the number of messages, and must be called before the run. The returned
+	// channel is closed when all messages have arrived.
 	Limit(messages int) <-chan struct{}
 }
 
@@ -28,7 +29,7 @@ type Bounded interface {
 type orderedPipeline struct {
 	idle          chan *producer // groups that have no send in progress
 	keys          receiveKeys
-	limit         int64 // 0: none
+	limit         int64 // the number of messages to send; 0 if unlimited
 	sent, arrived atomic.Int64
 	done          chan struct{}
 }
@@ -64,7 +65,7 @@ func (w *orderedPipeline) Queues() (queues []Queue) {
 // Unit implements Workload.
 func (w *orderedPipeline) Unit(_ context.Context, s *Session) { w.step(newResolver(s), true) }
 
-// Finish implements Workload. It also sends what is still missing of the limit.
+// Finish implements Workload. If a limit is set, it also sends the remaining messages.
 func (w *orderedPipeline) Finish(ctx context.Context, s *Session) {
 	repeatUntil(ctx, s,
 		func(resolver) bool { return w.arrived.Load() >= max(w.limit, w.sent.Load()) },

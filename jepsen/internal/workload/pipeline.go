@@ -43,13 +43,13 @@ func (w *pipeline) Unit(ctx context.Context, s *Session) {
 // Finish implements Workload.
 func (w *pipeline) Finish(ctx context.Context, s *Session) { w.keys.settleAll(ctx, s, 0) }
 
-// Root names the message that entered the pipeline.
+// Root returns the name of the original message from which a pipeline payload descends.
 func Root(payload string) (root string, ok bool) {
 	root, _, ok = strings.Cut(payload, "#")
 	return root, ok && strings.HasPrefix(root, "root-")
 }
 
-// move takes a message one stage on.
+// move advances one message to the next stage.
 func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
 	got := s.API.Recv(ops(), s.Anywhere(), s.Client, w.stages[stage], 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
@@ -57,7 +57,7 @@ func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
 	}
 	root, ok := Root(got.Payload)
 	if !ok {
-		return // a planted bug can bring something else; the checkers say what
+		return // A planted bug can deliver an unexpected payload, which the checkers report.
 	}
 	r := client.SendRequest{Queue: w.stages[stage+1]}
 	if s.Dice.Chance(0.5) {

@@ -16,8 +16,8 @@ import (
 // clients repeat every request until they know the outcome, even after the run has ended.
 func RetrySafe(name string) bool { return name == Delivery || name == OrderedPipeline }
 
-// resolveWithin bounds one unit of a retry-safe workload. It is shorter than the 120 seconds
-// for which the server remembers receive keys and receipts.
+// resolveWithin is the timeout of one unit of a retry-safe workload. It is shorter than the 120
+// seconds for which the server remembers receive keys and receipts.
 const resolveWithin = 100 * time.Second
 
 // resolver repeats the requests of one unit.
@@ -126,7 +126,7 @@ func (k *receiveKeys) receive(s resolver, r client.KeyedRecvRequest) (client.Key
 // finalConsumers is how many clients empty the queues of a retry-safe workload.
 const finalConsumers = 8
 
-// repeatUntil has several clients do unit after unit, until done reports true or ctx ends.
+// repeatUntil runs unit in a loop on several clients, until done returns true or ctx ends.
 func repeatUntil(ctx context.Context, s *Session, done func(resolver) bool, unit func(resolver)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var busy sync.WaitGroup
@@ -156,7 +156,8 @@ func emptied(queues []string) func(resolver) bool {
 			}
 			left, added = left+o.Stats.Total, added+o.Stats.AddedTotal
 		}
-		// A message that moves between two reads is missed by both, but raises a total.
+		// The reads can miss a message that moves between queues, but the move increases
+		// AddedTotal.
 		quiet := left == 0 && added == addedBefore
 		if addedBefore = -1; left == 0 {
 			addedBefore = added

@@ -21,12 +21,13 @@ const (
 	sqsFIFOQueue     = "sqs:fifo"
 	sqsGroups        = 12
 
-	// SQSMaxReceives is how often the standard queue delivers a message before it dead-letters it.
+	// SQSMaxReceives is the number of times that the standard queue delivers a message before
+	// dead-lettering it.
 	SQSMaxReceives = 3
 
 	// constantInvocation is the invocation id of a client that never changes it.
 	constantInvocation = "00000000-0000-4000-8000-000000000001"
-	// longestRetryAfter is the most that SDKs wait when a response asks them to.
+	// longestRetryAfter is the maximum time that SDKs wait when a response asks for a delay.
 	longestRetryAfter = 5 * time.Second
 )
 
@@ -177,7 +178,7 @@ func (w sqs) consume(ctx context.Context, s resolver, queue string) {
 			done = append(done, lease)
 		case 4:
 			change(got.LeaseSeconds + 1)
-		case 5: // left to expire
+		case 5: // Let the lease expire.
 		}
 	}
 	w.delete(s, done)

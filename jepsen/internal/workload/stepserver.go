@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// stepServer is what the steps of a channel call. It does its work, takes its time,
-// fails, hangs and dies, and records every run.
+// stepServer is the backend that a channel's step calls. It randomly succeeds, responds slowly,
+// fails, hangs or drops the connection, and it records every run.
 type stepServer struct {
 	http http.Server
 	url  string
@@ -21,7 +21,7 @@ type stepServer struct {
 	seed uint64
 
 	mu   sync.Mutex
-	runs map[string]int // by key
+	runs map[string]int // the number of runs of each key
 }
 
 func newStepServer(rec *history.Recorder, seed uint64) (*stepServer, error) {
@@ -35,9 +35,9 @@ func newStepServer(rec *history.Recorder, seed uint64) (*stepServer, error) {
 	return t, nil
 }
 
-// ServeHTTP implements http.Handler. What a run does follows from the key and from
-// how often it has run. The record ends before the answer goes out, so that what
-// follows from the answer is later.
+// ServeHTTP implements http.Handler. Its behavior depends on the seed, the key and the number
+// of earlier runs of that key. It records the run before it responds, so that every effect of
+// the response comes later in the history.
 func (t *stepServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -55,17 +55,17 @@ func (t *stepServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch d.Weighted(50, 25, 15, 5, 5) {
 	case 0:
 		o.Status = http.StatusOK
-	case 1: // slow, but in time
+	case 1: // Respond slowly, but within the timeout.
 		select {
 		case <-time.After(d.Between(20*time.Millisecond, 400*time.Millisecond)):
 			o.Status = http.StatusOK
-		case <-r.Context().Done(): // nobody waits for it any more
+		case <-r.Context().Done(): // The channel has abandoned the request.
 		}
 	case 2:
 		o.Status = http.StatusInternalServerError
-	case 3: // hangs until nobody waits
+	case 3: // Hang until the channel abandons the request.
 		<-r.Context().Done()
-	case 4: // dies with its work done or not
+	case 4: // Drop the connection, which leaves the outcome unknown.
 	}
 	switch o.Status {
 	case http.StatusOK:

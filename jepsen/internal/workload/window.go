@@ -9,19 +9,19 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// window changes the window and makes the queue again while producers retry
-// a small set of keys.
+// window is the workload that changes a queue's deduplication window and recreates the queue,
+// while producers retry a small set of keys.
 type window struct {
 	queue string
-	turn  chan struct{} // held by the one client that changes the queue
+	turn  chan struct{} // held by a client while it changes the queue
 }
 
 func newWindow() *window { return &window{queue: "window", turn: make(chan struct{}, 1)} }
 
-// windowKeys is how many keys are in use at once.
+// windowKeys is the number of distinct keys that producers use.
 const windowKeys = 15
 
-// windows are those that the queue changes between; all outlast a run.
+// windows lists the deduplication windows that the queue uses, in seconds. Each outlasts a run.
 var windows = []int{3600, 7200, 14400}
 
 // Queues implements Workload.
@@ -29,8 +29,8 @@ func (w *window) Queues() []Queue {
 	return []Queue{{Name: w.queue, Settings: settings(3, 1000, windows[0])}}
 }
 
-// Unit implements Workload. One unit in ten changes the queue, never two
-// at a time.
+// Unit implements Workload. One unit in ten changes the queue, unless another unit is already
+// doing so.
 func (w *window) Unit(ctx context.Context, s *Session) {
 	switch s.Dice.Weighted(70, 20, 10) {
 	case 0:
@@ -50,7 +50,7 @@ func (w *window) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// changeQueue sets another window, or the same, or makes the queue again.
+// changeQueue sets a random window, sets the current window again, or recreates the queue.
 func (w *window) changeQueue(ctx context.Context, s *Session) {
 	now := s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.queue)
 	if now.Outcome != history.OK || now.Settings == nil || now.Settings.DedupWindowSeconds == nil {

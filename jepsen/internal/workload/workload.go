@@ -16,7 +16,7 @@ import (
 type Queue struct {
 	Name     string
 	Settings history.Settings
-	SQS      map[string]string // if not nil, it is created through the SQS API, with these attributes
+	SQS      map[string]string // If not nil, the queue is created through the SQS API with these attributes.
 }
 
 // Create makes one attempt to create the queue.
@@ -27,27 +27,29 @@ func (q Queue) Create(ctx context.Context, s *Session) *history.Op {
 	return s.API.CreateQueue(ctx, s.Targets[0], s.Client, q.Name, q.Settings)
 }
 
-// Workload is a source of units. Its methods are safe for concurrent use.
+// Workload defines the units of work that clients execute. Its methods are safe for concurrent
+// use.
 type Workload interface {
-	// Queues are made before the run and drained after it.
+	// Queues returns the queues to create before the run and to drain after it.
 	Queues() []Queue
-	// Unit does one thing. It begins nothing new once ctx is done.
+	// Unit executes one unit of work. It starts no new request once ctx is done.
 	Unit(ctx context.Context, s *Session)
-	// Finish settles what the run left open. The cluster is well.
+	// Finish resolves the requests that the run left open. It is called once the cluster is
+	// healthy again.
 	Finish(ctx context.Context, s *Session)
 }
 
-// Session is one client's view during one unit.
+// Session holds the state of one client during one unit.
 type Session struct {
 	API     *client.Client
 	Targets []client.Target
 	Client  int
 	Dice    dice.Dice
 	Seed    uint64
-	Unit    int64 // of this client, from 1
+	Unit    int64 // the number of this unit for this client, starting at 1
 }
 
-// NewSession returns the session of one unit, with dice of its own.
+// NewSession returns the session for one unit, with its own random stream.
 func NewSession(api *client.Client, targets []client.Target, seed uint64, clientNumber int, unit int64) *Session {
 	return &Session{
 		API: api, Targets: targets, Client: clientNumber, Seed: seed, Unit: unit,
@@ -55,18 +57,17 @@ func NewSession(api *client.Client, targets []client.Target, seed uint64, client
 	}
 }
 
-// fork returns a session with dice of its own, for something that goes on
-// beside the unit.
+// fork returns a copy of the session with its own random stream, for use in another goroutine.
 func (s *Session) fork(n int) *Session {
 	f := *s
 	f.Dice = dice.New(s.Seed, "client", s.Client, "unit", s.Unit, "fork", n)
 	return &f
 }
 
-// Anywhere picks a node.
+// Anywhere returns a random node.
 func (s *Session) Anywhere() client.Target { return dice.Pick(s.Dice, s.Targets) }
 
-// Elsewhere picks a node other than the named one, where there is one.
+// Elsewhere returns a random node other than the named one, unless that is the only node.
 func (s *Session) Elsewhere(node string) client.Target {
 	others := slices.DeleteFunc(slices.Clone(s.Targets), func(t client.Target) bool { return t.Node == node })
 	if len(others) == 0 {
@@ -75,15 +76,16 @@ func (s *Session) Elsewhere(node string) client.Target {
 	return dice.Pick(s.Dice, others)
 }
 
-// name makes a name that no other unit makes.
+// name returns a name with the given prefix that is unique to this unit.
 func (s *Session) name(prefix string) string {
 	return fmt.Sprintf("%s-%d-%d", prefix, s.Client, s.Unit)
 }
 
-// ops is the context of single calls: the end of a run breaks none off.
+// requestContext returns the context for a single request. It is never canceled, so the end of
+// a run does not interrupt requests.
 func ops() context.Context { return context.Background() }
 
-// wait pauses, and is false where the run ended meanwhile.
+// wait sleeps for d, and returns false if ctx ends first.
 func wait(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -95,7 +97,7 @@ func wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// The names of the workloads.
+// These are the names of the workloads.
 const (
 	KeyedSend  = "keyed-send"
 	Lifecycle  = "lifecycle"
@@ -114,7 +116,7 @@ const (
 	SQSFIFO     = "sqs-fifo"
 )
 
-// about says what each workload does, in the order of the documentation.
+// about describes each workload, in the same order as the documentation.
 var about = []struct{ name, text string }{
 	{KeyedSend, "keyed sends, retried with the same key at other nodes after every unknown outcome, with long and short deduplication windows"},
 	{Lifecycle, "send, receive, renew, nack, release, fail, recover, discard, ack, including requests with stale tokens"},
@@ -131,7 +133,7 @@ var about = []struct{ name, text string }{
 	{SQSFIFO, "a FIFO queue through the SQS API, with groups, deduplication ids and receive attempt ids"},
 }
 
-// List describes the workloads, one a line.
+// List returns a description of the workloads, one per line.
 func List() string {
 	var b strings.Builder
 	for _, w := range about {
@@ -178,7 +180,7 @@ func New(name string) (Workload, error) {
 	return nil, fmt.Errorf("there is no workload %q; there are %s", name, strings.Join(Names(), ", "))
 }
 
-// mixed is several workloads, each in its own queues.
+// mixed combines several workloads, each with its own queues.
 type mixed []Workload
 
 // Queues implements Workload.

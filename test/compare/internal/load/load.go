@@ -16,8 +16,8 @@ type Client func(key string, payload []byte) error
 
 // Plan describes one measurement.
 type Plan struct {
-	Size     int           // of a payload, in bytes
-	Warmup   time.Duration // is not counted
+	Size     int           // the size of each payload, in bytes
+	Warmup   time.Duration // the initial period, which is not measured
 	Duration time.Duration
 	MaxBytes int64 // the measurement ends early once it has sent this much payload
 
@@ -32,7 +32,7 @@ type Result struct {
 	PerSecond float64
 	P50, P99  time.Duration
 	Failures  int
-	Failure   error // the first one
+	Failure   error // the error of the first failed operation
 }
 
 // pauseAfterFailure keeps a failing client from spinning.
@@ -61,12 +61,12 @@ type run struct {
 	next        atomic.Int64 // the number of the next operation
 
 	mu     sync.Mutex
-	until  time.Time // is reset if the measurement ends early
+	until  time.Time // the end of the measurement; endEarly may change it
 	result Result
 }
 
 type sample struct {
-	at      time.Time // when it was due in an open loop, and when it ended in a closed one
+	at      time.Time // the operation's due time in an open loop, or its end time in a closed loop
 	latency time.Duration
 }
 

@@ -15,8 +15,8 @@ import (
 // intercepted, so this costs far less CPU time than FUSE or ptrace. It needs Linux 5.19, but no
 // privileges.
 type Disk struct {
-	Delay   time.Duration // is added to the time of the real disk
-	Delayed atomic.Int64  // counts the system calls
+	Delay   time.Duration // the delay that is added to each real fsync
+	Delayed atomic.Int64  // the number of delayed system calls
 }
 
 // Attach applies the delay to the calling thread and to the processes that it starts. The caller

@@ -30,7 +30,8 @@ type packet struct {
 	data    []byte
 }
 
-// forward reads on while earlier data is in transit, so the delay does not limit bandwidth.
+// forward copies data with a delay. It keeps reading while earlier data is in transit, so the
+// delay does not limit bandwidth.
 func forward(from, to net.Conn, oneWay time.Duration) {
 	transit := make(chan packet, 4096)
 	defer close(transit)

@@ -126,7 +126,8 @@ func (c jetStream) Connect(ctx context.Context, q Queue, node int) (load.Client,
 		}
 	}
 	return func(key string, payload []byte) error {
-		// A context without an end keeps the clients from contending for its lock.
+		// Use a context that is never canceled, so that the clients do not contend for its
+		// lock.
 		ctx := context.Background()
 		if _, err := js.Publish(ctx, q.Name, payload, jetstream.WithMsgID(key)); err != nil || !q.Cycle {
 			return err

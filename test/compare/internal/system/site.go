@@ -37,7 +37,7 @@ type Site struct {
 
 type addresses struct {
 	client, peer, gossip string
-	advertised           string // where the other nodes reach peer
+	advertised           string // the address that other nodes dial to reach the peer port
 }
 
 // NewSite prepares a site in a new directory under parent. The spoolraft binary creates the
@@ -80,7 +80,7 @@ func (s *Site) Verify() error {
 func (s *Site) Logs() string {
 	var all strings.Builder
 	for node := range Nodes {
-		log, _ := os.ReadFile(s.path(node, ".log")) // a node that never started has none
+		log, _ := os.ReadFile(s.path(node, ".log")) // A node that never started has no log.
 		fmt.Fprintf(&all, "Log of %s:\n%s\n", nodeName(node), log[max(0, len(log)-1500):])
 	}
 	return all.String()
@@ -161,7 +161,7 @@ func (s *Site) start(node int, binary string, args ...string) error {
 		}
 		err := cmd.Start()
 		if started <- err; err == nil {
-			_ = cmd.Wait() // it was killed, or its clients report the failure
+			_ = cmd.Wait() // Either the node was killed, or its clients report the failure.
 		}
 	})
 	return <-started

@@ -20,9 +20,9 @@ const (
 
 // Setting is the environment of a cluster.
 type Setting struct {
-	RoundTrip time.Duration // is added between nodes
-	Fsync     time.Duration // is added to each fsync
-	TLS       bool          // for clients, and mutual TLS between nodes
+	RoundTrip time.Duration // the latency that is added between nodes
+	Fsync     time.Duration // the delay that is added to each fsync
+	TLS       bool          // whether clients use TLS and nodes use mutual TLS
 	LazyNATS  bool          // NATS acknowledges before it fsyncs, which is its default
 }
 

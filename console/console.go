@@ -25,13 +25,13 @@ func In(next http.Handler) http.Handler {
 		panic(err) // The files are embedded, so this cannot happen.
 	}
 	mux := http.NewServeMux()
-	lead := func(w http.ResponseWriter, _ *http.Request) {
+	redirect := func(w http.ResponseWriter, _ *http.Request) {
 		// The location is relative, because a proxy may serve the console under a path prefix.
 		w.Header().Set("Location", "console/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	}
-	mux.HandleFunc("GET /{$}", lead)
-	mux.HandleFunc("GET "+path, lead)
+	mux.HandleFunc("GET /{$}", redirect)
+	mux.HandleFunc("GET "+path, redirect)
 	mux.Handle("GET "+path+"/", http.StripPrefix(path, http.FileServerFS(page)))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		front := r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead)

@@ -39,7 +39,7 @@ func TestPaths(t *testing.T) {
 
 // The page must load only its own files, and its scripts must not insert markup. In a browser,
 // the Content-Security-Policy would block both.
-func TestNothingForeign(t *testing.T) {
+func TestNoExternalResourcesOrMarkup(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -85,12 +85,12 @@ func TestRunAndCheckAgain(t *testing.T) {
 	}
 }
 
-func TestTimedLinesComeFromSeveralGoroutines(t *testing.T) {
+func TestTimedLinesIsSafeForConcurrentUse(t *testing.T) {
 	var out bytes.Buffer
-	tell := timedLines(&out)
+	logf := timedLines(&out)
 	var tellers sync.WaitGroup
 	for range 8 {
-		tellers.Go(func() { tell("kill %s \n", "n1") })
+		tellers.Go(func() { logf("kill %s \n", "n1") })
 	}
 	tellers.Wait()
 	if n := strings.Count(out.String(), " s  kill n1\n"); n != 8 {
@@ -98,7 +98,7 @@ func TestTimedLinesComeFromSeveralGoroutines(t *testing.T) {
 	}
 }
 
-func TestRunRefusesWhatAnAbortedRunLeft(t *testing.T) {
+func TestRunRefusesDirectoryOfAbortedRun(t *testing.T) {
 	dir := t.TempDir()
 	cell := filepath.Join(dir, "keyed-send+kill", workName)
 	if err := os.MkdirAll(cell, 0o755); err != nil {

@@ -148,18 +148,18 @@ func (m *matrix) runAll(ctx context.Context, out, errOut io.Writer) []cell {
 	cells := make([]cell, m.cells())
 	next := make(chan int)
 	var workers sync.WaitGroup
-	var told sync.Mutex
+	var printing sync.Mutex
 	started, done := time.Now(), 0
 	for range m.parallel {
 		workers.Go(func() {
 			for i := range next {
 				cells[i] = m.runOne(ctx, i, errOut)
-				told.Lock()
+				printing.Lock()
 				done++
 				c := &cells[i]
 				fmt.Fprintf(out, "%7.0f s  %d of %d  %s + %s: %s, %d operations\n", time.Since(started).Seconds(),
 					done, len(cells), c.Workload, c.Faults, c.Verdict, c.Ops)
-				told.Unlock()
+				printing.Unlock()
 			}
 		})
 	}

@@ -86,8 +86,8 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 	fmt.Fprintf(out, "%d bugs, results in %s\n", len(p.bugs), p.out)
 	var all []finding
 	for _, m := range p.bugs {
-		for _, look := range p.searches(m) {
-			found, err := look(ctx, m)
+		for _, runHarness := range p.searches(m) {
+			found, err := runHarness(ctx, m)
 			if err != nil {
 				return err
 			}
@@ -108,7 +108,7 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 // both.
 func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.Mutant) (finding, error)) {
 	if m.Args != nil {
-		all = append(all, p.look)
+		all = append(all, p.runHarness)
 	}
 	if m.Rules != nil {
 		all = append(all, p.simulate)
@@ -117,7 +117,7 @@ func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.
 }
 
 // runHarness runs the harness with the bug until the bug is detected, up to p.tries times.
-func (p *planted) look(ctx context.Context, m mutant.Mutant) (f finding, err error) {
+func (p *planted) runHarness(ctx context.Context, m mutant.Mutant) (f finding, err error) {
 	for try := range p.tries {
 		o, err := p.options(m, try)
 		if err != nil {

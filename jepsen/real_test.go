@@ -16,7 +16,7 @@ import (
 )
 
 // shortRuns lists runs on real processes that must find no violation.
-var brief = map[string]string{
+var shortRuns = map[string]string{
 	"mixed":      "--workload mixed --faults kill-leader,pause --time 15s --every 2s --seed 101 --patience 3m",
 	"keyed-send": "--workload keyed-send --faults power-all --link-delay 5ms --fsync-delay 10ms --time 15s --every 4s --seed 102 --patience 3m",
 	"lifecycle":  "--workload lifecycle --faults partition-leader --time 15s --every 3s --seed 103 --patience 3m",
@@ -29,7 +29,7 @@ var brief = map[string]string{
 
 // parallelRuns is the number of concurrent runs. It can exceed the number of cores, because a
 // run mostly waits.
-const atOnce = 3
+const parallelRuns = 3
 
 // TestRealServer executes the short runs. It also plants each quick bug in the server, and
 // verifies that the harness detects it.
@@ -47,7 +47,7 @@ func TestRealServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	room := make(chan struct{}, atOnce)
+	room := make(chan struct{}, parallelRuns)
 	begin := func(run func()) (done chan struct{}) {
 		done = make(chan struct{})
 		go func() {
@@ -59,7 +59,7 @@ func TestRealServer(t *testing.T) {
 	}
 	clean, found := map[string]*cleanRun{}, make([]finding, len(p.bugs))
 	waits := map[string]chan struct{}{}
-	for name, args := range brief {
+	for name, args := range shortRuns {
 		r := &cleanRun{args: append(strings.Fields(args), "--binary", binary, "--out", filepath.Join(dir, "clean-"+name))}
 		clean[name] = r
 		waits[name] = begin(func() { r.run(t) })
@@ -67,7 +67,7 @@ func TestRealServer(t *testing.T) {
 	for i, m := range p.bugs {
 		waits[m.Name] = begin(func() {
 			var err error
-			if found[i], err = p.look(t.Context(), m); err != nil {
+			if found[i], err = p.runHarness(t.Context(), m); err != nil {
 				found[i].problem = err
 			}
 		})
@@ -143,7 +143,7 @@ func TestPlantedUsage(t *testing.T) {
 }
 
 // The flags in each bug's file must be valid for the run command.
-func TestBugsHaveGoodRuns(t *testing.T) {
+func TestBugsHaveValidFlags(t *testing.T) {
 	all, err := mutant.All()
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func resultsOf(name, rule string, at int64) []checker.Result {
 }
 
 // A bug counts as detected only if one of its expected checkers reports a violation.
-func TestFindingsTellFoundFromNot(t *testing.T) {
+func TestOnlyExpectedCheckersDetectABug(t *testing.T) {
 	f := finding{bug: mutant.Mutant{Name: "bug", Finder: []string{"keys"}}}
 	s := &report.Summary{Began: 2e9, Length: 9e9, Results: resultsOf("leases", "x", 3e9)}
 	f.judge(s)

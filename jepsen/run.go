@@ -95,8 +95,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 		return nil, usageError{errors.New("--drop-responses requires --deploy process and cannot be combined with the fault drop-answers")}
 	case min(o.linkDelay, o.fsyncDelay) < 0 || max(o.linkDelay, o.fsyncDelay) > maxDelay || o.linkDelay+o.fsyncDelay > 0 && o.deploy != "process":
 		return nil, usageError{fmt.Errorf("--link-delay and --fsync-delay must be between 0 and %v, and require --deploy process", maxDelay)}
-	case o.backlogMiB < leastBacklogMiB || o.backlogMiB != defaultBacklogMiB && o.workload != workload.Backlog:
-		return nil, usageError{fmt.Errorf("--backlog-mib must be at least %d and requires --workload backlog", leastBacklogMiB)}
+	case o.backlogMiB < minBacklogMiB || o.backlogMiB != defaultBacklogMiB && o.workload != workload.Backlog:
+		return nil, usageError{fmt.Errorf("--backlog-mib must be at least %d and requires --workload backlog", minBacklogMiB)}
 	case workload.UsesSQS(o.workload) && (o.deploy != "process" || o.older != ""):
 		return nil, usageError{fmt.Errorf("the workload %s requires --deploy process and cannot be combined with --older", o.workload)}
 	case workload.RetrySafe(o.workload) && (o.deploy == "fake" || o.older != ""):
@@ -150,7 +150,7 @@ const (
 	// smallMemoryMiB is the least memory that a server accepts.
 	smallMemoryMiB    = 64
 	defaultBacklogMiB = 3 * smallMemoryMiB
-	leastBacklogMiB   = 48
+	minBacklogMiB     = 48
 	// minFreeBytes is the free space below which a server rejects all writes.
 	minFreeBytes = 64 << 20
 )
@@ -240,7 +240,7 @@ func (o *options) refuseUsedOut() error {
 }
 
 // run executes the workload and faults on a running cluster.
-func (o *options) run(ctx context.Context, c deploy.Cluster, tell func(string, ...any)) error {
+func (o *options) run(ctx context.Context, c deploy.Cluster, logf func(string, ...any)) error {
 	w, err := workload.New(o.workload)
 	if err != nil {
 		return usageError{err}
@@ -251,7 +251,7 @@ func (o *options) run(ctx context.Context, c deploy.Cluster, tell func(string, .
 	}
 	return runner.Run(ctx, runner.Config{
 		Cluster: c, Workload: w, Faults: faults, Dir: o.out,
-		Timeout: o.timeout, Patience: o.patience, Log: tell,
+		Timeout: o.timeout, Patience: o.patience, Log: logf,
 		Header: history.Header{
 			Seed: o.seed, Workload: o.workload, Faults: o.faultNames(), Deploy: o.deploy, Plant: o.plant,
 			Concurrency: o.concurrency, Rate: o.rate, TimeMs: o.duration.Milliseconds(), EveryMs: o.every.Milliseconds(),
@@ -336,15 +336,15 @@ func (o *options) build(ctx context.Context) error {
 // both to the backlog.
 func (o *options) environment() []string {
 	bytes, segment := cmp.Or(int64(o.snapshotBytes), o.backlogBytes()/16), o.backlogBytes()/32
-	hurts := func(fault string) bool { return strings.Contains(o.faults, fault) }
-	if bytes == 0 && (hurts("lag") || hurts("snapshot") || hurts("power")) {
+	includes := func(fault string) bool { return strings.Contains(o.faults, fault) }
+	if bytes == 0 && (includes("lag") || includes("snapshot") || includes("power")) {
 		bytes = 100_000
 	}
 	var env []string
 	if bytes > 0 {
 		env = append(env, fmt.Sprintf("SPOOLRAFT_TEST_SNAPSHOT_BYTES=%d", bytes))
 	}
-	if hurts("kill-full") {
+	if includes("kill-full") {
 		segment = 64 << 10
 	}
 	if segment > 0 {

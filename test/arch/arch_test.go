@@ -122,7 +122,7 @@ var onlyIn = []struct{ path, in, reason string }{
 	{"C", "", "the binary is plain, static Go"},
 }
 
-func TestWhoImportsWhat(t *testing.T) {
+func TestThirdPartyImportsAreConfined(t *testing.T) {
 	for _, p := range list(t) {
 		for _, path := range p.Imports {
 			for _, rule := range onlyIn {
@@ -164,7 +164,7 @@ func TestMachineIsPure(t *testing.T) {
 }
 
 // Importing the Go client must not add any other module to a user's program.
-func TestClientNeedsNothing(t *testing.T) {
+func TestClientHasNoDependencies(t *testing.T) {
 	for _, p := range list(t) {
 		if p.top() != "client" {
 			continue

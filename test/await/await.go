@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	patience = 3 * time.Minute // generous, because the machine may be heavily loaded
-	tidying  = time.Minute
-	pause    = 2 * time.Millisecond  // the polling interval of Until
-	callTime = 20 * time.Millisecond // the polling interval of UntilState
+	timeout          = 3 * time.Minute // generous, because the machine may be heavily loaded
+	cleanupTime      = time.Minute
+	pollInterval     = 2 * time.Millisecond  // the polling interval of Until
+	slowPollInterval = 20 * time.Millisecond // the polling interval of UntilState
 )
 
 // Until waits until ok returns true, and fails the test if that takes too long.
 func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := latest(t); !ok(); time.Sleep(pause) {
+	for end := deadline(t); !ok(); time.Sleep(pollInterval) {
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for: %s", what)
 		}
@@ -28,7 +28,7 @@ func Until(t testing.TB, what string, ok func() bool) {
 // a timeout, it reports the last state that try returned.
 func UntilState[State any](t testing.TB, what string, try func() (done bool, state State)) {
 	t.Helper()
-	for end := latest(t); ; time.Sleep(callTime) {
+	for end := deadline(t); ; time.Sleep(slowPollInterval) {
 		done, state := try()
 		if done {
 			return
@@ -41,11 +41,11 @@ func UntilState[State any](t testing.TB, what string, try func() (done bool, sta
 
 // deadline returns the time at which a wait fails. It is early enough for the test to report
 // the failure and clean up before the test binary times out.
-func latest(t testing.TB) time.Time {
-	end := time.Now().Add(patience)
+func deadline(t testing.TB) time.Time {
+	end := time.Now().Add(timeout)
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
-		if last, bounded := t.Deadline(); bounded && last.Add(-tidying).Before(end) {
-			return last.Add(-tidying)
+		if last, bounded := t.Deadline(); bounded && last.Add(-cleanupTime).Before(end) {
+			return last.Add(-cleanupTime)
 		}
 	}
 	return end

@@ -19,29 +19,29 @@ const (
 	poll      = 100 * time.Millisecond
 	// waitTimeout limits each wait for an expected event. It only prevents a hang, and is not
 	// an assertion about timing.
-	patience = 90 * time.Second
+	waitTimeout = 90 * time.Second
 )
 
 // client has a timeout, because a paused node never responds. It does not reuse connections,
 // because a port may move to another container.
 var client = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-type answer struct {
-	status int
-	header http.Header
-	body   []byte
-	unsure bool // whether an earlier attempt may already have taken effect
+type response struct {
+	status    int
+	header    http.Header
+	body      []byte
+	uncertain bool // whether an earlier attempt may already have taken effect
 }
 
 // call sends one request to one service.
-func (p *project) call(service, method, path string, body []byte, headers ...string) (answer, error) {
+func (p *project) call(service, method, path string, body []byte, headers ...string) (response, error) {
 	base, err := p.url(service)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	req, err := http.NewRequest(method, base+path, bytes.NewReader(body))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	req.Header.Set("Authorization", "Bearer any")
 	for i := 0; i+1 < len(headers); i += 2 {
@@ -50,25 +50,25 @@ func (p *project) call(service, method, path string, body []byte, headers ...str
 	res, err := client.Do(req)
 	if err != nil {
 		p.forget(service)
-		return answer{}, err
+		return response{}, err
 	}
 	defer res.Body.Close()
 	data, err := io.ReadAll(res.Body)
-	return answer{status: res.StatusCode, header: res.Header, body: data}, err
+	return response{status: res.StatusCode, header: res.Header, body: data}, err
 }
 
 // settled sends a POST request to each service in turn, starting at the nth, until a response
 // has a definite outcome.
-func (p *project) settled(n int, path string, body []byte, headers ...string) (a answer) {
+func (p *project) settled(n int, path string, body []byte, headers ...string) (a response) {
 	p.t.Helper()
-	unsure := false
+	uncertain := false
 	await.UntilState(p.t, path+" answered", func() (bool, string) {
 		service := services[n%len(services)]
 		n++
 		var err error
 		a, err = p.call(service, http.MethodPost, path, body, headers...)
-		a.unsure = unsure
-		unsure = unsure || err != nil || a.status >= 500
+		a.uncertain = uncertain
+		uncertain = uncertain || err != nil || a.status >= 500
 		return err == nil && a.status < 500, fmt.Sprintf("%s: %d %s %v", service, a.status, a.body, err)
 	})
 	return a
@@ -145,7 +145,7 @@ func (p *project) produce(name string) *producer {
 func (r *producer) send(ctx context.Context, key string, first int) error {
 	start := time.Now()
 	last := ""
-	for n := first; time.Since(start) < 2*patience; n++ {
+	for n := first; time.Since(start) < 2*waitTimeout; n++ {
 		service := services[n%len(services)]
 		a, err := r.p.call(service, http.MethodPost, queuePath+"/send", []byte(key), "Spooler-Dedup-String", key)
 		switch {

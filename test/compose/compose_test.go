@@ -97,9 +97,9 @@ func (p *project) cut(service string, meanwhile func()) {
 	for after := before; after == before; {
 		// Start another container that takes the freed address, as would eventually happen in
 		// production.
-		squatter := p.mustRun("docker", "run", "--detach", "--network", network, "--no-healthcheck",
+		placeholder := p.mustRun("docker", "run", "--detach", "--network", network, "--no-healthcheck",
 			p.name+":test", "dev", "--listen", "127.0.0.1:0")
-		defer func() { p.mustRun("docker", "rm", "--force", "--volumes", squatter) }()
+		defer func() { p.mustRun("docker", "rm", "--force", "--volumes", placeholder) }()
 		p.mustRun("docker", "network", "connect", "--alias", service, network, container)
 		if after = address(); after == before {
 			p.mustRun("docker", "network", "disconnect", network, container)
@@ -144,7 +144,7 @@ func (p *project) checkStored(ids map[string]string) {
 				p.t.Fatalf("a receive answered %d, id %q, payload %q; the key of it is %q", a.status, id, a.body, key)
 			}
 			b := p.settled(n, "/v1/spools/default/ack", nil, "Spooler-Lease", a.header.Get("Spooler-Lease"))
-			if b.status != http.StatusNoContent && !(b.unsure && b.status == http.StatusGone) {
+			if b.status != http.StatusNoContent && !(b.uncertain && b.status == http.StatusGone) {
 				p.t.Fatalf("ack of %s: %d %s", id, b.status, b.body)
 			}
 			delete(left, id)

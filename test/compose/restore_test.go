@@ -86,7 +86,7 @@ func (p *project) serveOn(volume string) string {
 		}
 		p.mustRun("docker", "rm", "--force", container)
 	})
-	p.cli(container, nil, "cluster", "status", "--wait", patience.String())
+	p.cli(container, nil, "cluster", "status", "--wait", waitTimeout.String())
 	return container
 }
 

@@ -26,7 +26,7 @@ type browser struct {
 }
 
 // stepTimeout is the timeout of one step of a test.
-const patience = time.Minute
+const stepTimeout = time.Minute
 
 func openBrowser(t *testing.T, console string) *browser {
 	t.Helper()
@@ -54,7 +54,7 @@ func openBrowser(t *testing.T, console string) *browser {
 // do runs a browser action and returns its result.
 func do[T any](b *browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
 	defer cancel()
 	value, err := chromedp.Run(ctx, action)
 	if err != nil {
@@ -89,7 +89,7 @@ func (b *browser) shows(selector, pattern string) {
 // await waits until an expression is true.
 func (b *browser) await(what, expression string) {
 	b.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(stepTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if do(b, "look for "+what, chromedp.Evaluate[bool](expression)) {
 			return
 		}
@@ -153,7 +153,7 @@ func (b *browser) pressIn(row, text string) {
 }
 
 // captureClipboard records the text that the page copies from now on.
-func (b *browser) listen() {
+func (b *browser) captureClipboard() {
 	b.t.Helper()
 	do(b, "listen", chromedp.Evaluate[bool](`addEventListener('copy', event => { window.copied = event.clipboardData.getData('text/plain'); }), true`))
 }
@@ -166,7 +166,7 @@ func (b *browser) copied() string {
 type size struct {
 	name          string
 	width, height int64
-	least         int // the minimum height of a control, in pixels
+	minHeight     int // the minimum height of a control, in pixels
 }
 
 // sizes lists a desktop and a phone viewport. Both are taller than real screens, so that
@@ -180,15 +180,15 @@ const small = `[...document.querySelectorAll('button, .button, select, textarea,
 
 // screenshot saves screenshots of the page. It fails the test if the page overflows the
 // viewport or a control is too small.
-func (b *browser) shoot(name string) {
+func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	for _, size := range sizes {
 		do(b, "resize", chromedp.EmulateViewport(size.width, size.height))
 		if over := do(b, "measure", chromedp.Evaluate[int](`document.documentElement.scrollWidth - innerWidth`)); over > 0 {
 			b.t.Errorf("%s is %d pixels too wide for %d", name, over, size.width)
 		}
-		if found := do(b, "measure", chromedp.Evaluate[string](fmt.Sprintf(small, size.least))); found != "" {
-			b.t.Errorf("%s has what is lower than %d pixels on a %s screen:\n%s", name, size.least, size.name, found)
+		if found := do(b, "measure", chromedp.Evaluate[string](fmt.Sprintf(small, size.minHeight))); found != "" {
+			b.t.Errorf("%s has what is lower than %d pixels on a %s screen:\n%s", name, size.minHeight, size.name, found)
 		}
 		for _, colours := range []string{"light", "dark"} {
 			media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: colours}}}

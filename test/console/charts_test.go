@@ -16,7 +16,7 @@ import (
 
 // The charts must show backlogs that came and went before the page was opened. One backlog is
 // old enough to appear only in the chart of the whole day.
-func TestChartsOfThePast(t *testing.T) {
+func TestChartsShowEarlierBacklogs(t *testing.T) {
 	clock := filepath.Join(t.TempDir(), "offset")
 	t.Setenv("SPOOLRAFT_TEST_CLOCK_OFFSET_FILE", clock)
 	node, c, _ := startNode(t)
@@ -69,7 +69,7 @@ func TestChartsOfThePast(t *testing.T) {
 	peak("Wait: peak [1-9]")
 	b.shows(".values", `^400\s+200\s+0$`)
 	b.shows(".times", `^(\d\d:\d\d(:\d\d)?\s*){3}$`)
-	b.shoot("past-hour")
+	b.screenshot("past-hour")
 
 	b.write("period", kb.ArrowDown)
 	peak("Total: peak 900\\.")
@@ -78,7 +78,7 @@ func TestChartsOfThePast(t *testing.T) {
 	do(b, "reload", chromedp.Reload())
 	peak("Total: peak 900\\.")
 	b.await("no line where the node took no samples", `document.querySelector('.chart .stroke').getAttribute('d').match(/M/g).length === 2`)
-	b.shoot("past-day")
+	b.screenshot("past-day")
 	b.click(".plot")
 	b.shows(".chart", `:\d\d\s+Total –`) // The pointer is over the gap in the data.
 }

@@ -29,7 +29,7 @@ func TestConsole(t *testing.T) {
 	b := openBrowser(t, nodes[0].URL+"/console/")
 
 	b.open("", "Sign in to spoolraft")
-	b.shoot("key")
+	b.screenshot("key")
 	b.write("", "dev"+kb.Enter) // The key field has the focus.
 	b.see("3 of 3 voters are healthy")
 	b.see("1 channel is quarantined")
@@ -38,7 +38,7 @@ func TestConsole(t *testing.T) {
 	b.open("#/cluster", "10 in spool default") // This page does not depend on the selected spool.
 	b.see("Traffic in spool team-a")
 	b.shows(".legend", `Total 960`)
-	b.shoot("cluster")
+	b.screenshot("cluster")
 	leader, err := c.TransferLead(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestConsole(t *testing.T) {
 	b.await("a few points of a line", `document.querySelector('.chart .stroke').getAttribute('d')?.split('L').length > 2`)
 	b.see("orders")
 	b.shows(".legend", `Duplicates [1-9]`) // The duplicates were sent to other nodes.
-	b.shoot("queues")
+	b.screenshot("queues")
 	b.press("Next page")
 	b.see("tenant-00046")
 	b.see("26 to 50 of 10,004")
@@ -76,18 +76,18 @@ func TestConsole(t *testing.T) {
 	b.tabTo("orders")
 	b.write("", kb.Enter)
 	b.count("Failed", "10")
-	b.shoot("queue")
+	b.screenshot("queue")
 	b.press("Failed ")
 	b.see("Recover all")
 	b.press("Inspect")
 	b.see(`"order": 1000`)
-	b.shoot("inspect")
+	b.screenshot("inspect")
 	b.write("", kb.Escape)
 	b.click("tbody tr:nth-child(1) input")
 	b.click("tbody tr:nth-child(2) input")
 	b.press("Discard 2")
 	b.see("Discard 2 failed messages of queue orders in spool default?")
-	b.shoot("confirm")
+	b.screenshot("confirm")
 	b.click("dialog button.danger")
 	b.count("Failed", "8")
 	b.press("Recover all")
@@ -108,14 +108,14 @@ func TestConsole(t *testing.T) {
 	b.see("201 Stored.")
 	b.click("form button.main")
 	b.see("200 Duplicate.")
-	b.shoot("send")
+	b.screenshot("send")
 
 	b.open("#/channels", "1 channel is quarantined")
-	b.shoot("channels")
+	b.screenshot("channels")
 
 	b.open("#/spools", "Select a spool")
 	b.see("960 of 1,000")
-	b.shoot("spools")
+	b.screenshot("spools")
 	b.press("team-a")
 	b.see("1 queue in spool team-a")
 
@@ -123,7 +123,7 @@ func TestConsole(t *testing.T) {
 	b.open("#/cluster", "n3 is unreachable.")
 	b.see("2 of 3 voters are healthy")
 	b.shows("tbody tr", `n3[^]*Unreachable[^]*`+strings.TrimPrefix(nodes[2].URL, "http://"))
-	b.shoot("node-down")
+	b.screenshot("node-down")
 
 	nodes[1].Kill()
 	b.open("#/queues", "This data may be stale. There is no leader")
@@ -133,14 +133,14 @@ func TestConsole(t *testing.T) {
 	b.press("Inspect")
 	b.see(`"order": 10`)
 	b.write("", kb.Escape)
-	b.shoot("no-majority")
+	b.screenshot("no-majority")
 	nodes[0].Kill()
 	b.see("This node is not responding")
 }
 
 // The console opens on a page that the API key may access, and does not link to pages that it
 // may not.
-func TestWhatAKeyMaySee(t *testing.T) {
+func TestPagesFollowKeyPermissions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and a browser")
 	}
@@ -192,5 +192,5 @@ func TestWhatAKeyMaySee(t *testing.T) {
 	b.count("All", "1")
 	b.see("need the receive scope")
 	b.await("nothing that it may not do", `!/Inspect|Discard|Recover/.test(document.body.innerText)`)
-	b.shoot("read-key")
+	b.screenshot("read-key")
 }

@@ -12,7 +12,7 @@ import (
 
 // The user pauses a queue, moves its failed messages to another queue, and resumes it. The
 // moved messages keep their failure reasons.
-func TestPauseAndPark(t *testing.T) {
+func TestPauseAndMoveFailedMessages(t *testing.T) {
 	node, c, _ := startNode(t)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600)})
 	must(t, err)
@@ -42,7 +42,7 @@ func TestPauseAndPark(t *testing.T) {
 	b.see("Pause queue orders in spool default?")
 	b.click("dialog button.main")
 	b.see("This queue is paused.")
-	b.shoot("paused")
+	b.screenshot("paused")
 	if d := receive(); d != nil {
 		t.Fatalf("a paused queue delivers %+v", d)
 	}
@@ -52,7 +52,7 @@ func TestPauseAndPark(t *testing.T) {
 	b.see("No failed messages.")
 	b.open("#/queues", "orders paused")
 	b.open("#/queues/parked", "failed in orders")
-	b.shoot("parked")
+	b.screenshot("parked")
 	b.press("Inspect")
 	b.see("failed by the consumer")
 	b.shows("dialog dl", `Trace ID\s+`+trace)

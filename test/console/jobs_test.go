@@ -12,7 +12,7 @@ import (
 
 // Jobs empty, recover and move a queue's messages, and continue after the user leaves the page.
 // They skip messages that arrived after the confirmation dialog was opened.
-func TestWholeStates(t *testing.T) {
+func TestBulkJobs(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 30)
 	fill(t, c, "later", 0)
@@ -54,7 +54,7 @@ func TestWholeStates(t *testing.T) {
 	b.count("Visible", "30")
 	b.press("Move all")
 	b.see("Move all 30 visible messages of queue orders in spool default?")
-	b.shoot("move")
+	b.screenshot("move")
 	b.write("", "none"+kb.Enter)
 	b.shows("dialog [role=alert]", `none`)
 	if _, err := c.Send(t.Context(), "orders", client.Message{Payload: []byte("since")}); err != nil {
@@ -78,7 +78,7 @@ func TestWholeStates(t *testing.T) {
 	b.see("Discarding messages:")
 	b.press("Stop")
 	b.see("The job was stopped.")
-	b.shoot("jobs")
+	b.screenshot("jobs")
 	if left := counts("exports").Total; left == 0 || left == 400_000 {
 		t.Errorf("%d messages are left of a job that was stopped", left)
 	}

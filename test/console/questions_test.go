@@ -11,7 +11,7 @@ import (
 
 // The user finds the message order-1042, sees why it failed, recovers it, and empties the
 // queue. The test logs the effort that each task takes from the front page.
-func TestFourQuestions(t *testing.T) {
+func TestCommonOperatorTasks(t *testing.T) {
 	node, c, _ := startNode(t)
 	if _, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0)}); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestFourQuestions(t *testing.T) {
 	b.await("the message put back", `/\sVisible\s/.test(document.querySelector('main tbody').innerText)`)
 	took("put back")
 	b.see("two lamps")
-	b.shoot("found")
+	b.screenshot("found")
 
 	b.press("Cluster")
 	b.see("1 of 1 voter is healthy")

@@ -36,7 +36,7 @@ func TestQueueAndPayload(t *testing.T) {
 	b.press("Settings")
 	b.replace("dedupWindowSeconds", "2h")
 	b.see("Forget all deduplication keys of orders")
-	b.shoot("settings")
+	b.screenshot("settings")
 	b.write("", kb.Enter) // The form is rejected until the checkbox is ticked.
 	b.click("[name=forget]")
 	b.press("Save")
@@ -60,8 +60,8 @@ func TestQueueAndPayload(t *testing.T) {
     2
   ]
 }`+"`")
-	b.shoot("payload")
-	b.listen()
+	b.screenshot("payload")
+	b.captureClipboard()
 	b.press("Copy")
 	if got := b.copied(); got != payload {
 		t.Errorf("copied is %s", got)
@@ -72,7 +72,7 @@ func TestQueueAndPayload(t *testing.T) {
 	}
 	b.press("Download")
 	var got []byte
-	for end := time.Now().Add(patience); string(got) != payload && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(stepTimeout); string(got) != payload && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if files, _ := filepath.Glob(filepath.Join(dir, "orders-*.json")); len(files) == 1 {
 			got, _ = os.ReadFile(files[0])
 		}
@@ -84,14 +84,14 @@ func TestQueueAndPayload(t *testing.T) {
 
 	b.press("Delete queue")
 	b.see("Delete queue orders in spool payments and its 1 message?")
-	b.shoot("delete")
+	b.screenshot("delete")
 	b.click("dialog button.danger")
 	b.see("0 queues in spool payments")
 }
 
 // The console must reveal invisible and bidirectional control characters, which could mislead
 // the user. It must also show binary payloads of any size.
-func TestWhatAPayloadHolds(t *testing.T) {
+func TestHiddenCharactersAndBinaryPayloads(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 0)
 	for _, payload := range []string{"pay \u202e001\u202c EUR\u200b\r\n\tto Zoë ❤️", "\xff\x00PNG and 16 bytes", strings.Repeat("lamps ", 20_000) + "end"} {
@@ -111,11 +111,11 @@ func TestWhatAPayloadHolds(t *testing.T) {
 
 	b.pressIn("1-1", "Inspect")
 	shows("pay ⟨U+202E⟩001⟨U+202C⟩ EUR⟨U+200B⟩⟨U+000D⟩\n\tto Zoë ❤️")
-	b.shoot("invisible")
+	b.screenshot("invisible")
 	b.write("", kb.Escape)
 	b.pressIn("1-2", "Inspect")
 	shows("00000000  ff 00 50 4e 47 20 61 6e 64 20 31 36 20 62 79 74  ..PNG and 16 byt\n00000010  65 73  ")
-	b.shoot("hex")
+	b.screenshot("hex")
 	b.write("", kb.Escape)
 	b.pressIn("1-3", "Inspect")
 	b.see("Show all 120,003 characters")
@@ -125,7 +125,7 @@ func TestWhatAPayloadHolds(t *testing.T) {
 	b.see("No matches")
 	b.replace("search", "s End")
 	b.await("what is behind the beginning, in sight", `(mark => mark?.textContent === 's end' && mark.getBoundingClientRect().bottom <= mark.parentNode.getBoundingClientRect().bottom)(document.querySelector('mark'))`)
-	b.shoot("search")
+	b.screenshot("search")
 	b.write("", kb.Escape)
 	b.await("no dialog", `!document.querySelector('dialog')`)
 	b.pressIn("1-3", "Inspect")

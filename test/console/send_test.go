@@ -19,7 +19,7 @@ import (
 
 // dropResponses starts a proxy in front of the node. The proxy forwards requests for the queue
 // "lost", but never returns their responses.
-func silence(t *testing.T, node *parts.Node) string {
+func dropResponses(t *testing.T, node *parts.Node) string {
 	t.Helper()
 	proxy := proxyTo(t, node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +36,7 @@ func silence(t *testing.T, node *parts.Node) string {
 
 // The send form suggests queue names, shows the equivalent shell command, and sends a file
 // unchanged.
-func TestSendHelps(t *testing.T) {
+func TestSendForm(t *testing.T) {
 	node, c, _ := startNode(t)
 	if _, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600)}); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestSendHelps(t *testing.T) {
 	b.write("key", "o'hara")
 	const payload = "@two lamps, $5 & \"it's\"\n"
 	b.write("payload", strings.ReplaceAll(payload, "\n", kb.Enter))
-	b.listen()
+	b.captureClipboard()
 	b.press("Copy as curl")
 	shell := exec.CommandContext(t.Context(), "sh", "-c", b.copied())
 	shell.Env = append(testtool.Env(t, testtool.Curl), "SPOOLER_KEY=dev")
@@ -84,7 +84,7 @@ func TestSendOnce(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 0)
 	fill(t, c, "lost", 0)
-	b := openBrowser(t, silence(t, node)+"/console/")
+	b := openBrowser(t, dropResponses(t, node)+"/console/")
 	stored := func(queue string, want int64) {
 		t.Helper()
 		s, err := c.Stats(t.Context(), client.List{}, queue)

@@ -10,7 +10,7 @@ import (
 
 // After a user signs out or their API key is revoked, the next user of the tab must see none of
 // their data.
-func TestNothingIsLeft(t *testing.T) {
+func TestSignOutClearsUserData(t *testing.T) {
 	node, c, payments := startNode(t, "--insecure-any-key=false", "--keys", keyFile(t, "dev\nnext\n"))
 	fill(t, payments, "orders", 0)
 	if _, err := c.PutKey(t.Context(), client.Key{ID: client.KeyID("anna"), Name: "anna", Scopes: []string{"send", "receive", "read"}}); err != nil {

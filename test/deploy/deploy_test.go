@@ -140,7 +140,7 @@ func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 }
 
 // This test validates the config.yaml that docs/operations/systemd.md shows.
-func TestConfigOfThePage(t *testing.T) {
+func TestDocumentedConfig(t *testing.T) {
 	_, shown, found := strings.Cut(read(t, "../docs/operations/systemd.md"), "```yaml\n")
 	text, _, _ := strings.Cut(shown, "```")
 	var config map[string]any

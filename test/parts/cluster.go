@@ -68,7 +68,7 @@ func (n *Node) Restart(t testing.TB) {
 }
 
 // readyTimeout is how long a node may take to become ready.
-const patience = time.Minute
+const readyTimeout = time.Minute
 
 // StartCluster builds the server and starts a cluster with the nodes n1, n2 and so on. The
 // nodes accept any API key, run with the given additional flags, and are killed when the test
@@ -104,17 +104,17 @@ func StartClusterOf(t testing.TB, binary string, size int, flags ...string) []*N
 
 func (n *Node) awaitReady(t testing.TB) {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		answer, err := http.Get(n.URL + "/readyz")
+	for end := time.Now().Add(readyTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		response, err := http.Get(n.URL + "/readyz")
 		if err != nil {
 			continue
 		}
-		answer.Body.Close()
-		if answer.StatusCode == http.StatusOK {
+		response.Body.Close()
+		if response.StatusCode == http.StatusOK {
 			return
 		}
 	}
-	t.Fatalf("%s is not ready after %v", n.Name, patience)
+	t.Fatalf("%s is not ready after %v", n.Name, readyTimeout)
 }
 
 // URLs returns the addresses of the nodes' APIs.

@@ -71,7 +71,7 @@ func start(b *testing.B, smallDisks bool, flags ...string) *cluster {
 	c.api, err = client.New(client.Config{Nodes: parts.URLs(c.nodes[:2]), Key: "dev", RetryFor: -1})
 	c.must(err)
 	c.awaitReady(c.nodes...)
-	c.lead()
+	c.makeLeader()
 	_, err = c.api.CreateQueue(b.Context(), queue, client.Settings{})
 	c.must(err)
 	return c
@@ -92,7 +92,7 @@ func (c *cluster) run(command ...string) {
 
 // makeLeader makes the first node the leader, so that the third can be stopped without an
 // election.
-func (c *cluster) lead() {
+func (c *cluster) makeLeader() {
 	await.Until(c.b, "n1 leads", func() bool {
 		_, err := c.api.TransferLead(c.b.Context(), "n1")
 		return err == nil
@@ -226,7 +226,7 @@ func repeat(pause time.Duration, f func()) (stop func()) {
 }
 
 // diskUsage returns the total size of the files under a path.
-func taken(path ...string) (bytes int64) {
+func diskUsage(path ...string) (bytes int64) {
 	_ = filepath.WalkDir(filepath.Join(path...), func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			if info, err := d.Info(); err == nil { // Files may be deleted during the walk.

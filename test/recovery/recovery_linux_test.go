@@ -63,7 +63,7 @@ func (c *cluster) recover(n *parts.Node) {
 	backlog := metric(c.nodes[0], "payload_bytes")
 	var peak, peakLog int64
 	stop := repeat(20*time.Millisecond, func() {
-		peak, peakLog = max(peak, taken(n.Data, "backlog")+taken(n.Data, "snapshots")), max(peakLog, taken(n.Data, "log"))
+		peak, peakLog = max(peak, diskUsage(n.Data, "backlog")+diskUsage(n.Data, "snapshots")), max(peakLog, diskUsage(n.Data, "log"))
 	})
 	begun := time.Now()
 	n.Start(c.b)
@@ -110,7 +110,7 @@ func BenchmarkRepair(b *testing.B) {
 		for k := range int64(100) {
 			damaged = append(damaged, payload((3*k + int64(i)) * step)[:16])
 		}
-		c.poll("the backlog is on disk", func() bool { return taken(n.Data, "backlog") >= total*int64(*size)*4/5 })
+		c.poll("the backlog is on disk", func() bool { return diskUsage(n.Data, "backlog") >= total*int64(*size)*4/5 })
 		c.damage(n, damaged)
 	}
 	begun, consumed := time.Now(), 0
@@ -201,7 +201,7 @@ func (c *cluster) sendRate(other *cluster) float64 {
 		other.nodes[i].Signal(c.b, syscall.SIGSTOP)
 		c.nodes[i].Signal(c.b, syscall.SIGCONT)
 	}
-	c.lead()
+	c.makeLeader()
 	c.awaitReady(c.nodes...)
 	var sends atomic.Int64
 	for range 64 {

@@ -13,9 +13,9 @@ import (
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.
-type delivered struct {
+type channelKey struct {
 	key      string
-	answers  []*history.Op          // the deliveries, sorted by start time
+	requests []*history.Op          // the deliveries, sorted by start time
 	runs     []*history.Op          // the runs of the channel's step, sorted by start time
 	attempts map[string]*history.Op // deliveries by payload
 }
@@ -27,7 +27,7 @@ type delivered struct {
 // A key that succeeds twice is not a violation in itself. If a node dies after the backend
 // responds but before it settles the key, the cluster never learns of the first success.
 func checkChannels(x *index, r *report) {
-	keys := deliveredKeys(x.h)
+	keys := channelKeys(x.h)
 	r.Checked = len(keys)
 	for _, k := range keys {
 		checkDone(r, k)
@@ -35,20 +35,20 @@ func checkChannels(x *index, r *report) {
 			if a := k.attempts[run.Payload]; a != nil && a.Outcome == history.Refused {
 				r.add("ran-though-refused", fmt.Sprintf("a delivery of %s got status %d but was processed", k.key, a.Status), a, run)
 			}
-			checkAlone(x, r, k, run, k.runs[i+1:])
+			checkNoOverlap(x, r, k, run, k.runs[i+1:])
 		}
 	}
 }
 
-func deliveredKeys(h *history.History) (keys []*delivered) {
-	byKey := map[string]*delivered{}
+func channelKeys(h *history.History) (keys []*channelKey) {
+	byKey := map[string]*channelKey{}
 	for _, o := range h.Ops {
 		if o.Kind != history.Deliver && o.Kind != history.Step {
 			continue
 		}
 		k := byKey[o.Key]
 		if k == nil {
-			k = &delivered{key: o.Key, attempts: map[string]*history.Op{}}
+			k = &channelKey{key: o.Key, attempts: map[string]*history.Op{}}
 			byKey[o.Key] = k
 			keys = append(keys, k)
 		}
@@ -56,7 +56,7 @@ func deliveredKeys(h *history.History) (keys []*delivered) {
 			k.runs = append(k.runs, o)
 			continue
 		}
-		k.answers = append(k.answers, o)
+		k.requests = append(k.requests, o)
 		k.attempts[o.Payload] = o
 	}
 	return keys
@@ -64,9 +64,9 @@ func deliveredKeys(h *history.History) (keys []*delivered) {
 
 // checkDone finds the first response that reports the key as completed. It verifies that the
 // key was processed before that response and never after it.
-func checkDone(r *report, k *delivered) {
+func checkDone(r *report, k *channelKey) {
 	var done *history.Op
-	for _, o := range k.answers {
+	for _, o := range k.requests {
 		if (o.Outcome == history.OK || o.ErrorKind == "duplicate") && (done == nil || o.End < done.End) {
 			done = o
 		}
@@ -87,7 +87,7 @@ func checkDone(r *report, k *delivered) {
 // checkNoOverlap verifies that no other run of the key starts during the given run. It skips a
 // run that sent no response, because the channel may have stopped waiting for that run before
 // it ended.
-func checkAlone(x *index, r *report, k *delivered, run *history.Op, later []*history.Op) {
+func checkNoOverlap(x *index, r *report, k *channelKey, run *history.Op, later []*history.Op) {
 	if run.Status == 0 {
 		return
 	}

@@ -25,7 +25,7 @@ func (s *story) step(start, end int64, payload string, status int) {
 }
 
 func TestChannelStories(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"done once, and repeated", func(s *story) {
 			s.deliver(10, 40, "a", 200, "")
 			s.step(20, 30, "a", 200)

@@ -70,7 +70,7 @@ func plainCheckers() []checker {
 		{"leases", "leases", checkLeases},
 		{"settles", "settles", checkSettles},
 		{"atomicity", "ack-and-sends", checkAtomicity},
-		{"answers", "operations", checkAnswers},
+		{"answers", "operations", checkResponses},
 		{"reads", "reads", checkReads},
 		{"order", "messages", checkOrder},
 		{"linearizable", "operations", checkLinearizable},
@@ -85,27 +85,29 @@ func plainCheckers() []checker {
 func retrySafeCheckers(l *ledger) []checker {
 	checkers := []checker{
 		{"health", "phases", checkHealth},
-		{"accounting", "messages", alone(l.checkAccounting)},
-		{"envelopes", "deliveries", alone(l.checkEnvelopes)},
-		{"exclusive", "leases", alone(l.checkExclusive)},
-		{"groups", "leases", alone(l.checkGroups)},
-		{"prefixes", "batch items", alone(l.checkPrefixes)},
-		{"retries", "redeliveries", alone(l.checkRetries)},
-		{"receive-keys", "keys", alone(l.checkReceiveKeys)},
-		{"receipts", "settlements", alone(l.checkReceipts)},
-		{"dead-letters", "moves", alone(l.checkDeadLetters)},
-		{"progress", "long polls", alone(l.checkProgress)},
-		{"answers", "operations", checkAnswers},
+		{"accounting", "messages", withoutIndex(l.checkAccounting)},
+		{"envelopes", "deliveries", withoutIndex(l.checkEnvelopes)},
+		{"exclusive", "leases", withoutIndex(l.checkExclusive)},
+		{"groups", "leases", withoutIndex(l.checkGroups)},
+		{"prefixes", "batch items", withoutIndex(l.checkPrefixes)},
+		{"retries", "redeliveries", withoutIndex(l.checkRetries)},
+		{"receive-keys", "keys", withoutIndex(l.checkReceiveKeys)},
+		{"receipts", "settlements", withoutIndex(l.checkReceipts)},
+		{"dead-letters", "moves", withoutIndex(l.checkDeadLetters)},
+		{"progress", "long polls", withoutIndex(l.checkProgress)},
+		{"answers", "operations", checkResponses},
 		{"hashes", "comparisons", checkHashes},
 	}
 	if l.h.Header.Workload == workload.OrderedPipeline {
-		checkers = append(checkers, checker{"pipeline", "messages", alone(l.checkPipeline)})
+		checkers = append(checkers, checker{"pipeline", "messages", withoutIndex(l.checkPipeline)})
 	}
 	return checkers
 }
 
 // withoutIndex adapts a check that does not need the index to the signature of a checker.
-func alone(check func(*report)) func(*index, *report) { return func(_ *index, r *report) { check(r) } }
+func withoutIndex(check func(*report)) func(*index, *report) {
+	return func(_ *index, r *report) { check(r) }
+}
 
 // Check runs every checker that applies to the history's workload.
 func Check(h *history.History) []Result {

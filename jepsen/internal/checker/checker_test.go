@@ -7,7 +7,7 @@ import (
 )
 
 func TestStories(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"nothing happened", func(s *story) {}, nil},
 
 		// These cases test the rules for messages.

@@ -10,11 +10,11 @@ import (
 )
 
 // digestReport is a state digest and the node or log that reported it.
-type told struct {
-	who   string
-	index uint64
-	hash  string
-	at    int64 // 0 if the digest was read after the run
+type digestReport struct {
+	reporter string
+	index    uint64
+	hash     string
+	at       int64 // 0 if the digest was read after the run
 }
 
 // checkHashes verifies that all nodes have the same state after the same log entry, whether
@@ -31,25 +31,25 @@ func checkHashes(x *index, r *report) {
 			return
 		}
 	}
-	var all []told
+	var all []digestReport
 	for _, d := range x.h.Digests {
-		all = append(all, told{d.Node, d.Index, d.Hash, d.At})
+		all = append(all, digestReport{d.Node, d.Index, d.Hash, d.At})
 	}
 	for _, l := range x.h.Logs {
-		for _, e := range x.decided(l) {
+		for _, e := range x.committed(l) {
 			if e.Hash != "" {
-				all = append(all, told{"the log of " + l.Node, e.Index, e.Hash, 0})
+				all = append(all, digestReport{"the log of " + l.Node, e.Index, e.Hash, 0})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b told) int { return cmp.Compare(a.index, b.index) })
-	several := slices.ContainsFunc(all, func(t told) bool { return t.who != all[0].who })
+	slices.SortStableFunc(all, func(a, b digestReport) int { return cmp.Compare(a.index, b.index) })
+	several := slices.ContainsFunc(all, func(t digestReport) bool { return t.reporter != all[0].reporter })
 	for len(all) > 0 {
 		same := 1
 		for same < len(all) && all[same].index == all[0].index {
 			same++
 		}
-		if !agree(r, all[:same]) {
+		if !digestsAgree(r, all[:same]) {
 			return // All later digests would differ too.
 		}
 		all = all[same:]
@@ -61,24 +61,24 @@ func checkHashes(x *index, r *report) {
 
 // digestsAgree reports whether all digests of one log entry are equal, and records a violation
 // if they are not.
-func agree(r *report, about []told) bool {
-	voices := map[string]bool{}
-	for _, t := range about {
-		voices[t.who] = true
-		if first := about[0]; t.hash != first.hash {
+func digestsAgree(r *report, reports []digestReport) bool {
+	reporters := map[string]bool{}
+	for _, t := range reports {
+		reporters[t.reporter] = true
+		if first := reports[0]; t.hash != first.hash {
 			r.add("states-differ", fmt.Sprintf("after log entry %d, the state digest from %s is %s, but the one from %s is %s",
-				t.index, first.who, first.hash, t.who, t.hash))
+				t.index, first.reporter, first.hash, t.reporter, t.hash))
 			r.Violations[len(r.Violations)-1].At = max(first.at, t.at)
 			return false
 		}
 	}
-	r.Checked += len(voices) - 1
+	r.Checked += len(reporters) - 1
 	return true
 }
 
 // committed returns the entries of a log that are known to be committed. After a complete run
 // this is every entry, because all nodes had caught up. Otherwise it returns nil.
-func (x *index) decided(l *history.NodeLog) []history.LogEntry {
+func (x *index) committed(l *history.NodeLog) []history.LogEntry {
 	if !x.drained {
 		return nil
 	}

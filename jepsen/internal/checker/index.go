@@ -102,13 +102,13 @@ func newIndex(h *history.History) *index {
 	for _, m := range x.ordered {
 		slices.SortStableFunc(m.deliveries, func(a, b *lease) int { return cmp.Compare(a.expires, b.expires) })
 	}
-	x.dateAppends()
+	x.setExistsBy()
 	return x
 }
 
 // setExistsBy computes existsBy for each message. A message must have been appended before the
 // first response that names either it or a later message of its queue.
-func (x *index) dateAppends() {
+func (x *index) setExistsBy() {
 	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {
 		at, later := by[m.generation]
@@ -291,7 +291,7 @@ func (x *index) keptUntil(m *message) int64 {
 }
 
 // latestEffect returns the latest time at which the operation can have taken effect.
-func upTo(o *history.Op) int64 {
+func latestEffect(o *history.Op) int64 {
 	if o.Outcome == history.Unknown {
 		return never
 	}
@@ -315,7 +315,7 @@ func (x *index) decidedBy(o *history.Op) int64 {
 
 // mayBeDeleted reports whether the queue may have been deleted after the given time.
 func (q *queue) mayBeDeleted(after int64) bool {
-	return slices.ContainsFunc(q.deletes, func(o *history.Op) bool { return upTo(o) > after })
+	return slices.ContainsFunc(q.deletes, func(o *history.Op) bool { return latestEffect(o) > after })
 }
 
 // isFinal reports whether an operation of this kind removes the message from its queue.

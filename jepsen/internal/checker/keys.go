@@ -84,7 +84,7 @@ func checkTwice(x *index, r *report, k *key, a, b claimed) {
 // times.
 func (q *queue) mayBeCleared(after, before int64) bool {
 	return slices.ContainsFunc(q.updates, func(o *history.Op) bool {
-		return o.Start < before && upTo(o) > after && q.effect(o) != keeps
+		return o.Start < before && latestEffect(o) > after && q.effect(o) != keeps
 	})
 }
 
@@ -117,7 +117,7 @@ func (q *queue) effect(o *history.Op) int {
 		return mayClear
 	}
 	for _, other := range q.updates {
-		if other != o && other.Start < o.End && upTo(other) > read.Start {
+		if other != o && other.Start < o.End && latestEffect(other) > read.Start {
 			return mayClear
 		}
 	}
@@ -145,7 +145,7 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 		return
 	}
 	c := claims[i]
-	if kept := q.window + x.tolerance; hit.Start > c.by+kept && hit.Start > x.resumed(c.by, hit)+kept {
+	if kept := q.window + x.tolerance; hit.Start > c.by+kept && hit.Start > x.windowStart(c.by, hit)+kept {
 		r.add("remembered-too-long", fmt.Sprintf("the key %q had expired, but a send was reported as a duplicate of %s", k.name.key, c.m.id), c.op, hit)
 	}
 	for _, later := range claims[i+1:] {
@@ -172,10 +172,10 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 // time at which the key was claimed. After an outage, the leader cannot know whether clients
 // received responses for the entries that were in flight, so it restarts the windows of their
 // keys. This cannot apply to the key if a clearly later entry entered the log before any fault.
-func (x *index) resumed(claimed int64, hit *history.Op) int64 {
+func (x *index) windowStart(claimed int64, hit *history.Op) int64 {
 	next := hit.End
 	for _, o := range x.h.Ops {
-		if o.Start > claimed+maxOverlap+x.tolerance && entered(o) {
+		if o.Start > claimed+maxOverlap+x.tolerance && wroteEntry(o) {
 			next = min(next, o.End)
 		}
 	}
@@ -186,7 +186,7 @@ func (x *index) resumed(claimed int64, hit *history.Op) int64 {
 }
 
 // wroteEntry reports whether the request certainly added an entry to the log.
-func entered(o *history.Op) bool {
+func wroteEntry(o *history.Op) bool {
 	switch o.Kind {
 	case history.Send:
 		return o.Status == 201

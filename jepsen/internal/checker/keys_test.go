@@ -8,7 +8,7 @@ import (
 )
 
 func TestKeyStories(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"a retry is a hit", func(s *story) {
 			s.send(10, 20, "k", "a", 0, "")
 			s.send(30, 40, "k", "b", 200, "1-1")

@@ -19,7 +19,7 @@ func checkLeases(x *index, r *report) {
 	for _, m := range x.ordered {
 		for j, l := range m.deliveries {
 			checkDelay(x, r, m, l)
-			checkParked(x, r, m, l)
+			checkFailed(x, r, m, l)
 			for i := max(0, j-lookBack); i < j; i++ {
 				checkExclusive(x, r, m.deliveries[i], l)
 			}
@@ -100,7 +100,7 @@ func checkExclusive(x *index, r *report, a, b *lease) {
 
 // isUnknownRemoval reports whether the operation would have removed the message but has an
 // unknown outcome. If the message was delivered again, such an operation must have failed.
-func gone(o *history.Op) bool { return isFinal(o.Kind) && o.Outcome == history.Unknown }
+func isUnknownRemoval(o *history.Op) bool { return isFinal(o.Kind) && o.Outcome == history.Unknown }
 
 // checkExpiry verifies, in log time, that lease b was not granted before the previous lease a
 // had ended.
@@ -110,7 +110,7 @@ func checkExpiry(x *index, r *report, a, b *lease) {
 	}
 	expires := a.expires
 	for _, o := range a.settles {
-		if ends(o.Kind) && o.Applied() && o.Start < b.recv.End && !gone(o) {
+		if ends(o.Kind) && o.Applied() && o.Start < b.recv.End && !isUnknownRemoval(o) {
 			return
 		}
 		if o.Kind == history.Renew && o.Outcome == history.OK {
@@ -140,7 +140,7 @@ func checkDelay(x *index, r *report, m *message, l *lease) {
 }
 
 // checkFailed verifies that a failed message is delivered only after it was recovered.
-func checkParked(x *index, r *report, m *message, l *lease) {
+func checkFailed(x *index, r *report, m *message, l *lease) {
 	limit := x.queue(m.queue).maxRetries
 	for _, other := range m.deliveries {
 		for _, o := range other.settles {
@@ -155,7 +155,7 @@ func checkParked(x *index, r *report, m *message, l *lease) {
 
 func (m *message) mayBeRecovered(after, before int64) bool {
 	for _, o := range m.byHandle {
-		if o.Kind == history.Recover && o.Applied() && upTo(o) > after && o.Start < before {
+		if o.Kind == history.Recover && o.Applied() && latestEffect(o) > after && o.Start < before {
 			return true
 		}
 	}
@@ -205,7 +205,7 @@ func (q *queue) lostRecv(after, before int64) bool {
 func (a *lease) retriesAfter(b *lease) (low, high int) {
 	low, high = 1, 1 // An expired lease counts as one retry.
 	for _, o := range a.settles {
-		if !ends(o.Kind) || !o.Applied() || o.Start > b.recv.End || gone(o) {
+		if !ends(o.Kind) || !o.Applied() || o.Start > b.recv.End || isUnknownRemoval(o) {
 			continue
 		}
 		counts := 0

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLeaseStories(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		// These cases test the rules for leases.
 		{"held by two", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")

@@ -87,71 +87,71 @@ func (s *safeStory) together(perGroup int) {
 	s.without(s.next)
 }
 
-func safeTale(name string, alter func(*safeStory), want ...string) tale {
-	return tale{name, func(s *story) { alter(newSafeStory(s)) }, want}
+func safeCase(name string, alter func(*safeStory), want ...string) storyCase {
+	return storyCase{name, func(s *story) { alter(newSafeStory(s)) }, want}
 }
 
 func TestAccountingRules(t *testing.T) {
-	judge(t, []tale{
-		safeTale("correct", func(*safeStory) {}),
-		safeTale("dead letter vanishes", func(s *safeStory) { s.without(s.dead, s.deadAck) }, "accounting/lost"),
-		safeTale("dead letter is copied", func(s *safeStory) {
+	checkStories(t, []storyCase{
+		safeCase("correct", func(*safeStory) {}),
+		safeCase("dead letter vanishes", func(s *safeStory) { s.without(s.dead, s.deadAck) }, "accounting/lost"),
+		safeCase("dead letter is copied", func(s *safeStory) {
 			d := s.dead.Deliveries[0]
 			d.ID = "2-2"
 			s.end(7_100, s.grant(7_000, "target", d), history.Ack, 204)
 		}, "dead-letters/moved-twice", "accounting/removed-twice"),
-		safeTale("send is stored twice", func(s *safeStory) { s.send(30, 40, "1", "g.1", 201, "1-3") }, "accounting/appended-twice"),
-		safeTale("nack counts twice", func(s *safeStory) { s.totals.Stats.NackedTotal++ }, "accounting/wrong-count"),
-		safeTale("move drops the group", func(s *safeStory) { s.dead.Deliveries[0].Group = "" }, "envelopes/changed"),
-		safeTale("move drops the reason", func(s *safeStory) { s.dead.Deliveries[0].MovedFrom.Reason = "" }, "dead-letters/wrong-reason"),
-		safeTale("moved with retries left", func(s *safeStory) { s.fail.Kind, s.totals.Stats.NackedTotal = history.Nack, 2 }, "dead-letters/not-failed"),
-		safeTale("long poll sleeps", func(s *safeStory) { s.keyed(9_000, "k", 204).Expect = history.ExpectDelivery }, "progress/not-woken"),
-		safeTale("grant while paused", func(s *safeStory) { s.pause(50, true, 200); s.pause(150, false, 200) }, "progress/granted-while-paused"),
-		safeTale("replay while paused", func(s *safeStory) { s.pause(150, true, 200); s.pause(250, false, 200) }),
-		safeTale("late resume", func(s *safeStory) { s.pause(20, false, 0); s.pause(50, true, 200); s.pause(150, false, 200) }),
+		safeCase("send is stored twice", func(s *safeStory) { s.send(30, 40, "1", "g.1", 201, "1-3") }, "accounting/appended-twice"),
+		safeCase("nack counts twice", func(s *safeStory) { s.totals.Stats.NackedTotal++ }, "accounting/wrong-count"),
+		safeCase("move drops the group", func(s *safeStory) { s.dead.Deliveries[0].Group = "" }, "envelopes/changed"),
+		safeCase("move drops the reason", func(s *safeStory) { s.dead.Deliveries[0].MovedFrom.Reason = "" }, "dead-letters/wrong-reason"),
+		safeCase("moved with retries left", func(s *safeStory) { s.fail.Kind, s.totals.Stats.NackedTotal = history.Nack, 2 }, "dead-letters/not-failed"),
+		safeCase("long poll sleeps", func(s *safeStory) { s.keyed(9_000, "k", 204).Expect = history.ExpectDelivery }, "progress/not-woken"),
+		safeCase("grant while paused", func(s *safeStory) { s.pause(50, true, 200); s.pause(150, false, 200) }, "progress/granted-while-paused"),
+		safeCase("replay while paused", func(s *safeStory) { s.pause(150, true, 200); s.pause(250, false, 200) }),
+		safeCase("late resume", func(s *safeStory) { s.pause(20, false, 0); s.pause(50, true, 200); s.pause(150, false, 200) }),
 	})
 }
 
 func TestRepeatRules(t *testing.T) {
-	judge(t, []tale{
-		safeTale("key grants again", func(s *safeStory) { s.second.Key = s.first.Key }, "receive-keys/granted-twice"),
-		safeTale("another key gets the lease", func(s *safeStory) { s.replay.Key = "other" }, "exclusive/disclosed-twice"),
-		safeTale("replay renews", func(s *safeStory) { grantAt(s.replay, 200) }, "receive-keys/replay-changed"),
-		safeTale("replay after the nack", func(s *safeStory) { s.add(*s.first, 500, 510) }, "receive-keys/replayed-ended"),
-		safeTale("spent while live", func(s *safeStory) { s.keyed(250, s.first.Key, 409) }, "receive-keys/live-lease-omitted"),
-		safeTale("key is forgotten", func(s *safeStory) { s.keyed(500, s.first.Key, 204) }, "receive-keys/key-forgotten"),
-		safeTale("released on disconnect", func(s *safeStory) { s.keyed(500, "k", 0); s.keyed(600, "k", 409) }, "receive-keys/spent-early"),
-		safeTale("repeated ack gets 410", func(s *safeStory) { s.end(6_450, s.next, history.Ack, 410) }, "receipts/denied"),
-		safeTale("nack after ack gets 410", func(s *safeStory) { s.end(6_450, s.next, history.Nack, 410) }),
-		safeTale("nack after ack succeeds", func(s *safeStory) { s.end(6_450, s.next, history.Nack, 204) }, "receipts/settled-twice"),
+	checkStories(t, []storyCase{
+		safeCase("key grants again", func(s *safeStory) { s.second.Key = s.first.Key }, "receive-keys/granted-twice"),
+		safeCase("another key gets the lease", func(s *safeStory) { s.replay.Key = "other" }, "exclusive/disclosed-twice"),
+		safeCase("replay renews", func(s *safeStory) { grantAt(s.replay, 200) }, "receive-keys/replay-changed"),
+		safeCase("replay after the nack", func(s *safeStory) { s.add(*s.first, 500, 510) }, "receive-keys/replayed-ended"),
+		safeCase("spent while live", func(s *safeStory) { s.keyed(250, s.first.Key, 409) }, "receive-keys/live-lease-omitted"),
+		safeCase("key is forgotten", func(s *safeStory) { s.keyed(500, s.first.Key, 204) }, "receive-keys/key-forgotten"),
+		safeCase("released on disconnect", func(s *safeStory) { s.keyed(500, "k", 0); s.keyed(600, "k", 409) }, "receive-keys/spent-early"),
+		safeCase("repeated ack gets 410", func(s *safeStory) { s.end(6_450, s.next, history.Ack, 410) }, "receipts/denied"),
+		safeCase("nack after ack gets 410", func(s *safeStory) { s.end(6_450, s.next, history.Nack, 410) }),
+		safeCase("nack after ack succeeds", func(s *safeStory) { s.end(6_450, s.next, history.Nack, 204) }, "receipts/settled-twice"),
 	})
 }
 
 func TestRetryRules(t *testing.T) {
-	judge(t, []tale{
-		safeTale("shortest backoff", func(s *safeStory) { grantAt(s.second, 1_300) }),
-		safeTale("no backoff", func(s *safeStory) { grantAt(s.second, 500) }, "retries/too-early"),
-		safeTale("no delay", func(s *safeStory) { s.send1.DelaySeconds = 1 }, "retries/too-early"),
-		safeTale("two live leases", func(s *safeStory) { grantAt(s.second, 250) }, "exclusive/leased-twice", "retries/too-early"),
-		safeTale("extra retry", func(s *safeStory) { s.second.Deliveries[0].Retries++ }, "retries/wrong-count"),
-		safeTale("unseen lease expired", func(s *safeStory) {
+	checkStories(t, []storyCase{
+		safeCase("shortest backoff", func(s *safeStory) { grantAt(s.second, 1_300) }),
+		safeCase("no backoff", func(s *safeStory) { grantAt(s.second, 500) }, "retries/too-early"),
+		safeCase("no delay", func(s *safeStory) { s.send1.DelaySeconds = 1 }, "retries/too-early"),
+		safeCase("two live leases", func(s *safeStory) { grantAt(s.second, 250) }, "exclusive/leased-twice", "retries/too-early"),
+		safeCase("extra retry", func(s *safeStory) { s.second.Deliveries[0].Retries++ }, "retries/wrong-count"),
+		safeCase("unseen lease expired", func(s *safeStory) {
 			s.keyed(500, "k", 0)
 			s.keyed(5_900, "k", 409)
 			s.second.Deliveries[0].Retries++
 		}),
-		safeTale("reason is lost", func(s *safeStory) { s.second.Deliveries[0].Reason = "" }, "retries/wrong-reason"),
+		safeCase("reason is lost", func(s *safeStory) { s.second.Deliveries[0].Reason = "" }, "retries/wrong-reason"),
 	})
 }
 
 func TestGroupRules(t *testing.T) {
 	pipeline := func(s *safeStory) { s.h.Header.Workload = workload.OrderedPipeline }
-	judge(t, []tale{
-		safeTale("overtaken during backoff", func(s *safeStory) { grantAt(s.next, 2_000) }, "groups/overtaken"),
-		safeTale("granted together", func(s *safeStory) { s.together(2) }),
-		safeTale("beyond perGroup", func(s *safeStory) { s.together(1) }, "groups/too-many"),
-		safeTale("reversed in the response", func(s *safeStory) { s.together(2); slices.Reverse(s.second.Deliveries) }, "groups/overtaken"),
-		safeTale("gap in a batch", func(s *safeStory) { s.send1.Status, s.send1.Outcome = 503, history.Refused }, "prefixes/gap", "accounting/refused-but-there"),
-		safeTale("pipeline repeats a message", pipeline, "pipeline/out-of-order", "pipeline/lease-timed-out"),
-		safeTale("pipeline retries", pipeline, "pipeline/lease-timed-out", "pipeline/out-of-order"),
+	checkStories(t, []storyCase{
+		safeCase("overtaken during backoff", func(s *safeStory) { grantAt(s.next, 2_000) }, "groups/overtaken"),
+		safeCase("granted together", func(s *safeStory) { s.together(2) }),
+		safeCase("beyond perGroup", func(s *safeStory) { s.together(1) }, "groups/too-many"),
+		safeCase("reversed in the response", func(s *safeStory) { s.together(2); slices.Reverse(s.second.Deliveries) }, "groups/overtaken"),
+		safeCase("gap in a batch", func(s *safeStory) { s.send1.Status, s.send1.Outcome = 503, history.Refused }, "prefixes/gap", "accounting/refused-but-there"),
+		safeCase("pipeline repeats a message", pipeline, "pipeline/out-of-order", "pipeline/lease-timed-out"),
+		safeCase("pipeline retries", pipeline, "pipeline/lease-timed-out", "pipeline/out-of-order"),
 	})
 }

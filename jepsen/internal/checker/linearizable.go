@@ -56,7 +56,7 @@ func (x *index) runTime() int64 {
 }
 
 // keyResponse is the response to a keyed send.
-type keyAnswer struct {
+type keyResponse struct {
 	status int    // 201, 200, or 0 if the response was lost
 	id     string // the message id, if known
 }
@@ -66,7 +66,7 @@ type keyAnswer struct {
 var keyModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, _, output any) (bool, any) {
-		held, a := state.(string), output.(keyAnswer)
+		held, a := state.(string), output.(keyResponse)
 		switch a.status {
 		case 201:
 			return held == "", a.id
@@ -87,13 +87,13 @@ var keyModel = porcupine.Model{
 func (x *index) keyOperations(k *key) []porcupine.Operation {
 	var list []porcupine.Operation
 	for _, o := range k.attempts {
-		a := keyAnswer{o.Status, o.MessageID}
+		a := keyResponse{o.Status, o.MessageID}
 		end := o.End
 		switch {
 		case o.Outcome == history.OK:
 		case o.Outcome == history.Unknown && len(x.attempts[o.Payload].found) > 0:
 			m := x.attempts[o.Payload].found[0]
-			a, end = keyAnswer{0, m.id}, m.existsBy
+			a, end = keyResponse{0, m.id}, m.existsBy
 		case o.ErrorKind == "dedup_claimed" && o.MessageID != "":
 			a.status = 200
 		default:

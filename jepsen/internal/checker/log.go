@@ -31,7 +31,7 @@ type logs struct {
 	byPayload map[string][]place // keyed by payload digest
 	appends   map[string]place   // keyed by message id
 	oldest    map[string]int     // the lowest message number in the logs, keyed by queue number
-	whole     bool               // whether some log starts at entry 1
+	complete  bool               // whether some log starts at entry 1
 	received  map[string]uint64  // the last entry whose message was received, keyed by queue number
 }
 
@@ -48,7 +48,7 @@ func checkLog(x *index, r *report) {
 	}
 	checkDamage(x, r)
 	l := x.mergeLogs(r)
-	unknown, landed := 0, 0
+	unknown, numAppended := 0, 0
 	for _, o := range x.h.Ops {
 		if o.MessageID != "" {
 			x.checkLogged(r, l, o)
@@ -62,11 +62,11 @@ func checkLog(x *index, r *report) {
 		if o.Outcome == history.Unknown {
 			unknown++
 			if slices.ContainsFunc(places, func(p place) bool { return p.appended() != "" }) {
-				landed++
+				numAppended++
 			}
 		}
 	}
-	r.Note = fmt.Sprintf("%d entries; of %d sends of unknown outcome %d are in it", len(l.entries), unknown, landed)
+	r.Note = fmt.Sprintf("%d entries; of %d sends of unknown outcome %d are in it", len(l.entries), unknown, numAppended)
 }
 
 // checkDamage verifies that every log is readable and has no gaps, unless a fault of the run
@@ -96,7 +96,7 @@ func (x *index) mergeLogs(r *report) *logs {
 	}
 	from := map[uint64]string{}
 	for _, n := range x.h.Logs {
-		l.whole = l.whole || n.First == 1
+		l.complete = l.complete || n.First == 1
 		for i := range n.Entries {
 			e := &n.Entries[i]
 			had := l.entries[e.Index]
@@ -144,10 +144,10 @@ func splitID(id string) (queue string, number int) {
 
 // mayPredateLogs reports whether the message may have been appended before the first entry of
 // the logs. It relies on a queue numbering its messages in order.
-func (l *logs) mayBeCut(id string) bool {
+func (l *logs) mayPredateLogs(id string) bool {
 	queue, number := splitID(id)
 	oldest, ok := l.oldest[queue]
-	return !l.whole && (!ok || number < oldest)
+	return !l.complete && (!ok || number < oldest)
 }
 
 // mayBeLate reports whether a send with an unknown outcome may have been committed after its
@@ -162,19 +162,19 @@ func (l *logs) mayBeLate(o *history.Op, id string, p place) bool {
 func (x *index) checkLogged(r *report, l *logs, o *history.Op) {
 	p, ok := l.appends[o.MessageID]
 	switch {
-	case !ok && !l.mayBeCut(o.MessageID):
+	case !ok && !l.mayPredateLogs(o.MessageID):
 		r.add("not-in-log", fmt.Sprintf("a response names %s, but no log entry appended it", o.MessageID), o)
 	case !ok:
 	case (o.Status == http.StatusCreated || o.Kind == history.Recv || o.Kind == history.Inspect) && p.command.PayloadDigest != history.PayloadDigest(o.Payload):
 		r.add("other-payload-in-log", fmt.Sprintf("entry %d of the log appended %s with a payload other than %.100q", p.index, o.MessageID, o.Payload), o)
 	default:
-		x.checkMajority(r, p, o)
+		x.checkQuorum(r, p, o)
 	}
 }
 
 // checkQuorum verifies that a quorum of nodes has the entry. A node whose log starts after the
 // entry also counts, because its snapshot includes the entry.
-func (x *index) checkMajority(r *report, p place, o *history.Op) {
+func (x *index) checkQuorum(r *report, p place, o *history.Op) {
 	holders := 0
 	for _, n := range x.h.Logs {
 		if n.Last >= p.index {

@@ -36,7 +36,7 @@ func (s *story) cut(entries int) {
 }
 
 func TestLogStories(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"sent, received, in the log", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.received(30, "1-1", "a")

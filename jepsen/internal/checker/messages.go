@@ -13,7 +13,7 @@ func checkMessages(x *index, r *report) {
 	r.Checked = len(x.ordered)
 	for _, m := range x.ordered {
 		checkIdentity(x, r, m)
-		checkGhost(x, r, m)
+		checkDeletedQueue(x, r, m)
 		checkLost(x, r, m)
 	}
 	for _, o := range x.h.Ops {
@@ -57,7 +57,7 @@ func checkIdentity(x *index, r *report, m *message) {
 }
 
 // checkDeletedQueue verifies that a message is not delivered after its queue was deleted.
-func checkGhost(x *index, r *report, m *message) {
+func checkDeletedQueue(x *index, r *report, m *message) {
 	by := m.existsBy
 	for _, d := range x.queue(m.queue).deletes {
 		if d.Outcome != history.OK || d.DeleteMode != "force" || d.Start < by {

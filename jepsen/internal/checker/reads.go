@@ -58,7 +58,7 @@ func checkSums(r *report, o *history.Op) {
 // checkListing verifies that a listing includes the stored messages, and omits those that were
 // removed before it began.
 func checkListing(x *index, r *report, o *history.Op) {
-	checkLacks(x, r, o)
+	checkListingComplete(x, r, o)
 	for _, it := range o.Items {
 		m := x.messages[it.ID]
 		for _, l := range m.deliveries {
@@ -75,9 +75,9 @@ func checkListing(x *index, r *report, o *history.Op) {
 // counter is one of a queue's totals, with the operations that certainly or possibly increment
 // it.
 type counter struct {
-	name          string
-	value         func(*history.Stats) int64
-	surely, maybe []*history.Op
+	name              string
+	value             func(*history.Stats) int64
+	certain, possible []*history.Op
 }
 
 // counters maps each queue to its totals.
@@ -117,11 +117,11 @@ func (c counters) count(x *index, o *history.Op) {
 	if !o.Applied() {
 		return
 	}
-	file := func(queue string, which int, surely bool) {
+	file := func(queue string, which int, certain bool) {
 		k := c.of(queue)[which]
-		k.maybe = append(k.maybe, o)
-		if surely {
-			k.surely = append(k.surely, o)
+		k.possible = append(k.possible, o)
+		if certain {
+			k.certain = append(k.certain, o)
 		}
 	}
 	source := o.Queue
@@ -164,11 +164,11 @@ func (c counters) countSend(x *index, o *history.Op, file func(string, int, bool
 func (c counters) check(x *index, r *report, queue string, reads []*history.Op) {
 	for which, k := range c.of(queue) {
 		unbounded := which == released && x.mayWithhold()
-		ends, starts := make([]int64, 0, len(k.surely)), make([]int64, 0, len(k.maybe))
-		for _, o := range k.surely {
+		ends, starts := make([]int64, 0, len(k.certain)), make([]int64, 0, len(k.possible))
+		for _, o := range k.certain {
 			ends = append(ends, o.End)
 		}
-		for _, o := range k.maybe {
+		for _, o := range k.possible {
 			starts = append(starts, o.Start)
 		}
 		slices.Sort(ends)

@@ -111,11 +111,11 @@ func (x *index) handleMayWork(m *message, o *history.Op) bool {
 // checkStaleHandle examines a handle that was rejected as stale after a discard with an unknown
 // outcome. If nothing else changed the message, the discard must have succeeded, so the message
 // must not be delivered later.
-func checkUsedUp(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
+func checkStaleHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	i := slices.IndexFunc(before, func(p *history.Op) bool {
 		return p.Kind == history.Discard && p.Outcome == history.Unknown && p.TokenOp == o.TokenOp
 	})
-	if i < 0 || x.undelivered(m) < o.End {
+	if i < 0 || x.undeliveredUntil(m) < o.End {
 		return
 	}
 	for _, l := range m.deliveries {
@@ -130,7 +130,7 @@ func checkUsedUp(x *index, r *report, m *message, o *history.Op, before []*histo
 // and no retries.
 func checkInspected(x *index, r *report, m *message, o *history.Op) {
 	sent := x.attemptOf(m)
-	if o.Kind != history.Inspect || sent == nil || x.leftAlone(m) < o.End {
+	if o.Kind != history.Inspect || sent == nil || x.untouchedUntil(m) < o.End {
 		return
 	}
 	if o.Retries != 0 || o.State != "" && o.State != "visible" && (o.State != "delayed" || sent.DelaySeconds == 0) {
@@ -141,7 +141,7 @@ func checkInspected(x *index, r *report, m *message, o *history.Op) {
 // checkHandle verifies that a handle becomes stale when the state of its message changes.
 func checkHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	if o.Status == http.StatusGone {
-		checkUsedUp(x, r, m, o, before)
+		checkStaleHandle(x, r, m, o, before)
 	}
 	if o.Outcome != history.OK {
 		return
@@ -197,7 +197,7 @@ func checkAtomicity(x *index, r *report) {
 
 // checkResponses verifies that the status and error kind of each response are allowed for its
 // request.
-func checkAnswers(x *index, r *report) {
+func checkResponses(x *index, r *report) {
 	for _, o := range x.h.Ops {
 		r.Checked++
 		switch {
@@ -205,7 +205,7 @@ func checkAnswers(x *index, r *report) {
 			r.add("queue-lost", fmt.Sprintf("%s was created and never deleted, but a response says that it does not exist", o.Queue), x.queue(o.Queue).created, o)
 		case o.Kind == history.Send && (o.Status == 404 || o.Status == 410) && x.mustExist(o):
 			r.add("queue-lost", fmt.Sprintf("%s was created and never deleted, but a send got status %d", o.Queue, o.Status), x.queue(o.Queue).created, o)
-		case o.Status == 507 && !x.diskMayFill() && x.roomFor(o):
+		case o.Status == 507 && !x.diskMayFill() && x.withinQuota(o):
 			r.add("full-with-room", fmt.Sprintf("the message was within the quotas but was rejected with 507 %s", o.ErrorKind), o)
 		case o.Kind == history.Send && o.Status == 200 && o.Key == "":
 			r.add("duplicate-without-key", "a send without a key was reported as a duplicate", o)
@@ -228,7 +228,7 @@ func (x *index) diskMayFill() bool {
 
 // withinQuota reports whether the cluster certainly held fewer messages than its quota during
 // the send.
-func (x *index) roomFor(send *history.Op) bool {
+func (x *index) withinQuota(send *history.Op) bool {
 	limit := x.h.Header.MaxMessages
 	if limit == 0 {
 		return true

@@ -27,19 +27,19 @@ func sqsCheckers(x *index) []checker {
 	l := newSQSLedger(x)
 	checkers := []checker{
 		{"health", "phases", checkHealth},
-		{"accounting", "messages", alone(l.checkStored)},
-		{"envelopes", "deliveries", alone(l.checkEnvelopes)},
-		{"exclusive", "leases", alone(l.checkLeases)},
-		{"answers", "operations", alone(l.checkErrors)},
+		{"accounting", "messages", withoutIndex(l.checkStored)},
+		{"envelopes", "deliveries", withoutIndex(l.checkEnvelopes)},
+		{"exclusive", "leases", withoutIndex(l.checkLeases)},
+		{"answers", "operations", withoutIndex(l.checkErrors)},
 		{"hashes", "comparisons", checkHashes},
 	}
 	if !l.fifo {
-		return append(checkers, checker{"dead-letters", "moves", alone(l.checkRedrive)})
+		return append(checkers, checker{"dead-letters", "moves", withoutIndex(l.checkRedrive)})
 	}
 	return append(checkers,
-		checker{"groups", "leases", alone(l.checkGroups)},
-		checker{"prefixes", "batch items", alone(l.checkPrefixes)},
-		checker{"receive-keys", "keys", alone(l.checkReceiveKeys)},
+		checker{"groups", "leases", withoutIndex(l.checkGroups)},
+		checker{"prefixes", "batch items", withoutIndex(l.checkPrefixes)},
+		checker{"receive-keys", "keys", withoutIndex(l.checkReceiveKeys)},
 	)
 }
 

@@ -14,17 +14,17 @@ type sqsStory struct {
 	group string
 }
 
-func standard(tell func(sqsStory)) func(*story) {
+func standard(build func(sqsStory)) func(*story) {
 	return func(s *story) {
 		s.h.Header.Workload = workload.SQSStandard
-		tell(sqsStory{story: s})
+		build(sqsStory{story: s})
 	}
 }
 
-func fifo(tell func(sqsStory)) func(*story) {
+func fifo(build func(sqsStory)) func(*story) {
 	return func(s *story) {
 		s.h.Header.Workload = workload.SQSFIFO
-		tell(sqsStory{s, "g"})
+		build(sqsStory{s, "g"})
 	}
 }
 
@@ -62,7 +62,7 @@ func (s sqsStory) first() *history.Delivery {
 }
 
 func TestSQSSends(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"a retry is stored once", standard(func(s sqsStory) {
 			s.send(10, "a", 1, 500, "")
 			s.send(30, "a", 2, 200, "1-1")
@@ -117,7 +117,7 @@ func TestSQSSends(t *testing.T) {
 }
 
 func TestSQSLeases(t *testing.T) {
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"delivered again after its timeout", standard(func(s sqsStory) {
 			s.first()
 			s.consume(5200, "1-1", "a", 2)

@@ -52,7 +52,7 @@ func (s *story) add(o history.Op, start, end int64) *history.Op {
 }
 
 // retention sets the retention of q, in seconds.
-func (s *story) kept(seconds int) {
+func (s *story) retention(seconds int) {
 	for _, o := range s.h.Ops {
 		if o.Kind == history.QueueCreate && o.Queue == "q" {
 			o.Settings.RetentionSeconds = &seconds
@@ -115,20 +115,20 @@ func (s *story) received(start int64, id, payload string) {
 }
 
 // storyCase is a history and the rules that it violates.
-type tale struct {
-	name string
-	tell func(*story)
-	want []string // The first rule must be reported, the others may be, and no further rule may be.
+type storyCase struct {
+	name  string
+	build func(*story)
+	want  []string // The first rule must be reported, the others may be, and no further rule may be.
 }
 
 // checkStories runs the checkers on each case and compares the reported violations with the
 // expected ones.
-func judge(t *testing.T, all []tale) {
+func checkStories(t *testing.T, all []storyCase) {
 	t.Helper()
 	for _, c := range all {
 		t.Run(c.name, func(t *testing.T) {
 			s := newStory()
-			c.tell(s)
+			c.build(s)
 			found := map[string]Violation{}
 			for _, v := range Violations(Check(s.h)) {
 				found[v.Checker+"/"+v.Rule] = v

@@ -7,8 +7,8 @@ import (
 )
 
 // An operation with an unknown outcome excuses only the effects that it could have had.
-func TestUnknownOutcomesExcuseLittle(t *testing.T) {
-	judge(t, []tale{
+func TestUnknownOutcomesExcuseOnlyTheirEffects(t *testing.T) {
+	checkStories(t, []storyCase{
 		{"back within its lease after an ack: either it is gone, or it is still held", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.settle(50, 60, s.recv(30, 40, "1-1", "a"), history.Ack, 0)
@@ -92,11 +92,11 @@ func TestUnknownOutcomesExcuseLittle(t *testing.T) {
 }
 
 // Receives, listings and inspections must find the messages that are stored.
-func TestWhatIsThereIsFound(t *testing.T) {
+func TestStoredMessagesAreFound(t *testing.T) {
 	empty := func(s *story, start, end int64) {
 		s.add(history.Op{Kind: history.Recv, Queue: "q", Status: 204, WaitSeconds: 1}, start, end)
 	}
-	judge(t, []tale{
+	checkStories(t, []storyCase{
 		{"receives find nothing beside a visible message", func(s *story) {
 			s.send(10, 20, "", "a", 201, "1-1")
 			empty(s, 9000, 9990)
@@ -157,12 +157,12 @@ func TestWhatIsThereIsFound(t *testing.T) {
 			s.received(30, "1-1", "a")
 		}, nil},
 		{"gone when its time was over", func(s *story) {
-			s.kept(2)
+			s.retention(2)
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.stats(3000, 3001, 1, 0)
 		}, []string{}},
 		{"gone before that", func(s *story) {
-			s.kept(2)
+			s.retention(2)
 			s.send(10, 20, "", "a", 201, "1-1")
 			s.stats(1000, 1001, 1, 0)
 		}, []string{"messages/lost"}},

@@ -12,8 +12,8 @@ import (
 
 // untouchedUntil returns the earliest time at which a client may have received the message or
 // changed it through a handle.
-func (x *index) leftAlone(m *message) int64 {
-	until := x.undelivered(m)
+func (x *index) untouchedUntil(m *message) int64 {
+	until := x.undeliveredUntil(m)
 	for _, o := range m.byHandle {
 		if o.Kind != history.Inspect && o.Applied() {
 			until = min(until, o.Start)
@@ -23,7 +23,7 @@ func (x *index) leftAlone(m *message) int64 {
 }
 
 // undeliveredUntil returns the earliest time at which a client may have received the message.
-func (x *index) undelivered(m *message) int64 {
+func (x *index) undeliveredUntil(m *message) int64 {
 	sent := x.attemptOf(m)
 	if sent == nil {
 		return 0
@@ -39,7 +39,7 @@ func (x *index) undelivered(m *message) int64 {
 		}
 	}
 	for _, o := range slices.Concat(q.deletes, q.updates) {
-		if upTo(o) > since {
+		if latestEffect(o) > since {
 			until = min(until, o.Start)
 		}
 	}
@@ -48,7 +48,7 @@ func (x *index) undelivered(m *message) int64 {
 
 // visibility holds the messages of a queue that were sent without a delay, in log order, with
 // the period in which each was certainly visible.
-type shelf struct {
+type visibility struct {
 	messages    []*message
 	from, until []int64
 	// longest[i] is the index of the message in messages[:i+1] whose period ends last.
@@ -56,8 +56,8 @@ type shelf struct {
 }
 
 // visibilities returns the visibility of each queue, keyed by generation.
-func (x *index) shelves() map[int]*shelf {
-	all := map[int]*shelf{}
+func (x *index) visibilities() map[int]*visibility {
+	all := map[int]*visibility{}
 	for _, m := range x.inLogOrder() {
 		sent := x.attemptOf(m)
 		if sent == nil || sent.DelaySeconds > 0 {
@@ -65,15 +65,15 @@ func (x *index) shelves() map[int]*shelf {
 		}
 		s := all[m.generation]
 		if s == nil {
-			s = &shelf{}
+			s = &visibility{}
 			all[m.generation] = s
 		}
-		s.add(m, x.leftAlone(m))
+		s.add(m, x.untouchedUntil(m))
 	}
 	return all
 }
 
-func (s *shelf) add(m *message, until int64) {
+func (s *visibility) add(m *message, until int64) {
 	n := len(s.messages)
 	s.messages, s.from, s.until = append(s.messages, m), append(s.from, m.existsBy), append(s.until, until)
 	if n > 0 && s.until[s.longest[n-1]] >= until {
@@ -85,7 +85,7 @@ func (s *shelf) add(m *message, until int64) {
 
 // visible returns a message that was certainly visible throughout the period, or nil if there
 // is none.
-func (s *shelf) visible(from, to int64) *message {
+func (s *visibility) visible(from, to int64) *message {
 	n := sort.Search(len(s.from), func(i int) bool { return s.from[i] > from })
 	if n == 0 || s.until[s.longest[n-1]] <= to {
 		return nil
@@ -109,10 +109,10 @@ func checkOrder(x *index, r *report) {
 		r.Note = "not checked: a message whose payload must be fetched may be passed over"
 		return
 	}
-	shelves := x.shelves()
-	of := map[string]*shelf{} // keyed by queue name; used only for queues that were never recreated
-	for _, generation := range slices.Sorted(maps.Keys(shelves)) {
-		s := shelves[generation]
+	visibilities := x.visibilities()
+	of := map[string]*visibility{} // keyed by queue name; used only for queues that were never recreated
+	for _, generation := range slices.Sorted(maps.Keys(visibilities)) {
+		s := visibilities[generation]
 		r.Checked += len(s.messages)
 		for _, m := range s.messages {
 			of[m.queue] = s
@@ -140,7 +140,7 @@ func (x *index) mayWithhold() bool { return x.h.Header.BacklogBytes > 0 }
 
 // checkListingComplete verifies that a listing includes every message that was stored for the
 // whole duration of the request.
-func checkLacks(x *index, r *report, o *history.Op) {
+func checkListingComplete(x *index, r *report, o *history.Op) {
 	if o.State != "" || len(x.queue(o.Queue).deletes) > 0 {
 		return
 	}

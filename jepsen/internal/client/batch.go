@@ -35,7 +35,7 @@ func (c *Client) batch(ctx context.Context, at Target, list []*history.Op, r req
 	}
 	whole := &history.Op{WaitSeconds: list[0].WaitSeconds}
 	var items []json.RawMessage
-	c.do(ctx, at, whole, r, func(a answer) error {
+	c.do(ctx, at, whole, r, func(a response) error {
 		var body struct {
 			Items []json.RawMessage `json:"items"`
 		}

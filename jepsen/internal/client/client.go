@@ -21,7 +21,7 @@ import (
 const Spool = "default"
 
 // maxResponseBytes limits how much of a response body is read.
-const maxAnswerBytes = 8 << 20
+const maxResponseBytes = 8 << 20
 
 // Target is one node's API.
 type Target struct {
@@ -82,23 +82,23 @@ func ClassifyError(err error) history.Outcome {
 
 // request describes one HTTP request.
 type request struct {
-	method string
-	path   string // relative to /v1/spools/SPOOL, or to /v1 if outsideSpool is set
-	beside bool
-	query  url.Values
-	header map[string]string
-	body   []byte
+	method       string
+	path         string // relative to /v1/spools/SPOOL, or to /v1 if outsideSpool is set
+	outsideSpool bool
+	query        url.Values
+	header       map[string]string
+	body         []byte
 }
 
 // response holds the header and body of an HTTP response.
-type answer struct {
+type response struct {
 	header http.Header
 	body   []byte
 }
 
 // call sends one request, sets the operation's outcome and records the operation. It passes a
 // successful response to parse. If parse fails, the outcome is unknown.
-func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, parse func(answer) error) {
+func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
 	o.Node = at.Node
 	c.Rec.Begin(o)
 	defer c.Rec.End(o)
@@ -106,9 +106,9 @@ func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, 
 }
 
 // do is like call, but does not record the operation.
-func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, parse func(answer) error) {
+func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
 	u := at.URL + "/v1/spools/" + Spool + r.path
-	if r.beside {
+	if r.outsideSpool {
 		u = at.URL + "/v1" + r.path
 	}
 	if len(r.query) > 0 {
@@ -121,7 +121,7 @@ func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, pa
 }
 
 // exchange sends a request to the URL, in either API, and classifies the response.
-func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r request, readError func(*history.Op, []byte, http.Header), parse func(answer) error) {
+func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r request, readError func(*history.Op, []byte, http.Header), parse func(response) error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(o.WaitSeconds)*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(r.body))
@@ -138,7 +138,7 @@ func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r reques
 	}
 	defer resp.Body.Close()
 	o.Status = resp.StatusCode
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		o.Outcome, o.Error = history.Unknown, "the response was cut off: "+errorText(err)
 		return
@@ -151,7 +151,7 @@ func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r reques
 	if parse == nil {
 		return
 	}
-	if err := parse(answer{header: resp.Header, body: body}); err != nil {
+	if err := parse(response{header: resp.Header, body: body}); err != nil {
 		o.Outcome, o.Error = history.Unknown, "the response could not be read: "+err.Error()
 	}
 }

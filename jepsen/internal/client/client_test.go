@@ -39,7 +39,7 @@ func TestClassify(t *testing.T) {
 	}
 }
 
-func TestOutcomeOfBrokenAnswers(t *testing.T) {
+func TestOutcomeOfBrokenResponses(t *testing.T) {
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

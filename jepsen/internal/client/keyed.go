@@ -36,7 +36,7 @@ func (c *Client) KeyedRecv(ctx context.Context, at Target, client int, r KeyedRe
 		req.query.Set("max", strconv.Itoa(r.Max))
 		req.query.Set("perGroup", strconv.Itoa(r.PerGroup))
 	}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		if o.Status != http.StatusNoContent {
 			o.Deliveries, err = read(a)
 		}
@@ -45,7 +45,7 @@ func (c *Client) KeyedRecv(ctx context.Context, at Target, client int, r KeyedRe
 	return o
 }
 
-func deliveriesInBody(a answer) ([]history.Delivery, error) {
+func deliveriesInBody(a response) ([]history.Delivery, error) {
 	var body struct{ Items []history.Delivery }
 	if err := json.Unmarshal(a.body, &body); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func deliveriesInBody(a answer) ([]history.Delivery, error) {
 	return body.Items, nil
 }
 
-func deliveryInHeaders(a answer) ([]history.Delivery, error) {
+func deliveryInHeaders(a response) ([]history.Delivery, error) {
 	h, d := a.header, history.Delivery{Payload: string(a.body)}
 	d.Group, d.Traceparent = h.Get("Spooler-Group"), h.Get("traceparent")
 	var errs [8]error

@@ -59,7 +59,7 @@ func (c *Client) Send(ctx context.Context, at Target, client int, r SendRequest)
 		method: http.MethodPost, path: "/queues/" + r.Queue + "/send", query: query,
 		header: r.headers(), body: []byte(history.Wire(r.Payload)),
 	}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		o.Handle = a.header.Get("Spooler-Handle")
 		o.MessageID, err = required(a.header, "Spooler-Message-Id")
 		return err
@@ -75,7 +75,7 @@ func (c *Client) Recv(ctx context.Context, at Target, client int, queue string, 
 		method: http.MethodPost, path: "/queues/" + queue + "/recv",
 		query: url.Values{"waitSeconds": {strconv.Itoa(waitSeconds)}},
 	}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		if o.Status == http.StatusNoContent {
 			return nil
 		}
@@ -156,7 +156,7 @@ func (c *Client) Settle(ctx context.Context, at Target, client int, r SettleRequ
 		headers["Spooler-Reason"] = url.PathEscape(r.Reason)
 	}
 	req := request{method: http.MethodPost, path: "/" + string(r.Kind), query: r.Token.query(), header: r.Token.header(headers)}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		switch r.Kind {
 		case history.Renew:
 			o.LeaseExpiresAt, err = instant(a.header, "Spooler-Lease-Expires-At")
@@ -180,7 +180,7 @@ func (c *Client) AckAndSend(ctx context.Context, at Target, client int, lease To
 	h := lease.header(r.headers())
 	h["Spooler-Queue"] = r.Queue
 	req := request{method: http.MethodPost, path: "/ack-and-send", query: lease.query(), header: h, body: []byte(history.Wire(r.Payload))}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		if repeated := lease.Repeatable && o.Status == http.StatusOK; o.Status != http.StatusCreated && !repeated {
 			return fmt.Errorf("status %d is unexpected for this request", o.Status)
 		}

@@ -29,7 +29,7 @@ func (c *Client) queueCall(ctx context.Context, at Target, o *history.Op, method
 		req.body, _ = json.Marshal(o.Settings) // Encoding the settings cannot fail.
 		req.header = map[string]string{"Content-Type": "application/json"}
 	}
-	c.call(ctx, at, o, req, func(a answer) error {
+	c.call(ctx, at, o, req, func(a response) error {
 		var q queueBody
 		if method == http.MethodDelete {
 			return nil
@@ -102,7 +102,7 @@ func (c *Client) Stats(ctx context.Context, at Target, client int, queue string,
 	query := consistency(stale)
 	query.Set("queue", queue)
 	req := request{method: http.MethodGet, path: "/stats", query: query}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		var body struct {
 			Queues struct {
 				Items []struct {
@@ -154,7 +154,7 @@ func (c *Client) page(ctx context.Context, at Target, client int, queue, state, 
 		query.Set("handle", "true")
 	}
 	req := request{method: http.MethodGet, path: "/queues/" + queue + "/messages", query: query}
-	c.call(ctx, at, o, req, func(a answer) (err error) {
+	c.call(ctx, at, o, req, func(a response) (err error) {
 		var body struct {
 			Items []struct {
 				history.Item

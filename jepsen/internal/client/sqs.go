@@ -40,7 +40,7 @@ func (c *Client) sqs(ctx context.Context, at Attempt, action string, body member
 	}
 	r.body, _ = json.Marshal(body) // Encoding strings and numbers cannot fail.
 	whole := &history.Op{WaitSeconds: list[0].WaitSeconds}
-	c.exchange(ctx, at.SQS+"/", whole, r, readSQSError, func(a answer) error {
+	c.exchange(ctx, at.SQS+"/", whole, r, readSQSError, func(a response) error {
 		err := parse(a.body)
 		if err != nil {
 			whole.ErrorKind = history.Malformed

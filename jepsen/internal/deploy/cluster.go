@@ -119,10 +119,10 @@ type Growable interface {
 	// If permanent is true, the node can never be started again. The result byItself reports
 	// whether the node exited without being killed, as a removed node should. If the cluster
 	// refuses the removal, Retire returns ErrRefused and the node keeps running.
-	Retire(ctx context.Context, node string, forGood bool) (byItself bool, err error)
+	Retire(ctx context.Context, node string, permanent bool) (byItself bool, err error)
 	// Transfer asks the cluster to transfer leadership to the node, and returns the response
 	// status.
-	Transfer(ctx context.Context, node string) (answer string, err error)
+	Transfer(ctx context.Context, node string) (response string, err error)
 }
 
 // Versioned is a cluster whose nodes can run either of two server versions.
@@ -176,10 +176,10 @@ var probe = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{Di
 
 // get sends a GET request with the probe client.
 func get(ctx context.Context, url string) (status int, body string, err error) {
-	return ask(ctx, probe, http.MethodGet, url)
+	return request(ctx, probe, http.MethodGet, url)
 }
 
-func ask(ctx context.Context, client *http.Client, method, url string) (status int, body string, err error) {
+func request(ctx context.Context, client *http.Client, method, url string) (status int, body string, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return 0, "", err

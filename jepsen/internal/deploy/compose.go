@@ -155,16 +155,16 @@ func (c *Compose) Running(node string) bool {
 
 // change calls run if needed reports that the container's state must change. If run succeeds,
 // it calls record to store the new state.
-func (n *container) change(wanted func() bool, noted func(), run func() error) error {
+func (n *container) change(needed func() bool, record func(), run func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !wanted() {
+	if !needed() {
 		return nil
 	}
 	if err := run(); err != nil {
 		return err
 	}
-	noted()
+	record()
 	return nil
 }
 

@@ -33,11 +33,11 @@ func (p *Process) PutBack(node string) error {
 	}
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
-	return errors.Join(os.CopyFS(n.dataDir, os.DirFS(n.copyDir())), flushAll(n.dataDir))
+	return errors.Join(os.CopyFS(n.dataDir, os.DirFS(n.copyDir())), syncAll(n.dataDir))
 }
 
 // syncAll fsyncs every file and directory under dir.
-func flushAll(dir string) error {
+func syncAll(dir string) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ import (
 // mount: go-fuse opens a file without O_CLOEXEC, so the child would inherit it and keep the
 // disk busy.
 func (n *process) mountDisk() error {
-	return inTurn(func() (err error) {
+	return onStarterThread(func() (err error) {
 		if n.mount, err = n.disk.Mount(n.dataDir); err != nil {
 			return fmt.Errorf("disk of %s: %w", n.name, err)
 		}
@@ -36,12 +36,12 @@ func (n *process) whileDown(f func() error) error {
 	if err := n.kill(); err != nil {
 		return err
 	}
-	return n.handle(f)
+	return n.whileUnmounted(f)
 }
 
 // whileUnmounted calls f with the node's disk unmounted, and then mounts it again, which clears
 // the kernel's caches. The node must be down.
-func (n *process) handle(f func() error) error {
+func (n *process) whileUnmounted(f func() error) error {
 	if n.mount == nil {
 		return f()
 	}
@@ -79,7 +79,7 @@ func (p *Process) PowerLoss(nodes []string, keep float64, d dice.Dice) error {
 	}
 	for _, name := range nodes {
 		n := p.node(name)
-		errs = append(errs, n.handle(func() error {
+		errs = append(errs, n.whileUnmounted(func() error {
 			n.disk.PowerLoss(keep, d)
 			return nil
 		}))

@@ -57,7 +57,7 @@ func digestAt(ctx context.Context, url string) (index uint64, hash string, ok bo
 // Digest implements Digested.
 func (p *Process) Digest(ctx context.Context, node string) (index uint64, hash string, ok bool) {
 	n := p.node(node)
-	if !n.answers() {
+	if !n.responsive() {
 		return 0, "", false
 	}
 	return digestAt(ctx, n.directURL())
@@ -111,9 +111,9 @@ func (n *process) dumpLog(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	var told bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, n.cluster.opts.Binary, "debug", "log", dir, "--replay", "--json")
-	cmd.Stdout, cmd.Stderr = out, &told
+	cmd.Stdout, cmd.Stderr = out, &stderr
 	err = errors.Join(cmd.Run(), out.Close())
 	info, statErr := os.Stat(file)
 	printed := statErr == nil && info.Size() > 0
@@ -124,7 +124,7 @@ func (n *process) dumpLog(ctx context.Context, file string) error {
 	case errors.As(err, &exit) && exit.ExitCode() == 2:
 		err = ErrNoLogs
 	case err != nil:
-		err = fmt.Errorf("print the log of %s: %w: %s", n.name, err, bytes.TrimSpace(told.Bytes()))
+		err = fmt.Errorf("print the log of %s: %w: %s", n.name, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	if !printed {
 		err = errors.Join(err, os.Remove(file))

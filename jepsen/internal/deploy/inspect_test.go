@@ -40,7 +40,7 @@ func TestDigestsAreReadFromMetrics(t *testing.T) {
 	}
 }
 
-func TestLogsArePrintedOfEndedNodes(t *testing.T) {
+func TestDumpLogs(t *testing.T) {
 	for _, disks := range []bool{false, true} {
 		p := startStubs(t, disks)
 		must(t, p.node("n3").whileDown(func() error { return p.node("n3").writeFile("flushed", []byte("!"), 0) }))

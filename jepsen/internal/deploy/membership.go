@@ -32,16 +32,16 @@ func (p *Process) Add() (string, error) {
 const (
 	removeTimeout = 30 * time.Second
 	// removedExitTimeout is how long a removed node may take to learn of its removal and exit.
-	partingTime = 10 * time.Second
+	removedExitTimeout = 10 * time.Second
 	// removedCode is the exit code of a node that was removed.
-	removedCode = 6
-	askAgain    = 200 * time.Millisecond
+	removedCode   = 6
+	retryInterval = 200 * time.Millisecond
 )
 
 // Retire implements Growable. The node cannot be started during the call. Retire needs a
 // definite outcome of the removal, because a member must keep its data directory and a removed
 // node must not restart on it.
-func (p *Process) Retire(ctx context.Context, node string, forGood bool) (byItself bool, err error) {
+func (p *Process) Retire(ctx context.Context, node string, permanent bool) (byItself bool, err error) {
 	n := p.node(node)
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
@@ -58,19 +58,19 @@ func (p *Process) Retire(ctx context.Context, node string, forGood bool) (byItse
 		}))
 	}
 	if cmd != nil {
-		if byItself, err = ends(cmd, done); err != nil {
+		if byItself, err = awaitRemovedExit(cmd, done); err != nil {
 			err = fmt.Errorf("%s: %w: %s", node, err, n.lastLogLine())
 		}
 	}
-	err = errors.Join(err, n.kill(), n.handle(n.wipe))
+	err = errors.Join(err, n.kill(), n.whileUnmounted(n.wipe))
 	n.mu.Lock()
 	n.older = false
 	n.mu.Unlock()
-	if forGood { // Later attempts by other faults to start the node have no effect.
+	if permanent { // Later attempts by other faults to start the node have no effect.
 		p.mu.Lock()
 		n.dropped = true
 		p.mu.Unlock()
-		err = errors.Join(err, n.end())
+		err = errors.Join(err, n.closeLocked())
 	}
 	return byItself, err
 }
@@ -97,10 +97,10 @@ func (p *Process) SwitchVersion(node string) (which string) {
 
 // awaitRemovedExit waits for a removed node to exit by itself. It is not an error if the node
 // does not, because another fault may have stopped, killed, isolated or paused it.
-func ends(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err error) {
+func awaitRemovedExit(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err error) {
 	select {
 	case <-done:
-	case <-time.After(partingTime):
+	case <-time.After(removedExitTimeout):
 		return false, nil
 	}
 	switch code := cmd.ProcessState.ExitCode(); code {
@@ -117,10 +117,10 @@ func ends(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err error) {
 // succeeded or been refused. A refusal is not definite after a lost response, because that
 // earlier attempt may still take effect.
 func (p *Process) remove(ctx context.Context, node string) error {
-	instance, said, maybe := "", "no node responds", false
+	instance, lastResponse, uncertain := "", "no node responds", false
 	for {
 		for _, n := range p.present() {
-			if n.name == node || !n.answers() {
+			if n.name == node || !n.responsive() {
 				continue
 			}
 			if instance == "" {
@@ -128,24 +128,24 @@ func (p *Process) remove(ctx context.Context, node string) error {
 					continue
 				}
 			}
-			status, body, err := ask(ctx, operator, http.MethodDelete, n.directURL()+"/v1/cluster/nodes/"+node+"?instance="+instance)
+			status, body, err := request(ctx, operator, http.MethodDelete, n.directURL()+"/v1/cluster/nodes/"+node+"?instance="+instance)
 			if err != nil {
 				body = err.Error()
 			}
-			said = fmt.Sprintf("%s responded with %d: %.200s", n.name, status, body)
+			lastResponse = fmt.Sprintf("%s responded with %d: %.200s", n.name, status, body)
 			switch {
 			case status == http.StatusNoContent, status == http.StatusNotFound:
 				return nil
-			case status == http.StatusConflict && !maybe:
-				return fmt.Errorf("%w: %s", ErrRefused, said)
+			case status == http.StatusConflict && !uncertain:
+				return fmt.Errorf("%w: %s", ErrRefused, lastResponse)
 			case status != http.StatusConflict && status != http.StatusServiceUnavailable:
-				maybe = true
+				uncertain = true
 			}
 		}
 		select {
-		case <-time.After(askAgain):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
-			return fmt.Errorf("%s was not removed: %s", node, said)
+			return fmt.Errorf("%s was not removed: %s", node, lastResponse)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (p *Process) remove(ctx context.Context, node string) error {
 // if the cluster is unhealthy or the member is still joining. It also returns "" if two members
 // have the name, because one is then about to replace the other.
 func instanceOf(ctx context.Context, api, node string) string {
-	status, body, err := ask(ctx, operator, http.MethodGet, api+"/v1/cluster")
+	status, body, err := request(ctx, operator, http.MethodGet, api+"/v1/cluster")
 	var o struct {
 		Healthy bool
 		Nodes   []struct{ Name, Instance, Role string }
@@ -176,10 +176,10 @@ func instanceOf(ctx context.Context, api, node string) string {
 }
 
 // Transfer implements Growable.
-func (p *Process) Transfer(ctx context.Context, node string) (answer string, err error) {
+func (p *Process) Transfer(ctx context.Context, node string) (response string, err error) {
 	for _, n := range p.present() {
-		if n.answers() {
-			status, _, err := ask(ctx, operator, http.MethodPost, n.directURL()+"/v1/cluster/transfer?to="+node)
+		if n.responsive() {
+			status, _, err := request(ctx, operator, http.MethodPost, n.directURL()+"/v1/cluster/transfer?to="+node)
 			return strconv.Itoa(status), err
 		}
 	}

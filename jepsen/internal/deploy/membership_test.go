@@ -20,8 +20,8 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	if node != "n4" || !slices.Equal(p.Nodes(), []string{"n1", "n2", "n3", "n4"}) {
 		t.Errorf("%s was added to %v", node, p.Nodes())
 	}
-	if answer, err := p.Transfer(ctx, "n2"); answer != "200" || err != nil {
-		t.Errorf("transfer: %s, %v", answer, err)
+	if response, err := p.Transfer(ctx, "n2"); response != "200" || err != nil {
+		t.Errorf("transfer: %s, %v", response, err)
 	}
 
 	if _, err := p.Retire(ctx, "n1", false); !errors.Is(err, ErrRefused) {
@@ -52,7 +52,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 }
 
 // The node is paused during its removal, so it cannot exit by itself.
-func TestARemovedNodeThatDoesNotHearIsKilled(t *testing.T) {
+func TestPausedRemovedNodeIsKilled(t *testing.T) {
 	p := startStubs(t, false)
 	must(t, p.Pause("n2", true))
 	byItself, err := p.Retire(context.Background(), "n2", false)

@@ -20,7 +20,7 @@ import (
 const restartDelay = time.Second
 
 // exitTimeout is how long a killed process may take to exit.
-const endTimeout = 20 * time.Second
+const exitTimeout = 20 * time.Second
 
 // clockVariable names the file with the offset of a node's clock, in
 // milliseconds.
@@ -116,11 +116,11 @@ func (n *process) start() error {
 
 // launch starts the process if it is not running and shouldRun returns true. It calls shouldRun
 // with n.mu held. The caller must hold n.upkeep.
-func (n *process) launch(still func() bool) error {
+func (n *process) launch(shouldRun func() bool) error {
 	args := n.arguments()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !still() || n.cmd != nil || n.closing {
+	if !shouldRun() || n.cmd != nil || n.closing {
 		return nil
 	}
 	log, err := os.OpenFile(n.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -209,7 +209,7 @@ func (n *process) kill() error {
 	select {
 	case <-done:
 		return nil
-	case <-time.After(endTimeout):
+	case <-time.After(exitTimeout):
 		return fmt.Errorf("%s does not exit", n.name)
 	}
 }
@@ -264,7 +264,7 @@ func (n *process) running() bool {
 	return n.cmd != nil
 }
 
-func (n *process) answers() bool {
+func (n *process) responsive() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cmd != nil && !n.paused
@@ -273,11 +273,11 @@ func (n *process) answers() bool {
 func (n *process) close() error {
 	n.upkeep.Lock()
 	defer n.upkeep.Unlock()
-	return n.end()
+	return n.closeLocked()
 }
 
 // closeLocked is like close, but the caller must hold n.upkeep.
-func (n *process) end() error {
+func (n *process) closeLocked() error {
 	n.mu.Lock()
 	n.closing = true
 	n.mu.Unlock()

@@ -119,11 +119,11 @@ func (p *Process) present() []*process {
 func (p *Process) processes() map[int]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	who := make(map[int]string, len(p.pids))
+	byPID := make(map[int]string, len(p.pids))
 	for pid, name := range p.pids {
-		who[pid] = name
+		byPID[pid] = name
 	}
-	return who
+	return byPID
 }
 
 // Nodes implements Cluster.
@@ -144,7 +144,7 @@ func (p *Process) Target(node string) client.Target {
 // Leader implements Cluster.
 func (p *Process) Leader(ctx context.Context) string {
 	for _, n := range p.present() {
-		if n.answers() && leadsAt(ctx, n.directURL()) {
+		if n.responsive() && leadsAt(ctx, n.directURL()) {
 			return n.name
 		}
 	}
@@ -154,7 +154,7 @@ func (p *Process) Leader(ctx context.Context) string {
 // Ready implements Cluster.
 func (p *Process) Ready(ctx context.Context, node string) error {
 	n := p.node(node)
-	if !n.answers() {
+	if !n.responsive() {
 		return errors.New("it is down or paused")
 	}
 	return readyAt(ctx, n.directURL())

@@ -44,11 +44,11 @@ func startStubs(t *testing.T, disks bool) *Process {
 }
 
 // waitTimeout limits each wait for an expected event.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 func awaitAll(t *testing.T, p *Process) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := AwaitReady(ctx, p); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func starts(p *Process, node, file string) int {
 	return len(text)
 }
 
-func TestNodesAreStartedAndHurt(t *testing.T) {
+func TestStartKillPauseAndStop(t *testing.T) {
 	p := startStubs(t, false)
 	ctx := context.Background()
 	if got := p.Leader(ctx); got != "n2" {
@@ -194,7 +194,7 @@ func TestMovedNodeIsReachedAtItsNewAddress(t *testing.T) {
 	}
 }
 
-func TestNodeThatEndsByItselfIsReportedAndStartedAgain(t *testing.T) {
+func TestUnexpectedExitIsReportedAndRestarted(t *testing.T) {
 	p := startStubs(t, false)
 	resp, err := http.Get(p.node("n1").directURL() + "/exit")
 	if err == nil {
@@ -247,7 +247,7 @@ func TestOneBitIsFlipped(t *testing.T) {
 	}
 }
 
-func TestPowerLossForgetsWhatWasNotFlushed(t *testing.T) {
+func TestPowerLossDiscardsUnsyncedWrites(t *testing.T) {
 	p := startStubs(t, true)
 	must(t, p.PowerLoss(p.Nodes(), 0, dice.New(1)))
 	for _, node := range p.Nodes() {

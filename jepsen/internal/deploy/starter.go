@@ -21,11 +21,11 @@ var starter = sync.OnceValue(func() chan<- func() {
 })
 
 // onStarterThread runs f on the starter thread, so no command can start while f runs.
-func inTurn(f func() error) error {
+func onStarterThread(f func() error) error {
 	result := make(chan error)
 	starter() <- func() { result <- f() }
 	return <-result
 }
 
 // startPinned starts the command from the starter thread.
-func startPinned(cmd *exec.Cmd) error { return inTurn(cmd.Start) }
+func startPinned(cmd *exec.Cmd) error { return onStarterThread(cmd.Start) }

@@ -84,28 +84,28 @@ func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, n *node, change 
 	if err != nil {
 		return
 	}
-	status, answer, err := c.decide(w.Header(), &call{c: c, n: n, s: c.state, r: r, body: string(body)}, change, f)
-	var no refusal
+	status, response, err := c.decide(w.Header(), &call{c: c, n: n, s: c.state, r: r, body: string(body)}, change, f)
+	var rejected refusal
 	switch {
 	case errors.Is(err, errStopped):
 		panic(http.ErrAbortHandler) // A stopped node drops the connection.
-	case errors.As(err, &no):
-		status, answer = no.status, map[string]any{"kind": no.kind, "message": "Refused by the test server.", "details": no.details}
+	case errors.As(err, &rejected):
+		status, response = rejected.status, map[string]any{"kind": rejected.kind, "message": "Refused by the test server.", "details": rejected.details}
 	case err != nil:
-		status, answer = http.StatusBadRequest, map[string]any{"message": err.Error()}
+		status, response = http.StatusBadRequest, map[string]any{"message": err.Error()}
 	}
-	if text, ok := answer.(string); ok {
+	if text, ok := response.(string); ok {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, text)
 		return
 	}
-	if answer == nil {
+	if response == nil {
 		w.WriteHeader(status)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(answer) // The client may have disconnected.
+	_ = json.NewEncoder(w).Encode(response) // The client may have disconnected.
 }
 
 func (c *Cluster) decide(h http.Header, k *call, change bool, f handlerFunc) (int, any, error) {

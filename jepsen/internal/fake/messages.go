@@ -55,17 +55,17 @@ func send(k *call, h http.Header) (int, any, error) {
 			h.Set("Spooler-Message-Id", q.id(number))
 			return http.StatusOK, nil, nil
 		}
-		if k.s.luck(DuplicateWord, 20) {
+		if k.s.triggers(DuplicateWord, 20) {
 			q.next++
 			q.keys[key] = claim{q.next, k.nowMs}
 			return 0, nil, errUnconfirmed
 		}
 	}
 	m := k.s.append(q, key, k.body, k.delaySeconds(), k.nowMs)
-	if k.s.luck(DoubleAppend, 30) {
+	if k.s.triggers(DoubleAppend, 30) {
 		k.s.append(q, "", k.body, k.delaySeconds(), k.nowMs)
 	}
-	if k.s.luck(RefuseCommitted, 30) {
+	if k.s.triggers(RefuseCommitted, 30) {
 		return 0, nil, errUnavailable
 	}
 	h.Set("Spooler-Message-Id", q.id(m.number))
@@ -188,18 +188,18 @@ func ackAndSend(k *call, h http.Header) (int, any, error) {
 	key := k.r.Header.Get("Spooler-Dedup-String")
 	if key != "" {
 		if number, ok := k.s.duplicate(to, key, k.nowMs); ok {
-			no := refuse(http.StatusConflict, "dedup_claimed")
-			no.details = map[string]any{"id": to.id(number)}
-			return 0, nil, no
+			rejected := refuse(http.StatusConflict, "dedup_claimed")
+			rejected.details = map[string]any{"id": to.id(number)}
+			return 0, nil, rejected
 		}
 	}
 	number := to.next + 1
-	if k.s.luck(AckWithoutAppend, 10) {
+	if k.s.triggers(AckWithoutAppend, 10) {
 		to.next = number
 	} else {
 		k.s.append(to, key, k.body, k.delaySeconds(), k.nowMs)
 	}
-	if !k.s.luck(AppendWithoutAck, 10) {
+	if !k.s.triggers(AppendWithoutAck, 10) {
 		k.s.ack(from, m)
 	}
 	h.Set("Spooler-Message-Id", to.id(number))

@@ -51,7 +51,7 @@ type state struct {
 func (s *state) has(b Bug) bool { return s.bug == b }
 
 // triggers reports whether bug b takes effect now. If b is planted, the probability is 1/n.
-func (s *state) luck(b Bug, n int) bool { return s.bug == b && s.dice.IntN(n) == 0 }
+func (s *state) triggers(b Bug, n int) bool { return s.bug == b && s.dice.IntN(n) == 0 }
 
 func (s *state) createQueue(name string, st history.Settings) *queue {
 	s.lastQueue++
@@ -110,7 +110,7 @@ func (s *state) duplicate(q *queue, key string, nowMs int64) (int, bool) {
 	if !ok || nowMs >= c.atMs+windowMs {
 		return 0, false
 	}
-	if s.luck(WrongOriginal, 3) {
+	if s.triggers(WrongOriginal, 3) {
 		return c.number + 1, true
 	}
 	return c.number, true
@@ -171,7 +171,7 @@ func (s *state) receive(q *queue, nowMs int64) *message {
 	s.sweep(q, nowMs)
 	for _, m := range q.messages {
 		free := m.state == "visible" && m.visibleMs <= nowMs
-		free = free || m.state == "pending" && s.luck(DoubleLease, 20)
+		free = free || m.state == "pending" && s.triggers(DoubleLease, 20)
 		free = free || m.state == "failed" && s.has(FailedDelivered)
 		if free {
 			m.state = "pending"

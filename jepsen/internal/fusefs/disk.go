@@ -256,15 +256,15 @@ func (d *Disk) sync(n *inode) syscall.Errno {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	losses := d.losses
-	if most := d.opts.SyncDelay; most > 0 {
+	if maxDelay := d.opts.SyncDelay; maxDelay > 0 {
 		d.mu.Unlock()
-		time.Sleep(rand.N(most))
+		time.Sleep(rand.N(maxDelay))
 		d.mu.Lock()
 	}
 	if t := d.trap; t != nil && n == d.find(t.path) {
 		d.trap = nil
 		d.hung = make(chan struct{})
-		close(t.sprung)
+		close(t.triggered)
 	}
 	for d.hung != nil {
 		hung := d.hung

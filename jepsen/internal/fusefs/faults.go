@@ -19,17 +19,17 @@ func (d *Disk) HangSyncs() {
 
 // trap starts blocking fsyncs when a given file is fsynced.
 type trap struct {
-	path   string
-	sprung chan struct{}
+	path      string
+	triggered chan struct{}
 }
 
 // HangAt blocks all fsyncs, starting with the next fsync of the given file. The returned
 // channel is closed when that fsync begins.
-func (d *Disk) HangAt(path string) (sprung <-chan struct{}) {
+func (d *Disk) HangAt(path string) (triggered <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.trap = &trap{path, make(chan struct{})}
-	return d.trap.sprung
+	return d.trap.triggered
 }
 
 // ResumeSyncs unblocks all fsyncs, and cancels a pending HangAt.

@@ -79,7 +79,7 @@ func (r *rig) holds(name, want string) {
 	}
 }
 
-func TestPowerLossKeepsWhatWasFlushed(t *testing.T) {
+func TestPowerLossKeepsSyncedData(t *testing.T) {
 	r := newRig(t, Options{})
 	r.write("a", "one")
 	r.fsync("a")
@@ -124,7 +124,7 @@ func TestRenameAndRemovalNeedTheDirectory(t *testing.T) {
 	r.holds("d/gone", "y")
 }
 
-func TestJournalMakesNamesSafeWithAnyFlush(t *testing.T) {
+func TestJournalMakesNamesDurableOnAnyFsync(t *testing.T) {
 	r := newRig(t, Options{Journal: true})
 	r.must(os.Mkdir(r.path("d"), 0o755))
 	r.write("d/a", "x")
@@ -133,7 +133,7 @@ func TestJournalMakesNamesSafeWithAnyFlush(t *testing.T) {
 	r.holds("d/a", "x")
 }
 
-func TestPartsMaySurvive(t *testing.T) {
+func TestUnsyncedPagesMaySurvive(t *testing.T) {
 	r := newRig(t, Options{})
 	before := strings.Repeat("b", 64*pageBytes)
 	r.write("a", before)
@@ -184,7 +184,7 @@ func TestLossIsTheSameForTheSameSeed(t *testing.T) {
 	}
 }
 
-func TestHungFlushPersistsNothingWhenAbandoned(t *testing.T) {
+func TestAbandonedFsyncPersistsNothing(t *testing.T) {
 	r := newRig(t, Options{})
 	r.write("a", "one")
 	r.fsync("a")
@@ -208,7 +208,7 @@ func TestHungFlushPersistsNothingWhenAbandoned(t *testing.T) {
 	}
 }
 
-func TestHungFlushGoesOn(t *testing.T) {
+func TestHungFsyncResumes(t *testing.T) {
 	r := newRig(t, Options{})
 	r.disk.HangSyncs()
 	f, err := os.Create(r.path("a"))
@@ -280,7 +280,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-func TestFailedFlush(t *testing.T) {
+func TestFailedFsync(t *testing.T) {
 	r := newRig(t, Options{})
 	f, err := os.Create(r.path("a"))
 	r.must(err)

@@ -81,7 +81,7 @@ func TestReadRefusesDamage(t *testing.T) {
 	}
 }
 
-func TestNumbersRiseWithStart(t *testing.T) {
+func TestIDsIncreaseWithStartTime(t *testing.T) {
 	rec, err := Create(filepath.Join(t.TempDir(), "h"), Header{})
 	if err != nil {
 		t.Fatal(err)

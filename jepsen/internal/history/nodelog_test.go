@@ -36,7 +36,7 @@ func TestReadNodeLog(t *testing.T) {
 
 // An entry's Content must not depend on results, state digests or the time at which a node
 // appended it.
-func TestContentIsWhatNodesAgreeOn(t *testing.T) {
+func TestContentIgnoresNodeLocalFields(t *testing.T) {
 	content := func(old, with string) string {
 		l, err := ReadNodeLog("n1", strings.NewReader(strings.Replace(printedLog, old, with, 1)))
 		if err != nil {

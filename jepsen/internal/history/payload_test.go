@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPayloadsAreLongOnlyOnTheirWay(t *testing.T) {
+func TestPayloadsArePaddedOnlyOnTheWire(t *testing.T) {
 	for payload, bytes := range map[string]int{"": 0, "a": 1, "a~3": 6, "a~0": 3, "a~b": 3} {
 		wire := Wire(payload)
 		if len(wire) != bytes || Unwire(wire) != payload {

@@ -24,16 +24,16 @@ const rotChance = 0.1
 // payloadRot damages payloads on all running nodes at once. A payload's length determines the
 // only node on which it may be damaged, so one good copy remains even while another node is
 // replaced.
-func payloadRot(_ context.Context, e *env) (injury, error) {
-	if len(e.founders) < 3 {
-		return injury{}, errNothing
+func payloadRot(_ context.Context, e *env) (activeFault, error) {
+	if len(e.initialMembers) < 3 {
+		return activeFault{}, errNoTarget
 	}
 	var nodes, counts []string
 	var errs []error
-	for i, node := range e.founders {
+	for i, node := range e.initialMembers {
 		flipped, err := e.cluster.(deploy.Disked).RotPayloads(node, func(content []byte) (flips []fusefs.Flip) {
 			for offset, length := range history.Paddings(content) {
-				if length%len(e.founders) == i && e.dice.Chance(rotChance) {
+				if length%len(e.initialMembers) == i && e.dice.Chance(rotChance) {
 					flips = append(flips, fusefs.Flip{Offset: int64(offset + e.dice.IntN(length)), Bit: e.dice.IntN(8)})
 				}
 			}
@@ -45,9 +45,9 @@ func payloadRot(_ context.Context, e *env) (injury, error) {
 	}
 	err := errors.Join(errs...)
 	if len(nodes) == 0 && err == nil {
-		return injury{}, errNothing
+		return activeFault{}, errNoTarget
 	}
-	return injury{target: list(nodes), detail: strings.Join(counts, ", ") + " payloads"}, err
+	return activeFault{target: list(nodes), detail: strings.Join(counts, ", ") + " payloads"}, err
 }
 
 // replaceTimeout is how long a new node may take to copy the state.
@@ -55,19 +55,19 @@ const replaceTimeout = 2 * time.Minute
 
 // replace gives a node an empty disk while all others are healthy. Half of the time, the
 // operator removes it from the cluster first.
-func replace(ctx context.Context, e *env) (injury, error) {
-	e.surgery.Lock()
-	defer e.surgery.Unlock()
+func replace(ctx context.Context, e *env) (activeFault, error) {
+	e.maintenance.Lock()
+	defer e.maintenance.Unlock()
 	if e.awaitReady(ctx, readyTimeout, e.cluster.Nodes()...) != nil {
-		return injury{}, errNothing
+		return activeFault{}, errNoTarget
 	}
 	node, err := e.leaderOrAny(ctx)
 	if err != nil {
-		return injury{}, errNothing
+		return activeFault{}, errNoTarget
 	}
-	hurt := injury{target: node, detail: "loses its disk"}
+	active := activeFault{target: node, detail: "loses its disk"}
 	if e.dice.Chance(0.5) {
-		hurt, err = e.retire(ctx, node, false)
+		active, err = e.retire(ctx, node, false)
 	} else {
 		err = e.cluster.(deploy.Stored).Wipe(node)
 	}
@@ -75,5 +75,5 @@ func replace(ctx context.Context, e *env) (injury, error) {
 	if late := e.awaitReady(ctx, replaceTimeout, node); ctx.Err() == nil {
 		err = errors.Join(err, late)
 	}
-	return hurt, err
+	return active, err
 }

@@ -13,7 +13,7 @@ import (
 var all = []Fault{
 	{"kill", "kill -9 of one node", nothing, kill(one), 1 * time.Second, 4 * time.Second, 0},
 	{"kill-leader", "kill -9 of the leader", nothing, kill(theLeader), 1 * time.Second, 4 * time.Second, 0},
-	{"kill-majority", "kill -9 of a majority at once", nothing, kill(mostOf), 1 * time.Second, 3 * time.Second, 0},
+	{"kill-majority", "kill -9 of a majority at once", nothing, kill(aMajority), 1 * time.Second, 3 * time.Second, 0},
 	{"kill-all", "kill -9 of every node at once", nothing, kill(everyone), 500 * time.Millisecond, 2 * time.Second, 0},
 	{"pause", "one node is frozen with SIGSTOP", nothing, pause(one), 2 * time.Second, 6 * time.Second, 0},
 	{"pause-leader", "the leader is frozen with SIGSTOP", nothing, pause(theLeader), 2 * time.Second, 6 * time.Second, 0},
@@ -32,7 +32,7 @@ var all = []Fault{
 	{"partition-pair", "two nodes cannot reach each other, but the others can reach both", links, partitionPair, 2 * time.Second, 8 * time.Second, 0},
 	{"slow", "links between nodes have high latency and jitter", links, slow, 3 * time.Second, 8 * time.Second, 0},
 	{"lossy", "links between nodes stall and reset", links, lossy, 3 * time.Second, 8 * time.Second, 0},
-	{"drop-answers", "responses to clients are dropped after the request was processed", links, dropAnswers, 1 * time.Second, 4 * time.Second, 0},
+	{"drop-answers", "responses to clients are dropped after the request was processed", links, dropRandomResponses, 1 * time.Second, 4 * time.Second, 0},
 
 	{"clock", "a node's clock jumps forwards or backwards, and back", clocks, clock, 2 * time.Second, 6 * time.Second, maxClockJump.Milliseconds()},
 	{"clock-beside-dead", "one node is down while another node's clock is wrong by hours", clocks, clockBesideDead, 4 * time.Second, 8 * time.Second, maxClockJump.Milliseconds()},
@@ -43,7 +43,7 @@ var all = []Fault{
 	{"kill-full", "kill -9 of every node just as a log segment fills up", disks, killFull, 500 * time.Millisecond, 2 * time.Second, 0},
 	{"broken-fsync", "fsync fails on one node", disks, brokenFsync, 2 * time.Second, 5 * time.Second, 0},
 	{"power-one", "one node loses power and the writes that it had not fsynced", disks, power(one), 500 * time.Millisecond, 2 * time.Second, 0},
-	{"power-majority", "a majority loses power at once", disks, power(mostOf), 500 * time.Millisecond, 2 * time.Second, 0},
+	{"power-majority", "a majority loses power at once", disks, power(aMajority), 500 * time.Millisecond, 2 * time.Second, 0},
 	{"power-all", "every node loses power at once", disks, power(everyone), 500 * time.Millisecond, 2 * time.Second, 0},
 	{"power-hung", "fsync hangs on the leader and the rest of a majority, every node loses power, and that majority restarts first", disks, powerHung, 100 * time.Millisecond, 500 * time.Millisecond, 0},
 
@@ -127,45 +127,45 @@ func theLeader(ctx context.Context, e *env) ([]string, error) {
 	return []string{node}, err
 }
 
-func mostOf(_ context.Context, e *env) ([]string, error)   { return e.some(e.majority()), nil }
-func everyone(_ context.Context, e *env) ([]string, error) { return e.cluster.Nodes(), nil }
+func aMajority(_ context.Context, e *env) ([]string, error) { return e.some(e.majority()), nil }
+func everyone(_ context.Context, e *env) ([]string, error)  { return e.cluster.Nodes(), nil }
 
-func kill(whom choose) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
-		nodes, err := whom(ctx, e)
+func kill(targets choose) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
+		nodes, err := targets(ctx, e)
 		if err != nil {
-			return injury{}, err
+			return activeFault{}, err
 		}
 		var errs []error
 		for _, node := range nodes {
 			errs = append(errs, e.cluster.Kill(node))
 		}
-		return injury{target: list(nodes), heal: func(context.Context) error { return e.startAll(nodes...) }}, errors.Join(errs...)
+		return activeFault{target: list(nodes), heal: func(context.Context) error { return e.startAll(nodes...) }}, errors.Join(errs...)
 	}
 }
 
-func pause(whom choose) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
-		nodes, err := whom(ctx, e)
+func pause(targets choose) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
+		nodes, err := targets(ctx, e)
 		if err != nil {
-			return injury{}, err
+			return activeFault{}, err
 		}
 		err = e.cluster.Pause(nodes[0], true)
-		return injury{target: nodes[0], heal: func(context.Context) error { return e.cluster.Pause(nodes[0], false) }}, err
+		return activeFault{target: nodes[0], heal: func(context.Context) error { return e.cluster.Pause(nodes[0], false) }}, err
 	}
 }
 
 // stopTimeout is how long a graceful stop may take.
 const stopTimeout = 20 * time.Second
 
-func stop(whom choose) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
-		nodes, err := whom(ctx, e)
+func stop(targets choose) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
+		nodes, err := targets(ctx, e)
 		if err != nil {
-			return injury{}, err
+			return activeFault{}, err
 		}
 		err = e.stop(ctx, nodes[0])
-		return injury{target: nodes[0], heal: func(context.Context) error { return e.startAll(nodes...) }}, err
+		return activeFault{target: nodes[0], heal: func(context.Context) error { return e.startAll(nodes...) }}, err
 	}
 }
 
@@ -192,19 +192,19 @@ func (e *env) awaitReady(ctx context.Context, timeout time.Duration, nodes ...st
 	return nil
 }
 
-func rolling(ctx context.Context, e *env) (injury, error) {
+func rolling(ctx context.Context, e *env) (activeFault, error) {
 	nodes := e.some(len(e.cluster.Nodes()))
-	hurt := injury{target: list(nodes), heal: func(context.Context) error { return e.startAll(nodes...) }}
+	active := activeFault{target: list(nodes), heal: func(context.Context) error { return e.startAll(nodes...) }}
 	for _, node := range nodes {
 		if err := errors.Join(e.stop(ctx, node), e.cluster.Start(node)); err != nil {
-			return hurt, err
+			return active, err
 		}
 		if err := e.awaitReady(ctx, readyTimeout, node); err != nil && ctx.Err() == nil {
-			return hurt, err
+			return active, err
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return hurt, nil
+	return active, nil
 }

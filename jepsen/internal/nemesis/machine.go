@@ -15,7 +15,7 @@ import (
 // maxClockJump is the largest offset that the clock fault applies.
 const maxClockJump = 10 * time.Second
 
-func clock(_ context.Context, e *env) (injury, error) {
+func clock(_ context.Context, e *env) (activeFault, error) {
 	c := e.cluster.(deploy.Clocked)
 	node := e.some(1)[0]
 	offset := e.dice.Between(100*time.Millisecond, maxClockJump).Round(time.Millisecond)
@@ -23,22 +23,22 @@ func clock(_ context.Context, e *env) (injury, error) {
 		offset = -offset
 	}
 	err := c.SetClock(node, offset)
-	return injury{target: node, detail: offset.String(), heal: func(context.Context) error { return c.SetClock(node, 0) }}, err
+	return activeFault{target: node, detail: offset.String(), heal: func(context.Context) error { return c.SetClock(node, 0) }}, err
 }
 
 // clockBesideDead kills one node and shifts the clock of another, which is the leader at least
 // half of the time. With three nodes, no third clock then remains to show which of the two is
 // right.
-func clockBesideDead(ctx context.Context, e *env) (injury, error) {
+func clockBesideDead(ctx context.Context, e *env) (activeFault, error) {
 	wrong, err := e.leaderOrAny(ctx)
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
 	down := dice.Pick(e.dice, e.others([]string{wrong}))
 	offset := e.dice.Between(time.Minute, 48*time.Hour).Round(time.Second)
 	c := e.cluster.(deploy.Clocked)
 	heal := func(context.Context) error { return errors.Join(c.SetClock(wrong, 0), e.cluster.Start(down)) }
-	return injury{target: wrong, detail: fmt.Sprintf("%v, while %s is down", offset, down), heal: heal},
+	return activeFault{target: wrong, detail: fmt.Sprintf("%v, while %s is down", offset, down), heal: heal},
 		errors.Join(e.cluster.Kill(down), c.SetClock(wrong, offset))
 }
 
@@ -54,14 +54,14 @@ func (e *env) leaderOrAny(ctx context.Context) (string, error) {
 }
 
 // onDisk returns a fault that acts on the disk of the leader or of a random node.
-func onDisk(what func(d deploy.Disked, e *env, node string) (detail string, undo func() error, err error)) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
+func onDisk(what func(d deploy.Disked, e *env, node string) (detail string, undo func() error, err error)) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
 		node, err := e.leaderOrAny(ctx)
 		if err != nil {
-			return injury{}, err
+			return activeFault{}, err
 		}
 		detail, undo, err := what(e.cluster.(deploy.Disked), e, node)
-		return injury{target: node, detail: detail, heal: func(context.Context) error { return undo() }}, err
+		return activeFault{target: node, detail: detail, heal: func(context.Context) error { return undo() }}, err
 	}
 }
 
@@ -81,35 +81,35 @@ const (
 	// stepDownTimeout is how long a node may remain the leader after its disk hangs. It is
 	// below the 15 seconds after which the process exits, so that an exit does not count as
 	// stepping down.
-	giveAwayTime = 13 * time.Second
-	look         = 100 * time.Millisecond
+	stepDownTimeout = 13 * time.Second
+	pollInterval    = 100 * time.Millisecond
 )
 
 // hungIdle blocks fsync on the leader while clients send no requests. Another node must soon
 // become the leader.
-func hungIdle(ctx context.Context, e *env) (injury, error) {
+func hungIdle(ctx context.Context, e *env) (activeFault, error) {
 	resume := e.quiet()
 	defer resume()
 	e.sleep(ctx, idleTime)
 	leader, err := e.leader(ctx)
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
 	d := e.cluster.(deploy.Disked)
-	hurt := injury{target: leader, heal: func(context.Context) error { return d.HangSyncs(leader, false) }}
+	active := activeFault{target: leader, heal: func(context.Context) error { return d.HangSyncs(leader, false) }}
 	if err := d.HangSyncs(leader, true); err != nil {
-		return hurt, err
+		return active, err
 	}
-	for deadline := e.now().Add(giveAwayTime); e.cluster.Leader(ctx) == leader; {
+	for deadline := e.now().Add(stepDownTimeout); e.cluster.Leader(ctx) == leader; {
 		if e.now().After(deadline) {
-			hurt.broken = fmt.Sprintf("%s is still the leader %v after its disk began to hang", leader, giveAwayTime)
+			active.broken = fmt.Sprintf("%s is still the leader %v after its disk began to hang", leader, stepDownTimeout)
 			break
 		}
-		if !e.sleep(ctx, look) {
+		if !e.sleep(ctx, pollInterval) {
 			break
 		}
 	}
-	return hurt, nil
+	return active, nil
 }
 
 // segmentList is the file in which the log store records that a segment is full.
@@ -120,7 +120,7 @@ const fillTime = 15 * time.Second
 
 // killFull kills every node after the last write to a log segment, but before the node has
 // recorded that the segment is full. All nodes fill their segments at the same entry.
-func killFull(ctx context.Context, e *env) (injury, error) {
+func killFull(ctx context.Context, e *env) (activeFault, error) {
 	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
 	ctx, cancel := context.WithTimeout(ctx, fillTime)
 	defer cancel()
@@ -146,18 +146,18 @@ func killFull(ctx context.Context, e *env) (injury, error) {
 		}
 		return e.startAll(nodes...)
 	}
-	return injury{target: list(nodes), detail: fmt.Sprintf("%d of them with a full log segment", reached), heal: heal}, errors.Join(errs...)
+	return activeFault{target: list(nodes), detail: fmt.Sprintf("%d of them with a full log segment", reached), heal: heal}, errors.Join(errs...)
 }
 
 var brokenFsync = onDisk(func(d deploy.Disked, _ *env, node string) (string, func() error, error) {
 	return "", func() error { return d.BreakSyncs(node, false) }, d.BreakSyncs(node, true)
 })
 
-func power(whom choose) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
-		nodes, err := whom(ctx, e)
+func power(targets choose) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
+		nodes, err := targets(ctx, e)
 		if err != nil {
-			return injury{}, err
+			return activeFault{}, err
 		}
 		// Half of the time, all writes without an fsync are lost. Otherwise a random share
 		// survives.
@@ -167,7 +167,7 @@ func power(whom choose) func(context.Context, *env) (injury, error) {
 		}
 		err = e.cluster.(deploy.Disked).PowerLoss(nodes, keep, e.dice)
 		detail := fmt.Sprintf("%.0f%% of the unsynced writes survive", 100*keep)
-		return injury{target: list(nodes), detail: detail, heal: func(context.Context) error { return e.startAll(nodes...) }}, err
+		return activeFault{target: list(nodes), detail: detail, heal: func(context.Context) error { return e.startAll(nodes...) }}, err
 	}
 }
 
@@ -181,10 +181,10 @@ const (
 // powerHung lets only a minority store the last entries, cuts the power of all nodes, and lets
 // the majority elect a leader before the minority restarts. If the cluster acknowledged any of
 // those entries, the checkers report it as lost.
-func powerHung(ctx context.Context, e *env) (injury, error) {
+func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
 	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
 	followers := slices.DeleteFunc(e.some(len(nodes)), func(node string) bool { return node == leader })
@@ -203,7 +203,7 @@ func powerHung(ctx context.Context, e *env) (injury, error) {
 		_ = e.awaitReady(ctx, headStart, hung...) // Another fault may prevent the election.
 		return errors.Join(err, e.startAll(nodes...))
 	}
-	return injury{target: list(nodes), detail: "after fsync hung on " + list(hung), heal: heal}, errors.Join(errs...)
+	return activeFault{target: list(nodes), detail: "after fsync hung on " + list(hung), heal: heal}, errors.Join(errs...)
 }
 
 // files maps each kind of file to a pattern for its path in a data directory.
@@ -216,25 +216,25 @@ var files = map[string]*regexp.Regexp{
 
 // destroyData destroys the data of one node while all others are healthy, and restarts the
 // node. Healing the fault calls bringBack. No other maintenance can start until then.
-func (e *env) operate(ctx context.Context, destroy func(s deploy.Stored, node string) (string, error), bringBack func(context.Context, string) error) (injury, error) {
-	e.surgery.Lock()
+func (e *env) destroyData(ctx context.Context, destroy func(s deploy.Stored, node string) (string, error), bringBack func(context.Context, string) error) (activeFault, error) {
+	e.maintenance.Lock()
 	node := e.some(1)[0]
 	if err := e.awaitReady(ctx, readyTimeout, e.cluster.Nodes()...); err != nil {
-		e.surgery.Unlock()
-		return injury{}, errNothing
+		e.maintenance.Unlock()
+		return activeFault{}, errNoTarget
 	}
 	detail, err := destroy(e.cluster.(deploy.Stored), node)
 	if errors.Is(err, deploy.ErrNoMatch) {
-		err = errors.Join(errNothing, e.cluster.Start(node))
-		e.surgery.Unlock()
-		return injury{}, err
+		err = errors.Join(errNoTarget, e.cluster.Start(node))
+		e.maintenance.Unlock()
+		return activeFault{}, err
 	}
 	err = errors.Join(err, e.cluster.Start(node))
 	heal := func(ctx context.Context) error {
-		defer e.surgery.Unlock()
+		defer e.maintenance.Unlock()
 		return bringBack(ctx, node)
 	}
-	return injury{target: node, detail: detail, heal: heal}, err
+	return activeFault{target: node, detail: detail, heal: heal}, err
 }
 
 // refusalTimeout is how long repair waits for a node before it assumes that the node has
@@ -250,24 +250,24 @@ func (e *env) repair(ctx context.Context, node string) error {
 	return errors.Join(e.cluster.(deploy.Stored).Wipe(node), e.cluster.Start(node), e.awaitReady(ctx, readyTimeout, node))
 }
 
-func bitflip(kind string) func(context.Context, *env) (injury, error) {
-	return func(ctx context.Context, e *env) (injury, error) {
-		return e.operate(ctx, func(s deploy.Stored, node string) (string, error) {
+func bitflip(kind string) func(context.Context, *env) (activeFault, error) {
+	return func(ctx context.Context, e *env) (activeFault, error) {
+		return e.destroyData(ctx, func(s deploy.Stored, node string) (string, error) {
 			return s.FlipBit(node, files[kind], e.dice)
 		}, e.repair)
 	}
 }
 
-func wipe(ctx context.Context, e *env) (injury, error) {
-	return e.operate(ctx, func(s deploy.Stored, node string) (string, error) { return "", s.Wipe(node) },
+func wipe(ctx context.Context, e *env) (activeFault, error) {
+	return e.destroyData(ctx, func(s deploy.Stored, node string) (string, error) { return "", s.Wipe(node) },
 		func(ctx context.Context, node string) error { return e.awaitReady(ctx, readyTimeout, node) })
 }
 
-func newAddress(_ context.Context, e *env) (injury, error) {
+func newAddress(_ context.Context, e *env) (activeFault, error) {
 	node, err := e.anyRunning()
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
 	err = e.cluster.(deploy.Movable).Move(node)
-	return injury{target: node, heal: func(context.Context) error { return e.startAll(node) }}, err
+	return activeFault{target: node, heal: func(context.Context) error { return e.startAll(node) }}, err
 }

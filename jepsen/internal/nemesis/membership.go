@@ -15,55 +15,55 @@ import (
 func Operations() []string { return []string{"join", "leave", "transfer", "rolling"} }
 
 // maxExtraNodes is the maximum number of nodes that the join fault adds.
-const mostExtra = 2
+const maxExtraNodes = 2
 
 // join either adds a new node, or permanently removes a node that it added earlier.
-func join(ctx context.Context, e *env) (injury, error) {
-	e.surgery.Lock()
-	defer e.surgery.Unlock()
+func join(ctx context.Context, e *env) (activeFault, error) {
+	e.maintenance.Lock()
+	defer e.maintenance.Unlock()
 	g := e.cluster.(deploy.Growable)
-	grown := slices.DeleteFunc(slices.Clone(e.cluster.Nodes()), func(n string) bool { return slices.Contains(e.founders, n) })
-	if shrink := e.dice.Chance(0.5); len(grown) == mostExtra || len(grown) > 0 && shrink {
+	grown := slices.DeleteFunc(slices.Clone(e.cluster.Nodes()), func(n string) bool { return slices.Contains(e.initialMembers, n) })
+	if shrink := e.dice.Chance(0.5); len(grown) == maxExtraNodes || len(grown) > 0 && shrink {
 		return e.retire(ctx, dice.Pick(e.dice, grown), true)
 	}
 	node, err := g.Add()
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
-	hurt := injury{target: node, detail: "joins"}
-	return hurt, errors.Join(e.cluster.Start(node), e.awaitMember(ctx, node))
+	active := activeFault{target: node, detail: "joins"}
+	return active, errors.Join(e.cluster.Start(node), e.awaitMember(ctx, node))
 }
 
 // leave removes the leader or a random node, and lets it rejoin with an empty data directory.
-func leave(ctx context.Context, e *env) (injury, error) {
+func leave(ctx context.Context, e *env) (activeFault, error) {
 	node, err := e.leaderOrAny(ctx)
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
-	e.surgery.Lock()
-	defer e.surgery.Unlock()
+	e.maintenance.Lock()
+	defer e.maintenance.Unlock()
 	if !e.present(node) {
-		return injury{}, errNothing
+		return activeFault{}, errNoTarget
 	}
-	hurt, err := e.retire(ctx, node, false)
+	active, err := e.retire(ctx, node, false)
 	if err == nil {
 		err = errors.Join(e.cluster.Start(node), e.awaitMember(ctx, node))
 	}
-	return hurt, err
+	return active, err
 }
 
 // retire removes a node from the cluster. A refusal is not an error, because the cluster must
 // refuse while other nodes are down.
-func (e *env) retire(ctx context.Context, node string, forGood bool) (injury, error) {
-	byItself, err := e.cluster.(deploy.Growable).Retire(ctx, node, forGood)
-	hurt := injury{target: node, detail: "is removed and killed"}
+func (e *env) retire(ctx context.Context, node string, permanent bool) (activeFault, error) {
+	byItself, err := e.cluster.(deploy.Growable).Retire(ctx, node, permanent)
+	active := activeFault{target: node, detail: "is removed and killed"}
 	switch {
 	case errors.Is(err, deploy.ErrRefused):
-		hurt.detail, err = "is not removed: "+err.Error(), nil
+		active.detail, err = "is not removed: "+err.Error(), nil
 	case byItself:
-		hurt.detail = "is removed and exits"
+		active.detail = "is removed and exits"
 	}
-	return hurt, err
+	return active, err
 }
 
 func (e *env) present(node string) bool { return slices.Contains(e.cluster.Nodes(), node) }
@@ -77,26 +77,26 @@ func (e *env) awaitMember(ctx context.Context, node string) error {
 }
 
 // upgrade restarts a node with the other version, so it performs both upgrades and rollbacks.
-func upgrade(ctx context.Context, e *env) (injury, error) {
+func upgrade(ctx context.Context, e *env) (activeFault, error) {
 	node, err := e.anyRunning()
 	if err != nil {
-		return injury{}, err
+		return activeFault{}, err
 	}
-	e.surgery.Lock()
-	defer e.surgery.Unlock()
+	e.maintenance.Lock()
+	defer e.maintenance.Unlock()
 	if !e.present(node) {
-		return injury{}, errNothing
+		return activeFault{}, errNoTarget
 	}
 	err = e.stop(ctx, node)
 	detail := e.cluster.(deploy.Versioned).SwitchVersion(node)
-	return injury{target: node, detail: detail}, errors.Join(err, e.cluster.Start(node), e.awaitMember(ctx, node))
+	return activeFault{target: node, detail: detail}, errors.Join(err, e.cluster.Start(node), e.awaitMember(ctx, node))
 }
 
-func transfer(ctx context.Context, e *env) (injury, error) {
+func transfer(ctx context.Context, e *env) (activeFault, error) {
 	node := e.some(1)[0]
-	answer, err := e.cluster.(deploy.Growable).Transfer(ctx, node)
+	status, err := e.cluster.(deploy.Growable).Transfer(ctx, node)
 	if err != nil { // For example, the node that received the request was killed.
-		answer = err.Error()
+		status = err.Error()
 	}
-	return injury{target: node, detail: fmt.Sprintf("receives leadership: %s", answer)}, nil
+	return activeFault{target: node, detail: fmt.Sprintf("receives leadership: %s", status)}, nil
 }

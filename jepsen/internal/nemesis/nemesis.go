@@ -18,16 +18,16 @@ import (
 type Fault struct {
 	Name, About string
 	needs       need
-	// inject starts the fault, and returns an injury that can heal it.
-	inject func(ctx context.Context, e *env) (injury, error)
+	// inject starts the fault, and returns an activeFault that can heal it.
+	inject func(ctx context.Context, e *env) (activeFault, error)
 	// shortest and longest bound how long the fault is held before it is healed.
 	shortest, longest time.Duration
 	// ClockToleranceMs is how far the fault may shift log time from real time.
 	ClockToleranceMs int64
 }
 
-// injury is one fault that was injected.
-type injury struct {
+// activeFault is one fault that was injected.
+type activeFault struct {
 	target, detail string
 	broken         string                          // a guarantee that the cluster violated, if any
 	heal           func(ctx context.Context) error // nil if there is nothing to heal
@@ -35,17 +35,17 @@ type injury struct {
 
 // env gives a fault access to the cluster, to randomness and to time.
 type env struct {
-	cluster  deploy.Cluster
-	founders []string // the cluster's members at the start of the run
-	dice     dice.Dice
-	surgery  *sync.Mutex // held while a fault destroys data or changes the membership
-	quiet    func() (resume func())
-	sleep    func(context.Context, time.Duration) bool // returns false if the run ends first
-	now      func() time.Time
+	cluster        deploy.Cluster
+	initialMembers []string // the cluster's members at the start of the run
+	dice           dice.Dice
+	maintenance    *sync.Mutex // held while a fault destroys data or changes the membership
+	quiet          func() (resume func())
+	sleep          func(context.Context, time.Duration) bool // returns false if the run ends first
+	now            func() time.Time
 }
 
 // errNoTarget means that no node is currently eligible for the fault.
-var errNothing = errors.New("no node is eligible at the moment")
+var errNoTarget = errors.New("no node is eligible at the moment")
 
 // Known returns an error if any name is not the name of a fault.
 func Known(names []string) error {
@@ -109,11 +109,11 @@ type Plan struct {
 
 // Run injects faults until ctx is done, and returns once they are healed.
 func (p *Plan) Run(ctx context.Context) {
-	var surgery sync.Mutex
+	var maintenance sync.Mutex
 	var loops sync.WaitGroup
-	founders := p.Cluster.Nodes()
+	initialMembers := p.Cluster.Nodes()
 	for i, f := range p.Faults {
-		e := &env{cluster: p.Cluster, founders: founders, dice: dice.New(p.Seed, "fault", f.Name, i), surgery: &surgery, quiet: p.Quiet, sleep: sleep, now: time.Now}
+		e := &env{cluster: p.Cluster, initialMembers: initialMembers, dice: dice.New(p.Seed, "fault", f.Name, i), maintenance: &maintenance, quiet: p.Quiet, sleep: sleep, now: time.Now}
 		loops.Go(func() { p.loop(ctx, f, e) })
 	}
 	loops.Wait()
@@ -136,21 +136,21 @@ func (p *Plan) loop(ctx context.Context, f Fault, e *env) {
 // once injects a fault, holds it, heals it and records it.
 func (p *Plan) once(ctx context.Context, f Fault, e *env, hold time.Duration) {
 	record := history.Fault{Name: f.Name, Start: p.Rec.Now()}
-	hurt, err := f.inject(ctx, e)
-	if errors.Is(err, errNothing) {
+	active, err := f.inject(ctx, e)
+	if errors.Is(err, errNoTarget) {
 		return
 	}
-	record.Target, record.Detail, record.Broken, record.Struck = hurt.target, hurt.detail, hurt.broken, p.Rec.Now()
-	p.Log("%s %s %s", f.Name, hurt.target, hurt.detail)
+	record.Target, record.Detail, record.Broken, record.Struck = active.target, active.detail, active.broken, p.Rec.Now()
+	p.Log("%s %s %s", f.Name, active.target, active.detail)
 	sleep(ctx, hold)
-	if hurt.heal != nil {
+	if active.heal != nil {
 		// The fault must be healed even if the run has ended.
-		err = errors.Join(err, hurt.heal(context.WithoutCancel(ctx)))
+		err = errors.Join(err, active.heal(context.WithoutCancel(ctx)))
 	}
 	record.End = p.Rec.Now()
 	if err != nil {
 		record.Error = err.Error()
-		p.Log("%s %s: %v", f.Name, hurt.target, err)
+		p.Log("%s %s: %v", f.Name, active.target, err)
 	}
 	p.Rec.Fault(record)
 }
@@ -178,14 +178,14 @@ func (e *env) anyRunning() (string, error) {
 			return node, nil
 		}
 	}
-	return "", errNothing
+	return "", errNoTarget
 }
 
 // leader returns the current leader, or errNoTarget if there is none.
 func (e *env) leader(ctx context.Context) (string, error) {
 	node := e.cluster.Leader(ctx)
 	if node == "" || !e.cluster.Running(node) {
-		return "", errNothing
+		return "", errNoTarget
 	}
 	return node, nil
 }

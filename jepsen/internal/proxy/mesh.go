@@ -123,7 +123,7 @@ func (m *Mesh) Close() {
 }
 
 // condition returns the link's condition, and a channel that is closed when the mesh changes.
-func (m *Mesh) look(l Link) (c Condition, changed <-chan struct{}, closed bool) {
+func (m *Mesh) condition(l Link) (c Condition, changed <-chan struct{}, closed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c = m.links[l]
@@ -140,7 +140,7 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 		open := true
 		var changed <-chan struct{}
 		for _, l := range links {
-			c, ch, closed := m.look(l)
+			c, ch, closed := m.condition(l)
 			if closed {
 				return false
 			}

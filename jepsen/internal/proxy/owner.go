@@ -62,20 +62,20 @@ func (o *owners) find(l *lookup) {
 func (o *owners) read() {
 	for {
 		o.mu.Lock()
-		asked := o.waiting
+		pending := o.waiting
 		o.waiting = nil
-		o.reading = len(asked) > 0
+		o.reading = len(pending) > 0
 		o.mu.Unlock()
-		if len(asked) == 0 {
+		if len(pending) == 0 {
 			return
 		}
 		wanted := map[socket]string{}
-		for _, l := range asked {
+		for _, l := range pending {
 			wanted[l.socket] = ""
 		}
 		readInodes("/proc/net/tcp", wanted)
 		owner := ownersOf(o.names())
-		for _, l := range asked {
+		for _, l := range pending {
 			l.found <- owner[wanted[l.socket]]
 		}
 	}

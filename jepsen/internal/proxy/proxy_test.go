@@ -33,7 +33,7 @@ func echoServer(t *testing.T) string {
 
 // newTestMesh returns a mesh with an echo server as party b, and a function that dials it as
 // party a.
-func world(t *testing.T) (*Mesh, func() net.Conn) {
+func newTestMesh(t *testing.T) (*Mesh, func() net.Conn) {
 	t.Helper()
 	m := New(1)
 	t.Cleanup(m.Close)
@@ -51,14 +51,14 @@ func world(t *testing.T) (*Mesh, func() net.Conn) {
 	}
 }
 
-func say(t *testing.T, c net.Conn, text string) {
+func writeLine(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	if _, err := fmt.Fprintln(c, text); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func hear(t *testing.T, c net.Conn, want string) {
+func expectLine(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
 	got, err := bufio.NewReader(io.LimitReader(c, int64(len(want)+1))).ReadString('\n')
@@ -69,7 +69,7 @@ func hear(t *testing.T, c net.Conn, want string) {
 
 // expectSilence fails the test if any data arrives within a short time. A slow machine cannot
 // cause a false failure.
-func silent(t *testing.T, c net.Conn) {
+func expectSilence(t *testing.T, c net.Conn) {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if n, err := c.Read(make([]byte, 1)); n > 0 || err == io.EOF {
@@ -79,51 +79,51 @@ func silent(t *testing.T, c net.Conn) {
 
 func TestCutHoldsAndHealDelivers(t *testing.T) {
 	for name, l := range map[string]Link{"there": {"a", "b"}, "back": {"b", "a"}} {
-		m, dial := world(t)
+		m, dial := newTestMesh(t)
 		old := dial()
-		say(t, old, "before")
-		hear(t, old, "before")
+		writeLine(t, old, "before")
+		expectLine(t, old, "before")
 		m.Set(l, Condition{Cut: true})
-		say(t, old, "during")
-		silent(t, old)
+		writeLine(t, old, "during")
+		expectSilence(t, old)
 		fresh := dial()
-		say(t, fresh, "hello")
-		silent(t, fresh)
+		writeLine(t, fresh, "hello")
+		expectSilence(t, fresh)
 		m.Clear(l)
-		hear(t, old, "during")
-		hear(t, fresh, "hello")
+		expectLine(t, old, "during")
+		expectLine(t, fresh, "hello")
 		if t.Failed() {
 			t.Fatalf("cutting %s", name)
 		}
 	}
 }
 
-func TestOtherLinksStayGood(t *testing.T) {
-	m, dial := world(t)
+func TestOtherLinksAreUnaffected(t *testing.T) {
+	m, dial := newTestMesh(t)
 	m.Set(Link{"c", "b"}, Condition{Cut: true})
 	c := dial()
-	say(t, c, "hello")
-	hear(t, c, "hello")
+	writeLine(t, c, "hello")
+	expectLine(t, c, "hello")
 }
 
 func TestLatencyKeepsOrderAndDelays(t *testing.T) {
-	m, dial := world(t)
+	m, dial := newTestMesh(t)
 	const latency = 30 * time.Millisecond
 	m.Set(Link{"a", "b"}, Condition{Latency: latency, Jitter: latency, StallChance: 0.5, Stall: latency})
 	c := dial()
 	start := time.Now()
 	for i := range 5 {
-		say(t, c, fmt.Sprint(i))
+		writeLine(t, c, fmt.Sprint(i))
 	}
 	for i := range 5 {
-		hear(t, c, fmt.Sprint(i))
+		expectLine(t, c, fmt.Sprint(i))
 	}
 	if took := time.Since(start); took < latency {
 		t.Errorf("took %v, less than the latency", took)
 	}
 }
 
-func TestAnswerDroppedAfterTheRequestWentThrough(t *testing.T) {
+func TestResponseIsDroppedAfterTheRequestArrives(t *testing.T) {
 	received := make(chan string, 1)
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -151,7 +151,7 @@ func TestAnswerDroppedAfterTheRequestWentThrough(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	say(t, c, "please")
+	writeLine(t, c, "please")
 	if got := <-received; got != "please\n" {
 		t.Errorf("the server received %q", got)
 	}
@@ -162,10 +162,10 @@ func TestAnswerDroppedAfterTheRequestWentThrough(t *testing.T) {
 }
 
 func TestResetEndsTheConnection(t *testing.T) {
-	m, dial := world(t)
+	m, dial := newTestMesh(t)
 	m.Set(Link{"a", "b"}, Condition{ResetChance: 1})
 	c := dial()
-	say(t, c, "hello")
+	writeLine(t, c, "hello")
 	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
 	if n, err := c.Read(make([]byte, 10)); n > 0 || err == nil || os.IsTimeout(err) {
 		t.Errorf("read %d bytes (%v)", n, err)
@@ -246,14 +246,14 @@ func TestOwnersOfManyConnections(t *testing.T) {
 }
 
 func TestDelayCombinesWithConditions(t *testing.T) {
-	m, dial := world(t)
+	m, dial := newTestMesh(t)
 	there := Link{"a", "b"}
 	m.SetDelay(time.Hour, "clients")
 	m.Set(there, Condition{Latency: time.Minute})
 	m.Set(Link{"b", "a"}, Condition{Cut: true})
 	expect := func(l Link, want Condition) {
 		t.Helper()
-		if got, _, _ := m.look(l); got != want {
+		if got, _, _ := m.condition(l); got != want {
 			t.Errorf("%v has the condition %+v, want %+v", l, got, want)
 		}
 	}
@@ -266,8 +266,8 @@ func TestDelayCombinesWithConditions(t *testing.T) {
 
 	m.SetDelay(200*time.Millisecond, "clients")
 	c := dial()
-	say(t, c, "hello")
-	hear(t, c, "hello")
+	writeLine(t, c, "hello")
+	expectLine(t, c, "hello")
 }
 
 func TestLatencyDoesNotLimitBandwidth(t *testing.T) {

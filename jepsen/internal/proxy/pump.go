@@ -14,11 +14,11 @@ const chunkBytes = 32 << 10
 
 // pair holds the client and upstream sides of one proxied connection.
 type pair struct {
-	mesh  *Mesh
-	a, up *net.TCPConn
-	gone  chan struct{} // closed when the pair is torn down
-	once  sync.Once
-	asked atomic.Bool // whether the client has sent data since the last response
+	mesh    *Mesh
+	a, up   *net.TCPConn
+	gone    chan struct{} // closed when the pair is torn down
+	once    sync.Once
+	pending atomic.Bool // whether the client has sent data since the last response
 }
 
 func newPair(m *Mesh, a, up *net.TCPConn) *pair {
@@ -38,12 +38,12 @@ func (p *pair) reset() {
 
 // pump forwards data in one direction. It keeps reading while earlier data is delayed, so that
 // latency does not reduce throughput.
-func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, answers bool) {
+func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, isResponse bool) {
 	queue := newWire()
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		defer queue.close()
-		p.read(from, queue, l, d, answers)
+		p.read(from, queue, l, d, isResponse)
 	})
 	p.write(to, queue, l)
 	queue.close()
@@ -52,22 +52,22 @@ func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, answers bool) {
 
 // read reads chunks and applies the link's condition to each: it either resets the connection
 // or queues the chunk with a delay.
-func (p *pair) read(from *net.TCPConn, queue *wire, l Link, d dice.Dice, answers bool) {
+func (p *pair) read(from *net.TCPConn, queue *wire, l Link, d dice.Dice, isResponse bool) {
 	buf := make([]byte, chunkBytes)
 	for {
 		n, err := from.Read(buf)
 		if n > 0 {
-			c, _, closed := p.mesh.look(l)
+			c, _, closed := p.mesh.condition(l)
 			if closed {
 				p.reset()
 				return
 			}
-			if answers && p.asked.Swap(false) && c.DropAnswers > 0 && d.Chance(c.DropAnswers) {
+			if isResponse && p.pending.Swap(false) && c.DropAnswers > 0 && d.Chance(c.DropAnswers) {
 				p.reset()
 				return
 			}
-			if !answers {
-				p.asked.Store(true)
+			if !isResponse {
+				p.pending.Store(true)
 			}
 			if c.ResetChance > 0 && d.Chance(c.ResetChance) {
 				p.reset()

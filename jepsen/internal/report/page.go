@@ -144,7 +144,7 @@ func newShown(h *history.History, v checker.Violation) shownViolation {
 		return bar{label, class, 100 * float64(start-from) / width, max(0.4, 100*float64(end-start)/width)}
 	}
 	for _, o := range s.Ops {
-		label := fmt.Sprintf("%d %s at %s: %s", o.ID, o.Kind, o.Node, answerText(o))
+		label := fmt.Sprintf("%d %s at %s: %s", o.ID, o.Kind, o.Node, responseText(o))
 		s.Bars = append(s.Bars, scale(label, string(o.Outcome), o.Start, o.End))
 	}
 	for _, f := range h.Faults {
@@ -156,7 +156,7 @@ func newShown(h *history.History, v checker.Violation) shownViolation {
 }
 
 // responseText returns a short description of the operation's response.
-func answerText(o *history.Op) string {
+func responseText(o *history.Op) string {
 	if o.Status == 0 {
 		return string(o.Outcome)
 	}

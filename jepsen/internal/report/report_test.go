@@ -79,7 +79,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func TestTimelineOfALongHistoryKeepsWhatMatters(t *testing.T) {
+func TestSampledTimelineKeepsViolations(t *testing.T) {
 	h := &history.History{}
 	for i := range 3 * timelineOps {
 		o := &history.Op{ID: int64(i + 1), Kind: history.Send, Outcome: history.OK}

@@ -56,9 +56,9 @@ func (r *run) watchDigests(ctx context.Context) (stop func()) {
 func (r *run) recordDigests(ctx context.Context, d deploy.Digested) bool {
 	nodes := r.Cluster.Nodes()
 	indexes := make([]uint64, len(nodes))
-	var asking sync.WaitGroup
+	var readers sync.WaitGroup
 	for i, node := range nodes {
-		asking.Go(func() {
+		readers.Go(func() {
 			index, hash, ok := d.Digest(ctx, node)
 			if ok {
 				r.rec.Digest(history.Digest{Node: node, Index: index, Hash: hash})
@@ -66,7 +66,7 @@ func (r *run) recordDigests(ctx context.Context, d deploy.Digested) bool {
 			}
 		})
 	}
-	asking.Wait()
+	readers.Wait()
 	for _, index := range indexes {
 		if index == 0 || index != indexes[0] {
 			return false

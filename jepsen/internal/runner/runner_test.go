@@ -30,7 +30,7 @@ const tries = 3
 
 // runUntilFound repeats the run with a longer duration until the expected checker reports a
 // violation.
-func (tr trial) look(dir string) (r result) {
+func (tr trial) runUntilFound(dir string) (r result) {
 	for range tries {
 		if r = tr.run(dir); r.err != nil || r.found(tr.finder) {
 			break
@@ -87,7 +87,7 @@ func (tr trial) run(dir string) (r result) {
 
 // runTrials runs the trials concurrently, because a run mostly waits. It judges each result in
 // a subtest.
-func together(t *testing.T, trials map[string]trial, judge func(t *testing.T, name string, r result)) {
+func runTrials(t *testing.T, trials map[string]trial, judge func(t *testing.T, name string, r result)) {
 	results := map[string]chan result{}
 	room := make(chan struct{}, 10)
 	for name, tr := range trials {
@@ -96,7 +96,7 @@ func together(t *testing.T, trials map[string]trial, judge func(t *testing.T, na
 		go func() {
 			room <- struct{}{}
 			defer func() { <-room }()
-			out <- tr.look(dir)
+			out <- tr.runUntilFound(dir)
 		}()
 	}
 	for name, out := range results {
@@ -111,7 +111,7 @@ func together(t *testing.T, trials map[string]trial, judge func(t *testing.T, na
 }
 
 // defaultFaults are the faults that most trials use.
-var roughly = []string{"kill-leader", "partition"}
+var defaultFaults = []string{"kill-leader", "partition"}
 
 func TestCleanRunsPass(t *testing.T) {
 	trials := map[string]trial{}
@@ -119,9 +119,9 @@ func TestCleanRunsPass(t *testing.T) {
 		if name == workload.Channel || name == workload.Bulk || name == workload.Backlog || workload.RetrySafe(name) || workload.UsesSQS(name) {
 			continue // The in-memory cluster has no channels, batches, disks, receive keys or SQS API.
 		}
-		trials[name] = trial{workload: name, length: 3 * time.Second, faults: roughly}
+		trials[name] = trial{workload: name, length: 3 * time.Second, faults: defaultFaults}
 	}
-	together(t, trials, func(t *testing.T, _ string, r result) {
+	runTrials(t, trials, func(t *testing.T, _ string, r result) {
 		for _, v := range r.violations {
 			t.Errorf("%s/%s: %s (%v)", v.Checker, v.Rule, v.Text, v.Ops)
 		}
@@ -140,7 +140,7 @@ func TestCleanRunsPass(t *testing.T) {
 var foundBy = map[fake.Bug]struct {
 	workload string
 	checker  string
-	calm     bool // whether the bug is detectable only if no response is lost
+	noFaults bool // whether the bug is detectable only if no response is lost
 }{
 	fake.ForgetKeys:       {workload.KeyedSend, "keys", false},
 	fake.StuckClaim:       {workload.KeyedSend, "keys", false},
@@ -168,25 +168,25 @@ var foundBy = map[fake.Bug]struct {
 }
 
 // shortBugs are the bugs that the test plants with -short.
-var briefly = []fake.Bug{fake.ForgetKeys, fake.DoubleLease, fake.AckWithoutAppend, fake.EarlyAnswer, fake.RefuseCommitted}
+var shortBugs = []fake.Bug{fake.ForgetKeys, fake.DoubleLease, fake.AckWithoutAppend, fake.EarlyAnswer, fake.RefuseCommitted}
 
 func TestPlantedBugsAreFound(t *testing.T) {
 	trials := map[string]trial{}
 	for _, bug := range fake.Bugs() {
-		if testing.Short() && !slices.Contains(briefly, bug) {
+		if testing.Short() && !slices.Contains(shortBugs, bug) {
 			continue
 		}
 		want, ok := foundBy[bug]
 		if !ok {
 			t.Fatalf("nobody says which checker finds %s", bug)
 		}
-		tr := trial{want.workload, bug, 4 * time.Second, roughly, want.checker}
-		if want.calm {
+		tr := trial{want.workload, bug, 4 * time.Second, defaultFaults, want.checker}
+		if want.noFaults {
 			tr.faults = nil
 		}
 		trials[string(bug)] = tr
 	}
-	together(t, trials, func(t *testing.T, name string, r result) {
+	runTrials(t, trials, func(t *testing.T, name string, r result) {
 		want := foundBy[fake.Bug(name)]
 		found := map[string]int{}
 		for _, v := range r.violations {

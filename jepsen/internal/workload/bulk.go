@@ -74,13 +74,13 @@ func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 		for _, k := range open {
 			list = append(list, k.request())
 		}
-		answers := s.API.SendBatch(ops(), target, s.Client, list)
+		responses := s.API.SendBatch(requestContext(), target, s.Client, list)
 		var left []*keyed
 		var last *history.Op
 		for i, k := range open {
 			k.attempts++
-			if k.answer = answers[i]; again(k.answer) {
-				left, last = append(left, k), k.answer
+			if k.response = responses[i]; shouldRetry(k.response) {
+				left, last = append(left, k), k.response
 			} else {
 				w.keys.add(s, k, true)
 			}
@@ -96,7 +96,7 @@ func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 
 // work receives a batch of messages and settles them in one request, mostly with acks.
 func (w *bulk) work(ctx context.Context, s *Session, queue string) {
-	got, last := s.API.RecvBatch(ops(), s.Anywhere(), s.Client, queue, 1+s.Dice.IntN(bulkItems), s.Dice.IntN(bulkWait+1))
+	got, last := s.API.RecvBatch(requestContext(), s.Anywhere(), s.Client, queue, 1+s.Dice.IntN(bulkItems), s.Dice.IntN(bulkWait+1))
 	if last.Outcome != history.OK {
 		backOff(ctx, last)
 	}
@@ -116,8 +116,8 @@ func (w *bulk) work(ctx context.Context, s *Session, queue string) {
 	target := s.Anywhere()
 	for try := 0; try < settleTries && len(open) > 0; try++ {
 		var left []client.SettleRequest
-		for i, o := range s.API.SettleBatch(ops(), target, s.Client, open) {
-			if last = o; again(o) {
+		for i, o := range s.API.SettleBatch(requestContext(), target, s.Client, open) {
+			if last = o; shouldRetry(o) {
 				left = append(left, open[i])
 			}
 		}
@@ -135,28 +135,28 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 		l.Burst = 2 * bulkItems
 	}
 	// This read shows the checkers that the update does not change the window.
-	s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.queue)
-	s.API.UpdateQueue(ops(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
+	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
+	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }
 
 // drain deletes the queue brief in drain mode, and then recreates it.
 func (w *bulk) drain(ctx context.Context, s *Session) {
-	s.API.DeleteQueue(ops(), s.Anywhere(), s.Client, w.brief, "drain", "")
-	w.remake(ctx, s)
+	s.API.DeleteQueue(requestContext(), s.Anywhere(), s.Client, w.brief, "drain", "")
+	w.recreate(ctx, s)
 }
 
 // recreate consumes the messages of the queue brief while it drains, and creates the queue
 // again once it is gone.
-func (w *bulk) remake(ctx context.Context, s *Session) {
+func (w *bulk) recreate(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
-		o := s.API.GetQueue(ops(), s.Anywhere(), s.Client, w.brief)
+		o := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.brief)
 		switch {
 		case o.Outcome == history.OK && o.State != "draining":
 			return
 		case o.Outcome == history.OK:
 			w.work(ctx, s, w.brief)
 		case o.Status == http.StatusNotFound:
-			s.API.CreateQueue(ops(), s.Anywhere(), s.Client, w.brief, w.Queues()[1].Settings)
+			s.API.CreateQueue(requestContext(), s.Anywhere(), s.Client, w.brief, w.Queues()[1].Settings)
 		case !backOff(ctx, o):
 			return
 		}
@@ -166,6 +166,6 @@ func (w *bulk) remake(ctx context.Context, s *Session) {
 // Finish implements Workload.
 func (w *bulk) Finish(ctx context.Context, s *Session) {
 	w.limit(s, 0)
-	w.remake(ctx, s)
+	w.recreate(ctx, s)
 	w.keys.settleAll(ctx, s, resendAtEnd)
 }

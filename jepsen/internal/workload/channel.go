@@ -50,7 +50,7 @@ func (w *channel) configure(ctx context.Context, s *Session) bool {
 	config := fmt.Sprintf(`{"deduplication": {"header": %q, "window_secs": 86400, "on_backend_error": "deny"}, "steps": [{"http": {"url": %q}}], "timeout_ms": %d}`,
 		client.KeyHeader, steps.url, channelTimeout.Milliseconds())
 	for {
-		o := s.API.PutChannel(ops(), s.Anywhere(), s.Client, channelName, config)
+		o := s.API.PutChannel(requestContext(), s.Anywhere(), s.Client, channelName, config)
 		if o.Outcome == history.OK {
 			w.steps = steps
 			return true
@@ -86,7 +86,7 @@ func (d *delivery) confirm(ctx context.Context, s *Session) bool {
 		target := s.Elsewhere(d.last)
 		d.last = target.Node
 		d.attempts++
-		o := s.API.Deliver(ops(), target, s.Client, channelName, d.key, fmt.Sprintf("%s#%d", d.key, d.attempts))
+		o := s.API.Deliver(requestContext(), target, s.Client, channelName, d.key, fmt.Sprintf("%s#%d", d.key, d.attempts))
 		if o.Outcome == history.OK || o.ErrorKind == "duplicate" {
 			return true
 		}

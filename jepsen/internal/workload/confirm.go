@@ -34,7 +34,7 @@ type keyed struct {
 	moreBytes    int // the payload's padding
 	attempts     int
 	last         string // the node that received the last attempt
-	answer       *history.Op
+	response     *history.Op
 }
 
 // payload returns the payload of the next attempt.
@@ -53,16 +53,16 @@ func (k *keyed) request() client.SendRequest {
 
 // status returns the status of the definite response, or 0 if there was none.
 func (k *keyed) status() int {
-	if k.answer == nil {
+	if k.response == nil {
 		return 0
 	}
-	return k.answer.Status
+	return k.response.Status
 }
 
 func (k *keyed) accepted() bool { return client.Classify(k.status()) == history.OK }
 
 // shouldRetry reports whether a client should repeat the request with the same key.
-func again(o *history.Op) bool {
+func shouldRetry(o *history.Op) bool {
 	switch {
 	case o.Outcome == history.OK:
 		return false
@@ -82,10 +82,10 @@ func (k *keyed) confirm(ctx context.Context, s *Session) bool {
 			target = s.Anywhere()
 		}
 		k.last = target.Node
-		o := s.API.Send(ops(), target, s.Client, k.request())
+		o := s.API.Send(requestContext(), target, s.Client, k.request())
 		k.attempts++
-		if !again(o) {
-			k.answer = o
+		if !shouldRetry(o) {
+			k.response = o
 			return true
 		}
 		if !backOff(ctx, o) {
@@ -115,7 +115,7 @@ func (l *ledger) add(s *Session, k *keyed, confirmed bool) {
 		l.open = append(l.open, k)
 		return
 	}
-	if k.answer.Outcome != history.OK {
+	if k.response.Outcome != history.OK {
 		return
 	}
 	l.seen++

@@ -61,9 +61,9 @@ func (w *retries) Unit(ctx context.Context, session *Session) {
 	case 2:
 		w.consume(ctx, s, deadQueue)
 	case 3:
-		s.API.OpenJob(ops(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
+		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 	case 4:
-		s.API.OpenJob(ops(), s.Anywhere(), s.Client, deadQueue, s.name("redrive"), redriveJob)
+		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, deadQueue, s.name("redrive"), redriveJob)
 	case 5:
 		if w.pausing.TryLock() {
 			defer w.pausing.Unlock()
@@ -72,13 +72,13 @@ func (w *retries) Unit(ctx context.Context, session *Session) {
 			s.pause(queue, false)
 		}
 	case 6:
-		s.API.Stats(ops(), s.Anywhere(), s.Client, queue, false)
+		s.API.Stats(requestContext(), s.Anywhere(), s.Client, queue, false)
 	}
 }
 
 func (s resolver) pause(queue string, paused bool) {
 	s.resolve(func(at client.Target) *history.Op {
-		return s.API.UpdateQueue(ops(), at, s.Client, queue, history.Settings{Paused: &paused})
+		return s.API.UpdateQueue(requestContext(), at, s.Client, queue, history.Settings{Paused: &paused})
 	})
 }
 
@@ -163,7 +163,7 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	queues := []string{blockingQueue, retriedQueue, deadQueue}
 	nothingLeft := emptied(queues)
 	empty := func(s resolver) bool {
-		s.API.OpenJob(ops(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
+		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 		for _, queue := range queues {
 			s.pause(queue, false) // An abandoned request may have paused the queue again.
 		}

@@ -77,7 +77,7 @@ func (w *keyedSend) Finish(ctx context.Context, s *Session) { w.keys.settleAll(c
 
 // consume receives one message and usually acks it.
 func consume(ctx context.Context, s *Session, queue string) {
-	got := s.API.Recv(ops(), s.Anywhere(), s.Client, queue, 1)
+	got := s.API.Recv(requestContext(), s.Anywhere(), s.Client, queue, 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
 		if got.Outcome != history.OK {
 			backOff(ctx, got)
@@ -93,7 +93,7 @@ func consume(ctx context.Context, s *Session, queue string) {
 	case 2: // Let the lease expire.
 	case 3:
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Ack, Token: lease})
-		s.API.Settle(ops(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Ack, Token: lease, Expect: "stale_token"})
+		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Ack, Token: lease, Expect: "stale_token"})
 	}
 }
 
@@ -107,8 +107,8 @@ func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *
 	target := s.Anywhere()
 	var o *history.Op
 	for range settleTries {
-		o = s.API.Settle(ops(), target, s.Client, r)
-		if !again(o) {
+		o = s.API.Settle(requestContext(), target, s.Client, r)
+		if !shouldRetry(o) {
 			break
 		}
 		if !backOff(ctx, o) {

@@ -51,7 +51,7 @@ func Root(payload string) (root string, ok bool) {
 
 // move advances one message to the next stage.
 func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
-	got := s.API.Recv(ops(), s.Anywhere(), s.Client, w.stages[stage], 1)
+	got := s.API.Recv(requestContext(), s.Anywhere(), s.Client, w.stages[stage], 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
 		return
 	}
@@ -66,8 +66,8 @@ func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
 	target := s.Anywhere()
 	for try := range settleTries {
 		r.Payload = fmt.Sprintf("%s#%d.%s.%d", root, stage+1, s.name("move"), try)
-		o := s.API.AckAndSend(ops(), target, s.Client, client.LeaseOf(got), r)
-		if !again(o) {
+		o := s.API.AckAndSend(requestContext(), target, s.Client, client.LeaseOf(got), r)
+		if !shouldRetry(o) {
 			return
 		}
 		if !backOff(ctx, o) {

@@ -33,11 +33,11 @@ func newResolver(s *Session) resolver { return resolver{s, time.Now().Add(resolv
 func (s resolver) resolveAll(attempt func(client.Target) []*history.Op) []*history.Op {
 	for at := s.Anywhere(); ; at = s.Elsewhere(at.Node) {
 		items := attempt(at)
-		i := slices.IndexFunc(items, func(o *history.Op) bool { return again(o) || o.Status == http.StatusInsufficientStorage })
+		i := slices.IndexFunc(items, func(o *history.Op) bool { return shouldRetry(o) || o.Status == http.StatusInsufficientStorage })
 		if i < 0 || time.Now().After(s.deadline) {
 			return items
 		}
-		backOff(ops(), items[i])
+		backOff(requestContext(), items[i])
 	}
 }
 
@@ -49,18 +49,18 @@ func (s resolver) resolve(attempt func(client.Target) *history.Op) *history.Op {
 func (s resolver) send(list ...client.SendRequest) {
 	s.resolveAll(func(at client.Target) []*history.Op {
 		if len(list) == 1 {
-			return []*history.Op{s.API.Send(ops(), at, s.Client, list[0])}
+			return []*history.Op{s.API.Send(requestContext(), at, s.Client, list[0])}
 		}
-		return s.API.SendBatch(ops(), at, s.Client, list)
+		return s.API.SendBatch(requestContext(), at, s.Client, list)
 	})
 }
 
 func (s resolver) receive(r client.KeyedRecvRequest) *history.Op {
-	return s.resolve(func(at client.Target) *history.Op { return s.API.KeyedRecv(ops(), at, s.Client, r) })
+	return s.resolve(func(at client.Target) *history.Op { return s.API.KeyedRecv(requestContext(), at, s.Client, r) })
 }
 
 func (s resolver) settle(r client.SettleRequest) {
-	s.resolve(func(at client.Target) *history.Op { return s.API.Settle(ops(), at, s.Client, r) })
+	s.resolve(func(at client.Target) *history.Op { return s.API.Settle(requestContext(), at, s.Client, r) })
 }
 
 // ackAll acks the deliveries of a receive in one batch.
@@ -70,7 +70,7 @@ func (s resolver) ackAll(got *history.Op) {
 		list = append(list, client.SettleRequest{Kind: history.Ack, Token: client.RepeatableLease(got, d)})
 	}
 	if len(list) > 0 {
-		s.resolveAll(func(at client.Target) []*history.Op { return s.API.SettleBatch(ops(), at, s.Client, list) })
+		s.resolveAll(func(at client.Target) []*history.Op { return s.API.SettleBatch(requestContext(), at, s.Client, list) })
 	}
 }
 
@@ -81,7 +81,7 @@ func (s resolver) forward(got *history.Op, d history.Delivery, queue string, key
 		r.Key = r.Payload
 	}
 	s.resolve(func(at client.Target) *history.Op {
-		return s.API.AckAndSend(ops(), at, s.Client, client.RepeatableLease(got, d), r)
+		return s.API.AckAndSend(requestContext(), at, s.Client, client.RepeatableLease(got, d), r)
 	})
 }
 
@@ -150,7 +150,7 @@ func emptied(queues []string) func(resolver) bool {
 	return func(s resolver) bool {
 		var left, added int64
 		for _, queue := range queues {
-			o := s.API.Stats(ops(), s.Anywhere(), s.Client, queue, false)
+			o := s.API.Stats(requestContext(), s.Anywhere(), s.Client, queue, false)
 			if o.Stats == nil {
 				return false
 			}

@@ -110,7 +110,7 @@ func (w sqs) messages(s resolver, queue string) []client.SendRequest {
 // other messages or, like a cloned process, with the same ones.
 func (w sqs) produceStandard(s resolver) {
 	list := w.messages(s, sqsStandardQueue)
-	send := func(at client.Attempt) []*history.Op { return s.API.SQSSend(ops(), at, list...) }
+	send := func(at client.Attempt) []*history.Op { return s.API.SQSSend(requestContext(), at, list...) }
 	switch id := s.invocationID(); s.Dice.Weighted(80, 10, 10) {
 	case 0:
 		s.invoke(id, send)
@@ -133,7 +133,7 @@ func (w sqs) produceFIFO(s resolver) {
 		}
 	}
 	for range 1 + s.Dice.Weighted(85, 15) {
-		s.insist(func(at client.Attempt) []*history.Op { return s.API.SQSSend(ops(), at, list...) })
+		s.insist(func(at client.Attempt) []*history.Op { return s.API.SQSSend(requestContext(), at, list...) })
 	}
 }
 
@@ -142,7 +142,7 @@ func (w sqs) receive(s resolver, queue string, leaseSeconds int) *history.Op {
 	if w.fifo {
 		r.Key = s.name("recv")
 	}
-	receive := func(at client.Attempt) []*history.Op { return []*history.Op{s.API.SQSReceive(ops(), at, r)} }
+	receive := func(at client.Attempt) []*history.Op { return []*history.Op{s.API.SQSReceive(requestContext(), at, r)} }
 	got := s.invoke(s.invocationID(), receive)[0]
 	if w.fifo && len(got.Deliveries) > 0 && s.Dice.Chance(0.15) {
 		s.invoke(s.invocationID(), receive)
@@ -162,7 +162,7 @@ func (w sqs) consume(ctx context.Context, s resolver, queue string) {
 		lease := client.RepeatableLease(got, d)
 		change := func(seconds int) {
 			s.insist(func(at client.Attempt) []*history.Op {
-				return []*history.Op{s.API.SQSChangeVisibility(ops(), at, lease, seconds)}
+				return []*history.Op{s.API.SQSChangeVisibility(requestContext(), at, lease, seconds)}
 			})
 		}
 		switch s.Dice.Weighted(65, 20, 5, 4, 3, 3) {
@@ -186,7 +186,7 @@ func (w sqs) consume(ctx context.Context, s resolver, queue string) {
 
 func (w sqs) delete(s resolver, leases []client.Token) {
 	if len(leases) > 0 {
-		s.insist(func(at client.Attempt) []*history.Op { return s.API.SQSDelete(ops(), at, leases...) })
+		s.insist(func(at client.Attempt) []*history.Op { return s.API.SQSDelete(requestContext(), at, leases...) })
 	}
 }
 

@@ -83,7 +83,7 @@ func (s *Session) name(prefix string) string {
 
 // requestContext returns the context for a single request. It is never canceled, so the end of
 // a run does not interrupt requests.
-func ops() context.Context { return context.Background() }
+func requestContext() context.Context { return context.Background() }
 
 // wait sleeps for d, and returns false if ctx ends first.
 func wait(ctx context.Context, d time.Duration) bool {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"sync"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -158,11 +159,16 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 
 // TestNoImageSeesHalfOfAFile: reclaiming by such an image would free the other half.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
-	s, moves := open(t), 0
-	m := interruptedMachine{leaderMachine(t), func() {
-		if moves++; s.moving.TryLock() {
-			t.Error("an image can be taken between two moves")
-			s.moving.Unlock()
+	s, machine, moves := open(t), leaderMachine(t), 0
+	var images sync.WaitGroup
+	var placed [2]uint64 // by the images that were asked for before the second and the third move
+	m := interruptedMachine{machine, func() {
+		if moves++; moves == 2 || moves == 3 {
+			seen := &placed[moves-2]
+			images.Go(func() { *seen = s.Image(machine).PayloadSizes().Placed })
+			for range 1000 { // An image that does not wait for the other moves is taken now.
+				runtime.Gosched()
+			}
 		}
 	}}
 	to := s.newPile(m)
@@ -171,8 +177,10 @@ func TestNoImageSeesHalfOfAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := to.finish(); err != nil || moves < 2 {
-		t.Fatalf("%d moves: %v", moves, err)
+	err := to.finish()
+	images.Wait()
+	if err != nil || min(placed[0], placed[1]) < fileBytes { // The last run of the first file reaches that size.
+		t.Errorf("the images know of only %d bytes of the first file: %v", placed, err)
 	}
 }
 

@@ -111,6 +111,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 			return
 		}
 		wait = snapshotCheckInterval
+		needed = needed || s.store.Log.NeedsSnapshot(s.replica.index.Load())
 		s.cutLog()
 		g := s.measure()
 		if s.disk.low.Load() {

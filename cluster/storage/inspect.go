@@ -66,7 +66,7 @@ func (i *Inspection) open() (err error) {
 	wal, bolt := filepath.Join(i.dir, walDir), filepath.Join(i.dir, BoltFile)
 	switch {
 	case Exists(wal):
-		i.log, err = readWAL(wal, i.damaged)
+		i.log, err = readWAL(wal, i.newestSnapshot(), i.damaged)
 	case Exists(bolt):
 		i.log, err = readBolt(bolt, i.newestSnapshot(), i.damaged)
 	case found || len(i.Snapshots) > 0:

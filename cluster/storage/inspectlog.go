@@ -50,7 +50,7 @@ func readBolt(path string, snapshot uint64, damaged func(string, error) Damage) 
 	if err != nil {
 		damaged(path, err)
 	}
-	checkMark(path, r.last, damaged)
+	checkMark(path, max(r.last, snapshot), damaged)
 	return r, nil
 }
 
@@ -103,7 +103,7 @@ type walReader struct {
 
 // readWAL opens the log. Without the list of its segments it goes by the names
 // of the files, which may hold entries that had been removed.
-func readWAL(dir string, damaged func(string, error) Damage) (logReader, error) {
+func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (logReader, error) {
 	r := &walReader{dir: dir, filer: segment.NewFiler(dir, fs.New())}
 	path := filepath.Join(dir, metadb.FileName)
 	state, err := readSegmentList(path)
@@ -133,7 +133,7 @@ func readWAL(dir string, damaged func(string, error) Damage) (logReader, error) 
 		}
 		r.last = max(r.last, high)
 	}
-	checkMark(dir, r.last, damaged)
+	checkMark(dir, max(r.last, snapshot), damaged)
 	return r, nil
 }
 

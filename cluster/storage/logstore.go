@@ -39,7 +39,9 @@ type checkedLog struct {
 	fsync                          func(time.Duration) // told of every write
 	leads                          func() bool         // asked by raft's main goroutine, so that it cannot change meanwhile
 	Late                           *lateFlush
-	putsOff                        bool                              // the store is one whose flushes can be put off
+	wal                            *stagingWAL                       // nil if the store is Bolt
+	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
+	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
 	cut                            atomic.Bool                       // the log's end was cut off, and nothing came in its place yet
 	writeFailure                   atomic.Pointer[error]             // of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
@@ -73,8 +75,9 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 		size += int64(len(l.Data)) + logOverheadBytes
 	}
 	s.Late.Settled()
+	s.sealIfAbandoned()
 	var err error
-	if s.putsOff && s.leads() && onlyCommands(logs) {
+	if s.wal != nil && s.leads() && onlyCommands(logs) {
 		err = s.storeAndFlushLater(sealed)
 	} else {
 		err = s.storeFlushed(sealed)
@@ -86,6 +89,38 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	s.writeFailure.Store(nil)
 	s.count(logs[0].Index, logs[len(logs)-1].Index, size)
 	return nil
+}
+
+// abandon gives up the log's present files, because one is damaged. New entries go to a new
+// segment, and a start needs none of the old ones once a snapshot covers them.
+func (s *checkedLog) abandon() {
+	s.mustSeal.Store(s.wal != nil)
+	last, _ := s.LastIndex() // It fails only if the log is closed.
+	s.abandoned.Store(last)
+}
+
+// sealIfAbandoned runs before a write, because only one write may be without an fsync at a time.
+func (s *checkedLog) sealIfAbandoned() {
+	if !s.mustSeal.Load() {
+		return
+	}
+	defer s.timed("writing the log")()
+	last, err := s.LastIndex()
+	if err == nil && last > 0 {
+		err = s.wal.seal(last)
+	}
+	if err != nil { // The WAL cannot continue after a failed attempt; see DeleteRange.
+		s.fault.hold(DiskError{s.Path, true, err})
+	}
+	s.abandoned.Store(last)
+	s.mustSeal.Store(false)
+}
+
+// NeedsSnapshot reports whether a start would need damaged files that a snapshot at the applied
+// index replaces.
+func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
+	last := s.abandoned.Load()
+	return s.Snapshot().Index < last && last <= applied
 }
 
 // refused reports to Raft that the disk had no space for entries. A leader's configuration entry
@@ -330,7 +365,7 @@ func logSum(l *raft.Log) uint32 {
 // dropBeforeGap removes the entries that earlier releases kept in Bolt when they installed a
 // snapshot; see [checkedLog.IsMonotonic]. It returns the new first index.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
-	if s.putsOff { // The WAL cannot have a gap.
+	if s.wal != nil { // The WAL cannot have a gap.
 		return first, nil
 	}
 	for i := covered; i > first; i-- {

@@ -5,63 +5,125 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
+	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
 const (
-	scrubBytes = 1 << 20 // are read between two pauses
-	// minEntryCost is charged for a log entry, so that the rate also bounds the cost of small ones.
+	scrubBytes = dropStepBytes // are read between two pauses
+	// minEntryCost is charged for an entry of a Bolt log, so that the rate also bounds the cost of small ones.
 	minEntryCost = 16 << 10
 )
 
 // Scrub reads what a restart would need: the newest snapshot, and the log from there up to the
-// applied index. If either is damaged, it asks for a new snapshot, which replaces both with the
-// state in memory. It calls pause after each stretch, and stops if that reports false.
+// applied index. If a file is damaged or missing, it asks for a new snapshot, which replaces both
+// with the state in memory. It calls pause after each stretch, and stops if that reports false.
 func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
-	metas, err := s.Snapshots.List()
-	if err != nil {
-		return
+	s.Snapshots.scrub(s.Log.Snapshot(), pause)
+	scrubLog, irreplaceable := s.scrubSegments, []string{IdentityFile, votesFile}
+	if s.Log.wal == nil {
+		scrubLog, irreplaceable = s.scrubEntries, append(irreplaceable, BoltFile)
 	}
-	if len(metas) == 0 || s.Snapshots.scrub(metas[0].ID, pause) {
-		s.scrubLog(applied, pause)
+	if err := scrubLog(applied, pause); err != nil {
+		s.Log.log.Error("a part of the log on this node's disk cannot be read; the node will take a snapshot that replaces it. Check the disk", "error", err)
+		s.Log.abandon()
+		s.Snapshots.renew()
+	}
+	for _, name := range irreplaceable {
+		if _, err := os.Stat(filepath.Join(s.dir, name)); errors.Is(err, os.ErrNotExist) {
+			s.Log.log.Error("a file was deleted from the data directory, so this node cannot start again. Take a backup now, and then replace the node", "error", err)
+		}
 	}
 }
 
-func (s *Directory) scrubLog(applied uint64, pause func(bytes int64) bool) {
+// scrubEntries checks a Bolt log, which is mapped into memory and cannot be read past the page cache.
+func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) error {
 	// A snapshot that is taken meanwhile makes the entries before it unnecessary.
-	next := func(index uint64) uint64 { return max(index, s.Log.base.Load().Index) + 1 }
+	next := func(index uint64) uint64 { return max(index, s.Log.Snapshot().Index) + 1 }
 	for index, cost := next(0), int64(0); index <= applied; index = next(index) {
 		var l raft.Log
 		if err := s.Log.Read(index, &l); err != nil && next(0) <= index {
-			s.Snapshots.log.Error("a log entry on this node's disk cannot be read; the node will take a snapshot that replaces it. Check the disk", "error", err)
-			s.Snapshots.renew()
-			return
+			return err
 		}
 		if cost += max(int64(len(l.Data)), minEntryCost); cost >= scrubBytes {
 			if !pause(cost) {
-				return
+				break
 			}
 			cost = 0
 		}
 	}
+	return nil
 }
 
-// scrub reports whether it has read the whole snapshot and found it intact.
-func (s *snapshotStore) scrub(id string, pause func(bytes int64) bool) bool {
-	r := &scrubReader{path: StatePath(s.Dir, id), pause: pause}
-	if snapshot.Intact(bufio.NewReaderSize(r, scrubBytes)) {
-		return true
+// scrubSegments opens the WAL's files by name, as a start would. The WAL itself can still read
+// a file that was deleted, and remembers where the entries of its last segment are.
+func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) error {
+	list := s.Log.wal.list
+	if damage, err := list.restore(); err != nil {
+		s.Log.log.Error("the list of the log's files is damaged and cannot be written again, so this node cannot start again. Check the disk, and take a backup now", "error", errors.Join(damage, err))
+	} else if damage != nil {
+		s.Log.log.Error("the list of the log's files was damaged; the node has written it again. Check the disk", "error", damage)
 	}
-	if metas, err := s.List(); !r.stopped && err == nil && len(metas) > 0 && metas[0].ID == id {
+	// A start drops a sealed segment that it cannot open, if the snapshot covers it.
+	needed := func(info types.SegmentInfo) bool {
+		if info.SealTime.IsZero() {
+			return !s.Log.mustSeal.Load()
+		}
+		return info.MaxIndex > s.Log.Snapshot().Index
+	}
+	for _, info := range list.segments() {
+		last, err := s.Log.LastIndex()
+		if last = min(last, applied); err != nil || last < info.BaseIndex || !needed(info) {
+			continue
+		}
+		r := &scrubReader{path: filepath.Join(s.Log.Path, segment.FileName(info)), pause: pause}
+		err = checkSegment(bufio.NewReaderSize(r, scrubBytes), last-info.BaseIndex+1)
+		if r.stopped {
+			break
+		}
+		if err != nil && slices.ContainsFunc(list.segments(), func(now types.SegmentInfo) bool { return now.ID == info.ID && needed(now) }) {
+			return &os.PathError{Op: "check", Path: r.path, Err: err}
+		}
+	}
+	return nil
+}
+
+// scrub asks for another snapshot if the newest is damaged, or older than the one that was stored last.
+func (s *snapshotStore) scrub(stored *raft.SnapshotMeta, pause func(bytes int64) bool) {
+	metas, err := s.List()
+	if err != nil || stored.Index == 0 {
+		return
+	}
+	if len(metas) == 0 || metas[0].Index < stored.Index {
+		s.unreadable(stored.ID, errors.Join(os.ErrNotExist, restoreDir(s.Dir)))
+		return
+	}
+	id := metas[0].ID
+	r := &scrubReader{path: StatePath(s.Dir, id), pause: pause}
+	if snapshot.Intact(bufio.NewReaderSize(r, scrubBytes)) || r.stopped {
+		return
+	}
+	if metas, err := s.List(); err == nil && len(metas) > 0 && metas[0].ID == id {
 		s.unreadable(id, errors.Join(r.err, errors.New("it fails its checksums")))
 	}
-	return false
 }
 
-// scrubReader opens a file for each read, so that a slow pass does not keep a replaced snapshot on
+// restoreDir creates a subdirectory of the data directory again, if it was deleted.
+func restoreDir(path string) error {
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+// scrubReader opens a file for each read, so that a slow pass does not keep a replaced file on
 // the disk.
 type scrubReader struct {
 	path    string

@@ -49,10 +49,17 @@ type segmentAccess struct {
 
 // Append implements types.SegmentWriter.
 func (s *tailSegment) Append(entries []types.LogEntry) error {
-	if w := s.now.Load().writer; w != nil {
+	switch w := s.now.Load().writer; {
+	case w == nil:
+		return types.ErrSealed
+	case len(s.filer.staged.entries) > 0:
 		return w.Append(s.filer.staged.replace(entries))
+	case w.LastIndex() == 0: // See [stagingWAL.seal]. An empty segment cannot be sealed.
+		return nil
+	default:
+		_, err := w.ForceSeal()
+		return err
 	}
-	return types.ErrSealed
 }
 
 // Sealed implements types.SegmentWriter.

@@ -69,3 +69,36 @@ func mustAppend(t *testing.T, f types.WritableFile, entry []byte, at int) {
 		t.Fatal(err)
 	}
 }
+
+// nearlyFullFile stores only the beginning of a large write, unless that overwrites with zeros.
+type nearlyFullFile struct {
+	*os.File
+	room int
+}
+
+func (f *nearlyFullFile) WriteAt(b []byte, off int64) (int, error) {
+	if b[0] == 0 || len(b) <= f.room {
+		return f.File.WriteAt(b, off)
+	}
+	n, _ := f.File.WriteAt(b[:f.room], off)
+	return n, diskFull
+}
+
+// TestAPartialWriteIsErased: a start would read its remains as entries behind a shorter write.
+func TestAPartialWriteIsErased(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "segment"))
+	f, err := newSegmentFile(&nearlyFullFile{file, 2*smallWriteBytes + 1}, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	mustAppend(t, f, []byte("first"), 0)
+	if _, err := f.WriteAt(bytes.Repeat([]byte{1}, 3*smallWriteBytes), 5); !IsNoSpace(err) {
+		t.Fatalf("the write returns %v", err)
+	}
+	mustAppend(t, f, []byte("short"), 5)
+	got, err := os.ReadFile(file.Name())
+	if got = bytes.TrimRight(got, "\x00"); err != nil || string(got) != "firstshort" {
+		t.Errorf("the file has %d bytes that begin with %.20q: %v", len(got), got, err)
+	}
+}

@@ -4,12 +4,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
+
+	"github.com/spoolraft/spoolraft/durable"
 )
 
 // segmentList is the WAL's list of its segments, in the file and the form of
@@ -19,7 +25,11 @@ type segmentList struct {
 	filer *segment.Filer
 	tail  tailKeeper
 	late  *lateFlush
+	log   hclog.Logger
+
+	mu    sync.Mutex // guards the file and the fields below
 	db    *bbolt.DB
+	state types.PersistentState // what the WAL works with
 }
 
 // Load implements types.MetaStore. The WAL opens what it returns.
@@ -30,19 +40,18 @@ func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 	if err := l.isLatest(state); err != nil {
 		return state, err
 	}
-	if err := l.canOpen(state); err != nil {
+	listed := len(state.Segments)
+	if state.Segments, err = l.usable(state.Segments); err != nil {
 		return state, err
 	}
 	if l.db, err = bbolt.Open(l.path, 0o600, boltOptions()); err != nil {
 		return state, err
 	}
-	err = l.db.Update(func(tx *bbolt.Tx) error {
-		_, err := tx.CreateBucketIfNotExists([]byte(metadb.MetaBucket))
-		return err
-	})
-	if err != nil {
-		return state, err
-	}
+	defer func() {
+		if l.state = state; err == nil && len(state.Segments) < listed {
+			l.log.Warn("a file of old log entries is damaged or missing; the snapshot covers it, so nothing is lost. Check the disk", "dir", filepath.Dir(l.path))
+		}
+	}()
 	return l.tail.settle(state, l.CommitState)
 }
 
@@ -71,22 +80,26 @@ func (l *segmentList) isLatest(state types.PersistentState) error {
 	return nil
 }
 
-// canOpen names the file where the WAL could not open a segment that is complete.
-func (l *segmentList) canOpen(state types.PersistentState) error {
-	for _, info := range state.Segments {
+// usable returns the segments after the last sealed one that cannot be opened. That is an error
+// unless the snapshot covers the segment. The WAL deletes the files that it is not given.
+func (l *segmentList) usable(segments []types.SegmentInfo) ([]types.SegmentInfo, error) {
+	for i, info := range slices.Backward(segments) {
 		if info.SealTime.IsZero() {
 			continue
 		}
 		path := filepath.Join(filepath.Dir(l.path), segment.FileName(info))
 		file, err := l.filer.Open(info)
+		if err != nil && !fromDisk(err) && info.MaxIndex <= l.tail.covered {
+			return segments[i+1:], nil
+		}
 		if err != nil {
-			return asDamage(path, "it cannot be opened", err)
+			return nil, asDamage(path, "it cannot be opened", err)
 		}
 		if err := file.Close(); err != nil {
-			return asDamage(path, "it cannot be closed", err)
+			return nil, asDamage(path, "it cannot be closed", err)
 		}
 	}
-	return nil
+	return segments, nil
 }
 
 // CommitState implements types.MetaStore. The list must not say of a segment that
@@ -95,13 +108,62 @@ func (l *segmentList) CommitState(state types.PersistentState) error {
 	if err := l.late.written(); err != nil {
 		return err
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.late.refused(putSegments(l.db, state)); err != nil {
+		return err
+	}
+	l.state = state
+	return nil
+}
+
+func putSegments(db *bbolt.DB, state types.PersistentState) error {
 	data, err := json.Marshal(state)
 	if err != nil {
 		return err
 	}
-	return l.late.refused(l.db.Update(func(tx *bbolt.Tx) error {
-		return tx.Bucket([]byte(metadb.MetaBucket)).Put([]byte(metadb.MetaKey), SealJSON(data))
-	}))
+	return db.Update(func(tx *bbolt.Tx) error {
+		bucket, err := tx.CreateBucketIfNotExists([]byte(metadb.MetaBucket))
+		if err != nil {
+			return err
+		}
+		return bucket.Put([]byte(metadb.MetaKey), SealJSON(data))
+	})
+}
+
+func (l *segmentList) segments() []types.SegmentInfo {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Segments
+}
+
+// restore writes the list to a new file if its file is damaged or missing, and returns that damage.
+func (l *segmentList) restore() (damage, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	stored, damage := readSegmentList(l.path)
+	if damage == nil && stored.NextSegmentID < l.state.NextSegmentID {
+		damage = DamagedError{l.path, "it is outdated", nil}
+	}
+	if damage == nil {
+		return nil, nil
+	}
+	dir, tmp := filepath.Dir(l.path), l.path+".tmp"
+	if err := errors.Join(restoreDir(dir), os.RemoveAll(tmp)); err != nil {
+		return damage, err
+	}
+	db, err := bbolt.Open(tmp, 0o600, boltOptions())
+	if err != nil {
+		return damage, err
+	}
+	if err = putSegments(db, l.state); err == nil {
+		err = os.Rename(tmp, l.path)
+	}
+	if err != nil {
+		return damage, errors.Join(err, db.Close())
+	}
+	l.db, db = db, l.db
+	return damage, errors.Join(durable.SyncDir(dir), db.Close())
 }
 
 var errNoVotesHere = errors.New("this store does not hold votes")

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 	"os"
@@ -26,9 +25,14 @@ type tailKeeper struct {
 	dir   string
 	files types.VFS
 	mark  *logMark
+	// covered is the last entry of the newest snapshot.
+	covered uint64
 }
 
-// settle returns the list of segments to continue with, which has been committed.
+var errLostEntries = errors.New("entries that were fsynced are missing")
+
+// settle returns the list of segments to continue with. It is empty if the last segment is damaged
+// and the snapshot covers the whole log.
 func (t tailKeeper) settle(state types.PersistentState, commit func(types.PersistentState) error) (types.PersistentState, error) {
 	n := len(state.Segments) - 1
 	if n < 0 || !state.Segments[n].SealTime.IsZero() {
@@ -36,8 +40,12 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 	}
 	info := state.Segments[n]
 	last, indexStart, err := t.repair(info)
-	if errors.Is(err, os.ErrNotExist) {
-		return state, nil // The WAL creates it.
+	if marked, ok := t.mark.Get(); err != nil && !fromDisk(err) && ok && info.MinIndex <= marked && marked <= t.covered {
+		state.Segments = nil
+		return state, nil
+	}
+	if errors.Is(err, os.ErrNotExist) || err == errLostEntries {
+		return state, nil // The WAL creates a missing file, and [checkedLog.verify] reports what is lost.
 	}
 	if err != nil {
 		return state, asDamage(filepath.Join(t.dir, segment.FileName(info)), "it cannot be opened", err)
@@ -66,7 +74,7 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 		return 0, 0, err
 	}
 	if marked, ok := t.mark.Get(); ok && marked > max(last, info.MinIndex-1) {
-		return last, 0, nil
+		return 0, 0, errLostEntries
 	}
 	f, err := t.files.OpenWriter(t.dir, segment.FileName(info))
 	if err != nil {
@@ -80,38 +88,6 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 		}
 	}
 	return last, indexStart, erase(f, end)
-}
-
-// The layout of a segment, from raft-wal's README. A frame's header has its type in the first byte
-// and its length in the last four. Its data is padded to a multiple of the header's size.
-const (
-	segmentHeaderBytes = 32
-	frameHeaderBytes   = 8
-)
-
-// endOfEntries returns the end of the write that completed so many entries, and where the index
-// begins if that write has one.
-func endOfEntries(f io.ReaderAt, entries uint64) (end int64, indexStart uint64, err error) {
-	var header [frameHeaderBytes]byte
-	for end = segmentHeaderBytes; ; {
-		if _, err := f.ReadAt(header[:], end); err != nil {
-			return 0, 0, err
-		}
-		end += frameHeaderBytes
-		switch header[0] {
-		case segment.FrameCommit: // It has a checksum in place of a length.
-			if entries == 0 {
-				return end, indexStart, nil
-			}
-			continue
-		case segment.FrameIndex:
-			indexStart = uint64(end)
-		default:
-			entries--
-		}
-		length := int64(binary.LittleEndian.Uint32(header[4:]))
-		end += (length + frameHeaderBytes - 1) / frameHeaderBytes * frameHeaderBytes
-	}
 }
 
 // erase writes zeros over everything from an offset on. It leaves zeros and holes alone, so it needs

@@ -170,7 +170,7 @@ func openWALOn(t *testing.T, dir string, files types.VFS) LogStore {
 	t.Cleanup(func() { mark.Close() })
 	tuned := DefaultTuning()
 	tuned.Segment, tuned.Files = 16<<10, files
-	w, err := openWAL(dir, tuned, &lateFlush{fault: newDiskFault(nil, nil)}, mark, hclog.NewNullLogger())
+	w, err := openWAL(dir, tuned, &lateFlush{fault: newDiskFault(nil, nil)}, mark, 0, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

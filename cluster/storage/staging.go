@@ -18,6 +18,7 @@ const maxStagingBytes = 8 << 20
 type stagingWAL struct {
 	*wal.WAL
 	staged *stagedEntries
+	list   *segmentList
 }
 
 // stagedEntries holds the encoded entries of the write in progress.
@@ -47,6 +48,14 @@ func (w *stagingWAL) StoreLogs(logs []*raft.Log) error {
 		empty[i] = &raft.Log{Index: l.Index}
 	}
 	return w.WAL.StoreLogs(empty)
+}
+
+// seal ends the last segment, so that the next entry begins a new file. The WAL has no method for
+// that. It gets a write for which nothing is staged, and finds the segment sealed afterwards.
+func (w *stagingWAL) seal(last uint64) error {
+	w.staged.mu.Lock()
+	defer w.staged.mu.Unlock()
+	return w.WAL.StoreLogs([]*raft.Log{{Index: last + 1}})
 }
 
 func (s *stagedEntries) reset() {

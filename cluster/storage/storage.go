@@ -210,8 +210,8 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 			}
 			s.Log.LogStore, err = openBolt(path)
 		} else {
-			s.Log.putsOff = true
-			s.Log.LogStore, err = openWAL(path, cfg.Tuning, s.Log.Late, mark, hlog)
+			s.Log.wal, err = openWAL(path, cfg.Tuning, s.Log.Late, mark, s.snapshotIndex(), hlog)
+			s.Log.LogStore = s.Log.wal
 		}
 		if err != nil {
 			s.Log.LogStore = nil
@@ -238,20 +238,20 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions()})
 }
 
-func openWAL(path string, t Tuning, late *lateFlush, mark *logMark, hlog hclog.Logger) (LogStore, error) {
+func openWAL(path string, t Tuning, late *lateFlush, mark *logMark, covered uint64, hlog hclog.Logger) (*stagingWAL, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
 	}
 	files := &lateFS{VFS: t.Files, late: late, log: hlog}
 	filer := segment.NewFiler(path, files)
-	list := &segmentList{path: filepath.Join(path, metadb.FileName), filer: filer, tail: tailKeeper{path, files, mark}, late: late}
+	list := &segmentList{path: filepath.Join(path, metadb.FileName), filer: filer, tail: tailKeeper{path, files, mark, covered}, late: late, log: hlog}
 	staged := new(stagedEntries)
 	w, err := wal.Open(path, wal.WithSegmentSize(t.Segment), wal.WithLogger(hlog.Named("wal")), wal.WithSegmentFiler(segmentFiler{filer, staged}), wal.WithMetaStore(list))
 	if err != nil {
 		list.Close()
 		return nil, err
 	}
-	return &stagingWAL{w, staged}, nil
+	return &stagingWAL{w, staged, list}, nil
 }
 
 // asDamage is what a file is over which its reader stumbles, unless it is the

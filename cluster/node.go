@@ -60,6 +60,7 @@ type Node struct {
 	clock      *clockMonitor
 	versions   *versionGate
 	capacity   *capacity
+	headroom   *headroom
 	snapshots  *snapshotter
 	repair     *repairer
 	history    *historian
@@ -83,6 +84,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	hooks := storage.Hooks{
 		Fsync: n.onLogWritten, Leads: n.raft.isLeader, Applied: n.everApplied, Fatal: n.onStorageError, Stop: n.life.tasks.stop,
 		Silence: func(stalled bool) { n.leader.setDiskStalled(stalled) }, NeedsEntries: n.needsEntries,
+		Room: func() error { return n.headroom.check() },
 	}
 	if n.store, err = storage.Open(n.cfg.storage(), hooks, raftLogger(n.log)); err != nil {
 		return nil, err

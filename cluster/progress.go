@@ -61,6 +61,7 @@ func (n *Node) trackProgress(stop <-chan struct{}) {
 	every(n.cfg.tuning.pingInterval, stop, func() {
 		leader, _ := n.mesh.view(n.raft.remoteLeader())
 		n.progress.record(time.Now(), max(leader.Applied, n.replica.index.Load()))
+		n.headroom.update(time.Now())
 	})
 }
 

@@ -122,6 +122,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
+		needed = needed || g.any && time.Now().After(again) && s.awaited()
 		if idle.due(g, s.minBytes) && time.Now().After(again) {
 			g.limit = min(g.limit, g.bytes)
 		}
@@ -258,7 +259,20 @@ func (s *snapshotter) keep() (bytes int64, entries uint64) {
 
 // trailing converts what is to be kept into a number of entries.
 func (s *snapshotter) trailing(bytes int64, entries uint64) uint64 {
-	return min(max(s.store.Log.EntriesWithin(bytes), entries, 1), maxTrailing)
+	most := uint64(maxTrailing)
+	if s.awaited() { // Raft sends a snapshot only if the first entry is gone.
+		most = min(most, max(s.replica.index.Load(), 2)-1)
+	}
+	return min(max(s.store.Log.EntriesWithin(bytes), entries, 1), most)
+}
+
+// awaited reports whether this node leads a member that can store neither entries nor the last
+// snapshot. A newer snapshot may be small enough, and in an idle cluster none would become due.
+func (s *snapshotter) awaited() bool {
+	return s.raft.isLeader() && slices.ContainsFunc(s.raft.peers(), func(id member.ID) bool {
+		v, up := s.mesh.view(id)
+		return up && v.Lacks == fsm.OnDisk && (v.behind.Reason == reasonLogWriteFailed || v.behind.Reason == reasonSnapshotFailed)
+	})
 }
 
 // cutLog removes log entries that the last snapshot kept and the disk can no longer spare.

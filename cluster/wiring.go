@@ -53,6 +53,7 @@ func (n *Node) wireRequests(payloads *backlog.Store) {
 		memory: n.cfg.Memory, memoryLimit: n.checker.copies.memoryLimit, raft: n.raft, mesh: n.mesh, interval: t.pingInterval, log: n.log,
 	}
 	n.capacity.disk.check()
+	n.headroom = &headroom{disk: n.capacity.disk, raft: n.raft, mesh: n.mesh}
 	n.replica = &replica{
 		m: fsm.New(), backlog: payloads, toDisk: make(chan struct{}, 1),
 		clusterID: n.identity.clusterID, clock: steady.now, log: n.log, fatal: n.life.fail,

@@ -38,6 +38,7 @@ type checkedLog struct {
 	fault                          *diskFault
 	fsync                          func(time.Duration) // told of every write
 	leads                          func() bool         // asked by raft's main goroutine, so that it cannot change meanwhile
+	room                           func() error        // see [Hooks]
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
@@ -65,6 +66,11 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
+	if s.room != nil && !s.leads() && !s.cut.Load() { // After a cut, a failure would stop the node; see failed.
+		if err := s.room(); err != nil {
+			return s.refused(logs, err)
+		}
+	}
 	sealed := make([]*raft.Log, len(logs))
 	copies := make([]raft.Log, len(logs))
 	size := int64(0)

@@ -108,6 +108,7 @@ type Hooks struct {
 	Fsync   func(time.Duration)
 	Leads   func() bool
 	Applied func() uint64
+	Room    func() error // returns why a follower should reject entries; it may be nil
 	Silence func(bool)
 	Fatal   func(error)
 	Stop    <-chan struct{}
@@ -201,7 +202,7 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 	}
 	s.Log = &checkedLog{
 		Path: path, log: cfg.Logger, mark: mark, watch: s.Watch, fault: s.Fault, fsync: hooks.Fsync,
-		leads: hooks.Leads, applied: hooks.Applied, needed: hooks.NeedsEntries, Late: &lateFlush{fault: s.Fault},
+		leads: hooks.Leads, room: hooks.Room, applied: hooks.Applied, needed: hooks.NeedsEntries, Late: &lateFlush{fault: s.Fault},
 	}
 	return sheltered(path, func() (err error) {
 		if cfg.LogStore == Bolt {

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// TestAFollowerKeepsSpaceForASnapshot, unless the quorum needs it. All payloads are in memory, so
+// the follower has no payload files to free, and the cluster is idle once the backlog is deleted.
+func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
+	t.Parallel()
+	const backlogBytes = 400 << 10 // less than makes a snapshot due
+	for name, needed := range map[string]bool{"the backlog is deleted": false, "the other follower stops": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			sizes := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
+			c := newCluster(t, 3, func(name string, cfg *Config) {
+				sizes[name].Store(1 << 40)
+				ownDisk(cfg, sizes[name])
+				cfg.tuning.minFreeBytes = 0
+			})
+			leader := c.leader()
+			others := c.otherNames(leader.cfg.NodeID)
+			small := c.nodes[others[0]]
+			makeQueue(t, leader, "q")
+			mustDo(t, leader, keyed("q", "backlog", strings.Repeat(".", backlogBytes)))
+			c.settled()
+			await.Until(t, "the follower knows the size of its next snapshot", func() bool { return small.capacity.disk.snapshot.Load() > backlogBytes })
+			// The free space stays the same, whatever the follower writes.
+			size := func() { sizes[others[0]].Store(diskTaken(small.cfg.DataDir) + backlogBytes/2) }
+			await.Until(t, "the follower rejects entries", func() bool {
+				size()
+				mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "q"})
+				return errors.Is(small.store.Log.WriteFailure(), errHeadroom)
+			})
+			if needed {
+				c.stop(others[1])
+				await.Until(t, "the follower completes the quorum", func() bool {
+					size()
+					_, err := leader.Do(within(t), &fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"})
+					return err == nil
+				})
+				return
+			}
+			mustDo(t, leader, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+			deleted := leader.replica.index.Load()
+			await.Until(t, "the follower has the leader's snapshot", func() bool { size(); return small.store.Log.Snapshot().Index >= deleted })
+			makeQueue(t, leader, "next")
+			c.settled()
+		})
+	}
+}

@@ -114,7 +114,11 @@ func (a *admission) ration(i *item) bool {
 		return true
 	}
 	a.replica.mu.RLock()
-	count := a.replica.m.Ration(a.replica.nowMs(), i.cmd)
+	ration := a.replica.m.RationExceptReceipts
+	if a.capacity.exhausted.Load() {
+		ration = a.replica.m.Ration
+	}
+	count := ration(a.replica.nowMs(), i.cmd)
 	a.replica.mu.RUnlock()
 	if count > 0 && count < i.cmd.Count && i.cmd.Count <= fsm.MaxReceiveCount {
 		fewer := *i.cmd

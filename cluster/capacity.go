@@ -32,9 +32,10 @@ type capacity struct {
 	interval    time.Duration
 	log         *slog.Logger
 
-	full     atomic.Pointer[fsm.FullNode] // the member for which sends are rejected, or nil
-	critical atomic.Bool                  // a member has almost no memory left
-	reserved atomic.Int64                 // this node's share of what memory has reserved
+	full      atomic.Pointer[fsm.FullNode] // the member for which sends are rejected, or nil
+	critical  atomic.Bool                  // a member has almost no memory left
+	exhausted atomic.Bool                  // that is so even without the reserve for the growth of messages
+	reserved  atomic.Int64                 // this node's share of what memory has reserved
 }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -82,16 +83,22 @@ func (c *capacity) update() {
 	c.reserve() // a snapshot may have replaced the state
 	now := c.fullNode()
 	was := c.full.Swap(now)
-	c.critical.Store(budget.IsCritical(c.memory.Used(), c.memory.Limit()) || slices.ContainsFunc(c.raft.peers(), func(id member.ID) bool {
-		v, ok := c.mesh.view(id)
-		return ok && v.Memory > 0 && budget.IsCritical(v.MemoryUsed, v.Memory)
-	}))
+	c.critical.Store(c.isCritical(0))
+	c.exhausted.Store(c.isCritical(c.reserved.Load()))
 	switch {
 	case now != nil && (was == nil || *was != *now):
 		c.log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity", "full", now.Name, "on", now.On)
 	case now == nil && was != nil:
 		c.log.Info("the cluster has capacity again and accepts sends")
 	}
+}
+
+// isCritical reports whether a member has almost no memory left, apart from some bytes of its use.
+func (c *capacity) isCritical(except int64) bool {
+	return budget.IsCritical(c.memory.Used()-except, c.memory.Limit()) || slices.ContainsFunc(c.raft.peers(), func(id member.ID) bool {
+		v, ok := c.mesh.view(id)
+		return ok && v.Memory > 0 && budget.IsCritical(v.MemoryUsed-except, v.Memory)
+	})
 }
 
 // fullNode returns a member for which sends must be rejected, or nil. Any member without

@@ -241,3 +241,33 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 		})
 	}
 }
+
+// TestReceiptsBorrowTheReserve, so that workers which free no memory keep their rate.
+func TestReceiptsBorrowTheReserve(t *testing.T) {
+	t.Parallel()
+	u := newUsage(map[string]int64{"a": 100})
+	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
+	n := c.leader()
+	makeQueue(t, n, "q")
+	n.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}}, fsm.MaxReceiveCount))
+	release := func() error {
+		var releases []fsm.Command
+		for _, d := range mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: fsm.MaxReceiveCount}).Deliveries {
+			lease := fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
+			releases = append(releases, fsm.Command{Op: fsm.OpRelease, Spool: fsm.DefaultSpool, Token: lease, Repeatable: true})
+		}
+		return n.DoAll(within(t), releases)[0].Err
+	}
+	u.set("a", 85) // The reserve takes the node beyond that.
+	await.Until(t, "memory is critical", n.capacity.critical.Load)
+	for round := range 52 {
+		if err := release(); err != nil {
+			t.Fatalf("after %d000 receipts: %v", round, err)
+		}
+	}
+	u.set("a", 90)
+	await.Until(t, "memory is exhausted", n.capacity.exhausted.Load)
+	if err := release(); err != errCritical {
+		t.Errorf("without memory, a release returns %v", err)
+	}
+}

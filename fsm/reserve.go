@@ -40,8 +40,17 @@ const (
 // cover get a small, bounded share, so that consumers can keep working until memory is free.
 // Plain receives and settlements are never limited. [Machine.Grows] decides about sends.
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
+	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
+}
+
+// RationExceptReceipts is [Machine.Ration] without a limit on receipts. It is for nodes that are short
+// of memory only because of the [Machine.Reserve]. Receipts may borrow that, because they soon expire.
+func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
+	return m.ration(nowMs, c, true)
+}
+
+func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	nowMs = max(nowMs, m.nowMs)
-	receiptFits := m.receipts.unpaid < spareReceipts
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}

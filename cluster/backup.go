@@ -36,7 +36,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	}
 	image, err := n.replica.image()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", fsm.ErrNotApplied, err)
+		return nil, fmt.Errorf("%w: %w", fsm.ErrShuttingDown, err)
 	}
 	if image.Header().Index < a.AppliedIndex {
 		return nil, fsm.NotAppliedError("this node is installing a snapshot")

@@ -61,6 +61,35 @@ func translate(err error) error {
 	}
 }
 
+// explain returns the error of a request's last attempt. For errNotLeader it adds the actual cause,
+// because this node may well know a leader.
+func (n *Node) explain(err error) error {
+	leader := n.raft.leaderID()
+	if err != errNotLeader || leader == "" {
+		return err
+	}
+	cause := "is not accepting requests"
+	switch v, up := n.mesh.view(leader); {
+	case leader != n.self && !up:
+		cause = "cannot be reached from this node"
+	case v.Full, leader == n.self && n.capacity.disk.full.Load():
+		cause = "has a full disk and is transferring leadership"
+	case leader != n.self:
+	case !n.raft.serving():
+		cause = "is still taking over or transferring leadership"
+	case !n.clock.steady.trusted():
+		cause = "has not compared its clock with a quorum yet"
+	default:
+		cause = "gets no confirmation from a quorum"
+	}
+	return leaderError{fsm.NotAppliedError("the leader, " + leader.Node() + ", " + cause)}
+}
+
+// leaderError is an errNotLeader with a more exact cause.
+type leaderError struct{ fsm.NotAppliedError }
+
+func (e leaderError) Unwrap() []error { return []error{e.NotAppliedError, errNotLeader} }
+
 // unknown is the outcome of a proposal that nobody waits for any longer.
 func unknown(why string) error { return fmt.Errorf("%w: %s", fsm.ErrUnknown, why) }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -52,5 +53,17 @@ func TestTranslate(t *testing.T) {
 		if back := codeOf(refused).err(); !errors.Is(back, fsm.ErrNotApplied) || back == errNotLeader || back != refused && refused != errGone {
 			t.Errorf("%v arrives as %v", refused, back)
 		}
+	}
+}
+
+// TestARefusalNamesTheLeaderThatIsKnown instead of saying that there is none.
+func TestARefusalNamesTheLeaderThatIsKnown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 0 })
+	n := c.leader()
+	n.batcher.serve(false)
+	_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
+	if cause := fsm.CauseOf(err); !errors.Is(err, errNotLeader) || !strings.HasPrefix(cause, "the leader, a, ") {
+		t.Errorf("the cause of %v is %q", err, cause)
 	}
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -98,10 +99,10 @@ func TestAskedWithoutALeader(t *testing.T) {
 	await.Until(t, "it leads no longer", func() bool { return !alone.raft.serving() })
 	ctx, cancel := context.WithTimeout(t.Context(), alone.cfg.tuning.heartbeat)
 	defer cancel()
-	if err := alone.Remove(ctx, c.otherNames(name(alone))[0], ""); err != errNotLeader {
+	if err := alone.Remove(ctx, c.otherNames(name(alone))[0], ""); !errors.Is(err, errNotLeader) {
 		t.Errorf("remove: %v", err)
 	}
-	if _, err := alone.Transfer(ctx, ""); err != errNotLeader {
+	if _, err := alone.Transfer(ctx, ""); !errors.Is(err, errNotLeader) {
 		t.Errorf("transfer: %v", err)
 	}
 }

@@ -60,6 +60,9 @@ func (n *Node) carry(ctx context.Context, c *call, id callID) {
 		c.wait(ctx)
 		n.life.requests.exit()
 		if items = c.again(items); len(items) == 0 || time.Since(begun) > n.cfg.tuning.leaderWait {
+			for _, i := range items {
+				c.outs[i.slot].Err = n.explain(c.outs[i.slot].Err)
+			}
 			return
 		}
 		if !again.wait(ctx, changed) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
@@ -36,10 +37,10 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		case err == errUnreadAnswer:
 			return a, err
 		case time.Since(begun) <= n.cfg.tuning.leaderWait:
-		case isBehind(err):
-			return a, err
+		case errors.Is(err, fsm.ErrNotApplied):
+			return a, n.explain(err)
 		default:
-			return a, cmp.Or(n.repair.strandedError(), errNotLeader)
+			return a, cmp.Or(n.repair.strandedError(), n.explain(errNotLeader))
 		}
 		if !again.wait(ctx, changed) {
 			return a, cancelled(ctx)

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestSnapshotTurn(t *testing.T) {
@@ -106,5 +110,30 @@ func TestEarlySnapshotAtRest(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: due: %t", c.name, got)
 		}
+	}
+}
+
+// TestSingleSendsCostNoMoreSnapshotsThanBatches counts the sends until a snapshot is due.
+func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
+	t.Parallel()
+	const snapshotBytes = 64 << 10
+	sendsUntilDue := func(batch int) (sends int) {
+		n := newCluster(t, 1, func(_ string, cfg *Config) {
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 1 << 40, nil }
+		}).leader()
+		makeQueue(t, n, "q")
+		s := &snapshotter{store: n.store, replica: n.replica, compactor: backlog.NewCompactor(n.replica.backlog), disk: n.capacity.disk}
+		s.noteSnapshot(n.store.Log.Bytes.Load(), n.replica.payloadMark())
+		s.last.size = snapshotBytes
+		send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: strings.Repeat(".", 256)}
+		for g := s.measure(); g.bytes < g.limit; g = s.measure() {
+			sends += len(n.DoAll(within(t), slices.Repeat([]fsm.Command{send}, batch)))
+		}
+		return sends
+	}
+	single, batched := sendsUntilDue(1), sendsUntilDue(20)
+	t.Logf("snapshots write %d bytes for each single send, and %d for each in a batch", snapshotBytes/single, snapshotBytes/batched)
+	if single < batched*9/10 {
+		t.Errorf("a snapshot is due after %d single sends, but after %d in batches", single, batched)
 	}
 }

@@ -61,6 +61,7 @@ type snapshotter struct {
 // lastSnapshot describes the last snapshot that this node took or started on.
 type lastSnapshot struct {
 	log      int64 // bytes ever appended to the log at that time
+	entries  int64 // and their number of entries
 	payloads payloadMark
 	size     int64
 	index    uint64
@@ -169,7 +170,19 @@ func (s *snapshotter) measure() growth {
 	if s.disk.tight() || waste >= placed/4 {
 		g.bytes = max(g.bytes, waste)
 	}
+	if !s.disk.tight() {
+		g.limit = max(g.limit, withHeaders(s.last.size, s.store.Log.Entries.Load()-s.last.entries))
+	}
 	return g
+}
+
+// entryHeaderBytes is about what a log entry takes beside its commands.
+const entryHeaderBytes = 72
+
+// withHeaders lets the log outgrow a snapshot by the headers of its entries, up to half. A slower
+// client shares each entry with fewer others, and would otherwise pay for more snapshots.
+func withHeaders(snapshot, entries int64) int64 {
+	return snapshot + min(entries*entryHeaderBytes, snapshot/2)
 }
 
 // replaying reports whether the node is still applying the log that it started with. A snapshot
@@ -233,7 +246,7 @@ func (s *snapshotter) copySparse(step backlog.Step) {
 func (s *snapshotter) noteSnapshot(logBytes int64, payloads payloadMark) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last.log, s.last.payloads = logBytes, payloads
+	s.last.log, s.last.entries, s.last.payloads = logBytes, s.store.Log.Entries.Load(), payloads
 	if metas, err := s.store.Snapshots.List(); err == nil && len(metas) > 0 {
 		s.last.size, s.last.index = metas[0].Size, metas[0].Index
 	}

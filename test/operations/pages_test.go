@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -39,6 +40,20 @@ func TestPages(t *testing.T) {
 			t.Parallel()
 			runPage(t, binary, path)
 		})
+	}
+}
+
+// TestRunbooksRunTheirCommands: a command that only the text names could be wrong unnoticed.
+func TestRunbooksRunTheirCommands(t *testing.T) {
+	named, run := regexp.MustCompile("`(spoolraft [^`]+)`"), regexp.MustCompile("(?s)```console\n.*?```")
+	for _, page := range []string{"backup-and-restore", "damaged-data", "membership", "quorum-loss", "stale-copies"} {
+		text := read(t, "docs/operations/"+page+".md")
+		examples := strings.Join(run.FindAllString(text, -1), "")
+		for _, command := range named.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(examples, command[1]) {
+				t.Errorf("%s.md names %s, but no example runs it", page, command[0])
+			}
+		}
 	}
 }
 

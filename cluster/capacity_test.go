@@ -248,8 +248,10 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 	n := c.leader()
-	makeQueue(t, n, "q")
-	n.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}}, fsm.MaxReceiveCount))
+	for queue, messages := range map[string]int{"q": fsm.MaxReceiveCount, "untouched": 10_000} {
+		makeQueue(t, n, queue)
+		n.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: queue}}, messages))
+	}
 	release := func() error {
 		var releases []fsm.Command
 		for _, d := range mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: fsm.MaxReceiveCount}).Deliveries {
@@ -258,8 +260,8 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	u.set("a", 85) // The reserve takes the node beyond that.
-	await.Until(t, "memory is critical", n.capacity.critical.Load)
+	u.used["a"].Store(85<<20 - 200<<10) // The reserve takes the node beyond 85%.
+	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.critical.Load() })
 	for round := range 52 {
 		if err := release(); err != nil {
 			t.Fatalf("after %d000 receipts: %v", round, err)

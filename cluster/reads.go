@@ -37,8 +37,8 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		case err == errUnreadAnswer:
 			return a, err
 		case time.Since(begun) <= n.cfg.tuning.leaderWait:
-		case errors.Is(err, fsm.ErrNotApplied):
-			return a, n.explain(err)
+		case err != errNotLeader && errors.Is(err, fsm.ErrNotApplied):
+			return a, err
 		default:
 			return a, cmp.Or(n.repair.strandedError(), n.explain(errNotLeader))
 		}

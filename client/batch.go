@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// maxBatchItems is as many as a call takes.
+	// maxBatchItems is the server's limit on the items in one request.
 	maxBatchItems = 1000
-	// maxBatchBytes keeps a call well below what a server takes, but for a single
-	// message.
+	// maxBatchBytes keeps a request well below the server's size limit. A single message may
+	// exceed it.
 	maxBatchBytes = 8 << 20
 )
 
-// Result is what became of a message of a batch.
+// Result is the outcome of one message of a batch.
 type Result struct {
 	Sent
-	Err error // nil: it is stored
+	Err error // nil if the message is stored
 }
 
-// SendBatch stores any number of messages, in calls of up to 1,000. A batch is no
-// transaction: each message has a result of its own, in their order. What may end
-// better is sent again, as [Client.Send] does, and nothing else. The error is nil
-// where all are stored; else it wraps the first of the results' errors.
+// SendBatch stores any number of messages, in requests of up to 1,000. A batch is not a
+// transaction: each message has its own result, at the same index. Only messages that failed
+// temporarily are retried, by the rules of [Client.Send]. The error is nil if all messages are
+// stored. Otherwise it wraps the first error among the results.
 //
 // Once a message of a group has failed, the later ones of that group fail with
 // [PredecessorFailed], so the stored messages of each group form a prefix.
@@ -62,9 +62,9 @@ func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message
 	return results, err
 }
 
-// SettleBatch settles any number of deliveries, in calls of up to 1,000. Each has an
-// error of its own, in their order, nil where it was settled. The last result is nil
-// where all were; else it wraps the first of them.
+// SettleBatch settles any number of deliveries, in requests of up to 1,000. It returns one
+// error per delivery, in order, which is nil if that delivery was settled. The second result is
+// nil if all were settled. Otherwise it wraps the first error.
 func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, error) {
 	defer beginSettlement(ctx)()
 	errs := make([]error, len(settles))
@@ -106,13 +106,12 @@ func batchCall(path string, query url.Values, body []byte) call {
 	return call{effect: everyTime, method: http.MethodPost, path: path, query: query, header: http.Header{"Content-Type": {typeBatch}}, body: body}
 }
 
-// batch is what there is to know of items that are carried out together. They have
-// the numbers from 0 on.
+// batch describes items that are sent together. Its functions identify an item by its index.
 type batch struct {
-	check  func(i int) error // why an item cannot be sent; may be nil
-	size   func(i int) int   // of what makes an item large
+	check  func(i int) error // validates an item; may be nil
+	size   func(i int) int   // approximate size in bytes
 	effect func(i int) effect
-	group  func(i int) string // "": none
+	group  func(i int) string // returns "" for an item without a group
 	call   func(items []int) call
 
 	failedGroups map[string]bool // groups with an item that failed and will not be retried
@@ -125,8 +124,8 @@ func (b *batch) failGroup(i int) {
 	}
 }
 
-// runBatch carries out n items in as many calls as it takes, one after the other.
-// Where the cluster takes none for too long, the rest is not sent at all.
+// runBatch sends n items in as many consecutive requests as necessary. If the client gives up
+// on a whole request, it does not send the remaining items.
 func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, error) {
 	outcomes := make([]itemOutcome, n)
 	b.failedGroups = map[string]bool{}
@@ -154,8 +153,8 @@ func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, e
 	return outcomes, finish(outcomes)
 }
 
-// runPart carries out the items of one call, and again those that may end better. It
-// returns an error where it gave up on a cluster that takes no calls.
+// runPart sends the items of one request, and retries those that fail temporarily. It returns
+// an error if it gave up because the request kept failing as a whole.
 func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []itemOutcome) *Error {
 	items = slices.DeleteFunc(items, func(i int) bool {
 		if b.failedGroups[b.group(i)] {
@@ -196,7 +195,7 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 	return nil
 }
 
-// part is as many of the items as fit into a call, at least one.
+// part returns the leading items that fit into one request, and always at least one.
 func (b *batch) part(items []int) []int {
 	bytes := 0
 	for n, i := range items {
@@ -212,7 +211,7 @@ func (b *batch) part(items []int) []int {
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
-		k.effect = once // so it does not wait long for a hung leader
+		k.effect = once // Every item is safe to retry, so the request need not wait long for a hung leader.
 	}
 	k.read = func(a *answer) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
@@ -246,8 +245,8 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 	return outcomes, nil
 }
 
-// finish turns what is left of each item's attempts into its last word, and says in
-// one error whether any failed.
+// finish sets each failed item's final error. It returns an error that summarizes the failures,
+// or nil if there are none.
 func finish(outcomes []itemOutcome) error {
 	failed := 0
 	var first *Error

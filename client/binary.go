@@ -15,7 +15,7 @@ const (
 	batchVersion = 1
 )
 
-// What the items of a batch are.
+// The types of batches.
 const (
 	batchSends      = 1
 	batchSettles    = 2
@@ -26,7 +26,7 @@ const (
 	batchMetadata   = 7 // deliveries with metadata
 )
 
-// Parts of an item to send.
+// Flags for the optional fields of a message to send.
 const (
 	sendDelay = 1 << iota
 	sendKey
@@ -36,14 +36,14 @@ const (
 	sendGroup
 )
 
-// Parts of a settlement with options.
+// Flags for the optional fields of a settlement.
 const (
 	settleDelay = 1 << iota
 	settleReason
 	settleLeaseFor
 )
 
-// Parts of a delivery with metadata.
+// Flags for the optional fields of a delivery with metadata.
 const (
 	deliveryTrace = 1 << iota
 	deliveryAttributes
@@ -52,7 +52,7 @@ const (
 	deliveryMovedFrom
 )
 
-// Parts of an outcome.
+// Flags for the optional fields of an outcome.
 const (
 	outcomeID = 1 << iota
 	outcomeHandle
@@ -64,8 +64,8 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendBatch appends a batch of items, each made by item in a buffer that is used
-// again.
+// appendBatch appends an encoded batch to b. The function item encodes each item into a reused
+// buffer.
 func appendBatch(b []byte, sort byte, items []int, item func(b []byte, i int) []byte) []byte {
 	b = binary.AppendUvarint(append(b, batchVersion, sort), uint64(len(items)))
 	var buf []byte
@@ -76,7 +76,7 @@ func appendBatch(b []byte, sort byte, items []int, item func(b []byte, i int) []
 	return b
 }
 
-// append appends the message as an item to send. The fingerprint is 32 hex digits.
+// append encodes the message as a batch item. KeyHash, if set, must be 32 hex digits.
 func (m *Message) append(b []byte) []byte {
 	at := len(b)
 	b = append(b, 0)
@@ -137,8 +137,8 @@ func (s *Settle) appendWithOptions(b []byte) []byte {
 	return append(b, s.Lease...)
 }
 
-// scan reads a text front to back. After the first failure it is at its end and
-// bad.
+// scan decodes a byte slice sequentially. The first failure sets bad and discards the remaining
+// input.
 type scan struct {
 	text []byte
 	bad  bool
@@ -189,11 +189,12 @@ func (s *scan) instant() time.Time {
 	return time.Time{}
 }
 
-// readBatch reads the items of a batch. It is not ok where the body is none.
+// readBatch decodes the items of a batch. It reports false if the body is not a valid batch of
+// the given type.
 func readBatch[T any](body []byte, sort byte, item func(*scan) T) (items []T, ok bool) {
 	s := scan{text: body}
 	version, is, n := s.byte(), s.byte(), s.number()
-	// An item has a length at least, so that a count is no more than the body bears.
+	// Each item takes at least one byte, so a valid count cannot exceed the remaining length.
 	if s.bad || version != batchVersion || is != sort || n > uint64(len(s.text)) {
 		return nil, false
 	}
@@ -208,12 +209,12 @@ func readBatch[T any](body []byte, sort byte, item func(*scan) T) (items []T, ok
 	return items, len(s.text) == 0
 }
 
-// itemOutcome is what became of an item.
+// itemOutcome is the result of one batch item.
 type itemOutcome struct {
 	status         int
 	id, handle     string
 	leaseExpiresAt time.Time
-	err            *Error // nil where it succeeded
+	err            *Error // nil on success
 
 	attempts int
 	attemptLog
@@ -240,7 +241,7 @@ func readOutcome(s *scan) (o itemOutcome) {
 		o.err.RetryAfter = time.Duration(s.number()) * time.Second
 		o.err.Kind = Kind(s.bytes())
 		o.err.Message = string(s.bytes())
-		_ = json.Unmarshal(s.text, &o.err.Details) // they are for programs that know them
+		_ = json.Unmarshal(s.text, &o.err.Details) // The details are optional, so malformed ones are ignored.
 	}
 	return o
 }

@@ -18,42 +18,42 @@ import (
 	"time"
 )
 
-// maxAnswerBytes bounds what an answer may hold: the largest payload that any
-// server can be configured to take, and some more.
+// maxAnswerBytes limits the size of a response. It is slightly above the largest payload that a
+// server can be configured to accept.
 const maxAnswerBytes = 65 << 20
 
-// effect is what a call can do, and so when it may be made again.
+// effect says what a request can change, which determines whether it is safe to retry.
 type effect uint8
 
 const (
-	reads     effect = iota // nothing changes
-	once                    // made twice, it does no more than once: it has a key, or a token that is used up
-	everyTime               // made twice, it may happen twice
+	reads     effect = iota // The request changes nothing.
+	once                    // The request is idempotent, because it has a key or a single-use token.
+	everyTime               // The request may take effect again each time it is sent.
 )
 
-// call is one request to come.
+// call describes an API request, which may take several attempts.
 type call struct {
 	effect effect
 	method string
-	path   string // escaped
+	path   string // already URL-escaped
 	query  url.Values
 	header http.Header
-	body   []byte        // nil: none
-	wait   time.Duration // the server may take this long on purpose
-	stream bool          // the caller reads the answer
+	body   []byte        // nil if the request has no body
+	wait   time.Duration // how long the server may hold the request, as in a long poll
+	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // of one attempt, without the wait; 0: that of the [pace]
-	retrying context.Context // if set, its end stops retries but not an attempt in flight
+	timeout  time.Duration   // limits one attempt, not counting wait; 0 selects the timeout of the [pace]
+	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 	fallback *call           // the request for a cluster that does not support this one
 
 	ownRateWait bool // the caller waits out a rate limit, so RateLimited is not retried
 
-	// read takes what a 2xx answer has. It is false where that is none that the
-	// contract gives: the page of a proxy, say.
+	// read decodes a 2xx response. It reports false if the response is not a valid API
+	// response, such as a page from a proxy.
 	read func(*answer) bool
 }
 
-// noBody reads an answer that has nothing but its status.
+// noBody returns a read function that only checks the response's status.
 func noBody(status int) func(*answer) bool {
 	return func(a *answer) bool { return a.status == status }
 }
@@ -62,19 +62,19 @@ type answer struct {
 	status   int
 	header   http.Header
 	body     []byte
-	stream   io.ReadCloser // in place of the body, where the call asks for it
+	stream   io.ReadCloser // replaces body if the call sets stream
 	attempts int
-	legacy   bool // it responds to the call's fallback
+	legacy   bool // whether this is the response to the call's fallback
 }
 
 func (c *Client) inSpool(path string) string {
 	return "/v1/spools/" + url.PathEscape(c.config.Spool) + path
 }
 
-// do makes the call, and again where it may end better and cannot happen twice.
-// A nil error means a 2xx answer of the contract, read to its end. Any other is an [*Error]. It
-// is Unknown as soon as one attempt's outcome was, since that attempt may have
-// landed, or may yet.
+// do sends a request, and retries it after temporary failures if that cannot apply a change
+// twice. On success it returns a valid 2xx response. Every error is an [*Error]. If any attempt
+// had an unknown outcome, so does the error, because that attempt may have taken effect or may
+// still do so.
 func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 	var attempts attemptLog
 	for p := c.newPace(); ; {
@@ -98,18 +98,18 @@ const receiptWindow = 100 * time.Second
 // attemptLog tracks whether any failed attempt at one change may have taken effect.
 type attemptLog struct {
 	unknown        bool
-	withoutReceipt bool // an attempt was not a repeatable settlement
+	withoutReceipt bool // whether any attempt was not a repeatable settlement
 }
 
 func (l *attemptLog) record(e *Error, p *pace) {
 	l.unknown = l.unknown || e.Outcome == Unknown
 	l.withoutReceipt = l.withoutReceipt || !e.repeatable
 	if e.Kind == StaleToken && !l.withoutReceipt && time.Since(p.start) < receiptWindow {
-		l.unknown = false // a successful attempt would have left a receipt
+		l.unknown = false // A successful attempt would have left a receipt.
 	}
 }
 
-// again reports whether a call that failed like this is to be made again.
+// again reports whether to retry a request with the given effect after the error e.
 func (c *Client) again(e *Error, of effect) bool {
 	return e.passing() && (e.Outcome != Unknown || of != everyTime && c.config.RetryFor > 0)
 }
@@ -130,23 +130,23 @@ const (
 	maxPause   = 2 * time.Second
 )
 
-// pace says when the next attempt at something may begin.
+// pace schedules the attempts of one request.
 type pace struct {
 	c        *Client
 	start    time.Time
-	timeout  time.Duration // of the next attempt
+	timeout  time.Duration // timeout of the next attempt
 	pause    time.Duration
 	attempts int
-	shortcut bool // the first attempt went to the leader, and is not part of a round
+	shortcut bool // whether the first attempt went directly to the leader, in which case it does not count toward a round over the nodes
 }
 
 func (c *Client) newPace() *pace {
 	return &pace{c: c, start: time.Now(), timeout: min(c.firstTimeout, c.config.Timeout), pause: firstPause, attempts: 1}
 }
 
-// next waits for the next attempt, and reports whether there is one. Nodes that
-// were not tried yet are tried at once, a whole round of them is followed by a
-// pause. Without time for retries the first round is the only one.
+// next waits until the next attempt is due, and reports false if the client must give up
+// instead. It moves to an untried node immediately, and pauses after a full round over the
+// nodes. If retries are off, there is only one round.
 func (p *pace) next(ctx context.Context, e *Error) bool {
 	var wait time.Duration
 	tried := p.attempts
@@ -174,20 +174,20 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 	return sleep(ctx, wait)
 }
 
-// wait is how long to leave the nodes alone. Clients that failed together don't come
-// back together.
+// wait returns the pause before the next attempt. Jitter keeps clients that failed together
+// from retrying together.
 func (p *pace) wait(e *Error) time.Duration {
 	wait := cmp.Or(e.RetryAfter, p.pause)
 	p.pause = min(2*p.pause, maxPause)
 	return wait + rand.N(wait/2+1)
 }
 
-// busy reports whether a status says of itself that it may pass.
+// busy reports whether an HTTP status indicates a temporary condition.
 func busy(status int) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
-// elsewhere reports whether another node may do better than the one that failed.
+// elsewhere reports whether a request that failed with e might succeed on another node.
 func elsewhere(e *Error) bool { return e.Status == 0 || e.Status >= 500 || e.foreign }
 
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -201,10 +201,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// attempt makes the call once, at the current node or by the shortcut to the leader.
+// attempt sends the request once, to the current node or directly to the leader.
 func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error) {
 	if strings.HasPrefix(k.path, faultsPath) {
-		c.shortcut.stop() // fault rules belong to one node, so requests must stay there
+		c.shortcut.stop() // Fault rules belong to one node, so requests must keep going to that node.
 	}
 	node := c.node.Load()
 	current := c.nodes[int(node)%len(c.nodes)]
@@ -226,7 +226,8 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 	case err == nil || err.Status != 0 && !err.foreign:
 		c.met.Store(true)
 	case err.foreign && !busy(err.Status) && !c.met.Load():
-		// Not a proxy between us and the cluster, but some other server.
+		// No node has ever responded, so this is probably an unrelated server rather than a
+		// proxy in front of the cluster.
 		err.final = true
 		err.Message += " Check the API address."
 	}
@@ -235,7 +236,7 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 	}
 	if err != nil && elsewhere(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		if address == current {
-			c.node.CompareAndSwap(node, node+1) // once, however many calls it failed
+			c.node.CompareAndSwap(node, node+1) // Advance by one node only, even if many concurrent requests failed.
 		}
 		c.shortcut.failed(address)
 	}
@@ -248,8 +249,8 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 func (c *Client) roundTrip(ctx context.Context, node string, k call) (*answer, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout+k.wait)
 	defer cancel()
-	// Only who asked for a connection and got none has surely reached nobody. A
-	// transport of somebody's own may not tell.
+	// A request has certainly reached no server only if the transport tried to get a connection
+	// and failed. A custom transport may not report these events.
 	var asked, connected atomic.Bool
 	_, tells := c.config.Transport.(*http.Transport)
 	asked.Store(tells)
@@ -297,7 +298,7 @@ func (c *Client) request(ctx context.Context, node string, k call) (*http.Reques
 	if len(k.query) > 0 {
 		target += "?" + k.query.Encode()
 	}
-	// A body of no bytes still declares its length.
+	// An empty body still declares its length.
 	var body io.Reader
 	if k.body != nil {
 		body = bytes.NewReader(k.body)
@@ -319,7 +320,8 @@ func (c *Client) request(ctx context.Context, node string, k call) (*http.Reques
 	return req, nil
 }
 
-// checkHeader refuses what no request can carry. The value may be a secret.
+// checkHeader rejects a header value with control characters. The error omits the value, which
+// may be a secret.
 func checkHeader(name, value string) error {
 	for i := range len(value) {
 		if value[i] < ' ' || value[i] == 0x7f {
@@ -329,25 +331,24 @@ func checkHeader(name, value string) error {
 	return nil
 }
 
-// fetch makes the call and reads the JSON of its answer.
+// fetch sends the request and decodes its JSON response.
 func fetch[T any](ctx context.Context, c *Client, k call) (v T, err error) {
 	k.read = func(a *answer) bool {
-		v = *new(T) // without what an earlier attempt may have left
+		v = *new(T) // Discard anything that an earlier attempt decoded.
 		return json.Unmarshal(a.body, &v) == nil
 	}
 	_, err = c.do(ctx, k)
 	return v, err
 }
 
-// withJSON gives the call a body.
+// withJSON returns the call with v as its JSON body.
 func (k call) withJSON(v any) call {
 	k.header = http.Header{"Content-Type": {"application/json"}}
-	k.body, _ = json.Marshal(v) // the types of this package always can be
+	k.body, _ = json.Marshal(v) // The types of this package always encode.
 	return k
 }
 
-// reason is the innermost one, without the method and address that net/http puts
-// in front.
+// reason describes a transport error, without the method and URL that net/http adds.
 func reason(err error) string {
 	var u *url.Error
 	if errors.As(err, &u) {

@@ -57,7 +57,7 @@ func notify(ctx context.Context, name string, f func()) {
 	}
 }
 
-// notifyBriefly is [notify] with a limit of callbackWait.
+// notifyBriefly is like [notify], but waits at most callbackWait.
 func notifyBriefly(name string, f func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), callbackWait)
 	defer cancel()

@@ -26,29 +26,30 @@ type ChannelStatus struct {
 	Reason   string         `json:"reason"`
 	Detail   string         `json:"detail"` // the underlying error, which can name addresses
 	Since    time.Time      `json:"since"`
-	Store    string         `json:"store"`    // the backend that stores its keys; "" without deduplication
-	Claims   *ChannelClaims `json:"claims"`   // nil unless its keys are in the replicated store
-	KafkaLag *int64         `json:"kafkaLag"` // records that the node has yet to commit; nil: no topic
-	Kafka    *ChannelKafka  `json:"kafka"`    // nil: no topic
+	Store    string         `json:"store"`    // the backend that stores the channel's keys; empty without deduplication
+	Claims   *ChannelClaims `json:"claims"`   // nil unless the channel's keys are in the replicated store
+	KafkaLag *int64         `json:"kafkaLag"` // records that the node has yet to commit; nil if the channel has no topic
+	Kafka    *ChannelKafka  `json:"kafka"`    // nil if the channel has no topic
 
 	Warning string `json:"warning,omitempty"` // a risk that has caused no failure yet, such as a Redis that can evict keys
 }
 
-// ChannelKafka is how the topics of a channel are. The figures are the brokers' own; the
-// totals count on the node that answered since it loaded the channel.
+// ChannelKafka is the status of a channel's Kafka topics. The current figures come from the
+// brokers. The totals count events on the responding node since it loaded the channel.
 type ChannelKafka struct {
-	TopicLag                *int64    `json:"topicLag"` // records that the group has yet to commit; nil: not known
-	UnreadPartitions        int       `json:"unreadPartitions"`
-	MissingTopics           []string  `json:"missingTopics"`
-	ForbiddenTopics         []string  `json:"forbiddenTopics,omitempty"` // topics that the Kafka user may not access
-	BrokersAway             int       `json:"brokersAway"`
-	DeadLettersTotal        int64     `json:"deadLettersTotal"`
-	DeadLetterFailuresTotal int64     `json:"deadLetterFailuresTotal"` // attempts that Kafka did not take
-	RebalancesTotal         int64     `json:"rebalancesTotal"`
-	LostUpdatesTotal        int64     `json:"lostUpdatesTotal"`    // repeats of a record's own key with another body
-	DeletedRecordsTotal     int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
-	LastError               string    `json:"lastError"`           // "": none
-	LastErrorAt             time.Time `json:"lastErrorAt"`
+	TopicLag                *int64   `json:"topicLag"` // records that the consumer group has yet to commit; nil if unknown
+	UnreadPartitions        int      `json:"unreadPartitions"`
+	MissingTopics           []string `json:"missingTopics"`
+	ForbiddenTopics         []string `json:"forbiddenTopics,omitempty"` // topics that the Kafka user may not access
+	BrokersAway             int      `json:"brokersAway"`
+	DeadLettersTotal        int64    `json:"deadLettersTotal"`
+	DeadLetterFailuresTotal int64    `json:"deadLetterFailuresTotal"` // failed attempts to write a dead letter to Kafka
+	RebalancesTotal         int64    `json:"rebalancesTotal"`
+	// records that were skipped as duplicates by their Kafka key although their body differed
+	LostUpdatesTotal    int64     `json:"lostUpdatesTotal"`
+	DeletedRecordsTotal int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
+	LastError           string    `json:"lastError"`           // empty if no error has occurred
+	LastErrorAt         time.Time `json:"lastErrorAt"`
 }
 
 // ChannelClaims counts a channel's keys in the replicated store. The totals start when the
@@ -62,16 +63,17 @@ type ChannelClaims struct {
 	LapsedTotal   int64 `json:"lapsedTotal"`
 }
 
-// Replay is what became of the dead letters of a channel's Kafka topics.
+// Replay is the result of replaying the dead letters of a channel's Kafka topics.
 type Replay struct {
 	Processed int64  `json:"processed"`
-	Repeats   int64  `json:"repeats"`   // whose keys were processed since
-	Failed    int64  `json:"failed"`    // that are dead letters again
-	Remaining *int64 `json:"remaining"` // of those that were there at the beginning; nil: not known
-	Stopped   string `json:"stopped"`   // why, "" where it was not or only for want of time
+	Repeats   int64  `json:"repeats"`   // records whose keys had been processed in the meantime
+	Failed    int64  `json:"failed"`    // records that were dead-lettered again
+	Remaining *int64 `json:"remaining"` // records that existed at the start and are not replayed yet; nil if unknown
+	Stopped   string `json:"stopped"`   // why the replay stopped early; empty if it finished or only ran out of time
 }
 
-// replayWait is how long a server replays, and may then take for the last delivery.
+// replayWait covers the time that a server spends on one replay request, including its last
+// delivery.
 const replayWait = time.Minute
 
 const (
@@ -104,8 +106,8 @@ func (c *Client) ChannelStatus(ctx context.Context, name string) (ChannelStatus,
 	return fetch[ChannelStatus](ctx, c, call{method: http.MethodGet, path: channels + "/" + url.PathEscape(name) + "/status"})
 }
 
-// ReplayChannel brings the dead letters of a channel's Kafka topics back through it, for up to
-// half a minute. Call it again while some remain.
+// ReplayChannel passes the dead letters of a channel's Kafka topics through the channel again,
+// for up to half a minute. Call it again while some remain.
 func (c *Client) ReplayChannel(ctx context.Context, name string) (Replay, error) {
 	return fetch[Replay](ctx, c, call{effect: everyTime, method: http.MethodPost, path: channels + "/" + url.PathEscape(name) + "/replay", wait: replayWait})
 }

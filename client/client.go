@@ -26,7 +26,7 @@ type Config struct {
 	// with or without /v1. Any node accepts any request. At least one is required.
 	Nodes []string
 	Key   string // the API key
-	Spool string // "": DefaultSpool
+	Spool string // DefaultSpool if empty
 
 	// InOrder starts with the first node. By default a client starts with a random
 	// node, so that many clients spread over the cluster.
@@ -36,12 +36,13 @@ type Config struct {
 	// sends and settles messages there to save a round trip.
 	IgnoreLeader bool
 
-	// Timeout limits one attempt, not counting the wait of a receive. 0: DefaultTimeout.
+	// Timeout limits one attempt, not counting the wait of a receive. Zero selects
+	// DefaultTimeout.
 	Timeout time.Duration
-	// RetryFor is how long temporary failures are retried: no attempt starts later.
-	// RetryFor plus Timeout must be shorter than the deduplication window of the queues
-	// you send to. 0: DefaultRetryFor. A negative value turns retries off, except that
-	// a request which certainly had no effect is tried once at each node.
+	// RetryFor is how long temporary failures are retried: no attempt starts later. RetryFor
+	// plus Timeout must be shorter than the deduplication window of the queues you send to.
+	// Zero selects DefaultRetryFor. A negative value turns retries off, except that a request
+	// which certainly had no effect is tried once at each node.
 	RetryFor time.Duration
 	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
@@ -49,15 +50,16 @@ type Config struct {
 	// negative, for programs with their own retry loop. Other clients always use them.
 	Repeatable bool
 
-	// Transport carries the requests, for example with custom certificates. nil: a
-	// transport that all clients share. A panic in it counts as a lost connection.
+	// Transport carries the requests, for example with custom certificates. If it is nil, the
+	// client uses a transport that all clients share. A panic in it counts as a lost
+	// connection.
 	Transport http.RoundTripper
 }
 
 // Client makes requests to one spool of a cluster. It is safe for concurrent use.
 type Client struct {
 	config Config
-	nodes  []string // without /v1
+	nodes  []string // base URLs, without /v1
 	http   *http.Client
 	*clusterState
 
@@ -68,9 +70,9 @@ type Client struct {
 
 // clusterState is what a client has learned about its cluster.
 type clusterState struct {
-	node         atomic.Uint32             // index of the node for the next request, modulo their number
-	met          atomic.Bool               // a node of the cluster has responded
-	upgradeCheck atomic.Pointer[time.Time] // when the next one is due; nil unless [Client.isLegacy]
+	node         atomic.Uint32             // index of the node for the next request, modulo the number of nodes
+	met          atomic.Bool               // whether any node of the cluster has responded
+	upgradeCheck atomic.Pointer[time.Time] // when to check for an upgrade next; nil unless [Client.isLegacy]
 	shortcut     shortcut
 }
 
@@ -109,7 +111,7 @@ func New(config Config) (*Client, error) {
 	config.Repeatable = config.Repeatable || config.RetryFor > 0
 	c := &Client{config: config, clusterState: new(clusterState), firstTimeout: config.Timeout, http: &http.Client{
 		Transport: config.Transport,
-		// A redirected change could be made twice, or lose its key.
+		// Following a redirect could apply a change twice or drop its key.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	for _, address := range config.Nodes {
@@ -139,13 +141,13 @@ func parseNode(address string) (string, error) {
 }
 
 const (
-	// dialTimeout is short, since another node may do.
+	// dialTimeout is short because the client can try another node.
 	dialTimeout = 3 * time.Second
 	// idleConns is how many unused connections to one node are kept. It exceeds any likely
 	// concurrency, because the pool holds only connections that were once needed together.
 	idleConns = 10_000
-	// idleTimeout is shorter than the servers', so that a call seldom meets a
-	// connection that is just being closed.
+	// idleTimeout is shorter than the server's, so that a request rarely picks a connection
+	// that the server is closing.
 	idleTimeout = time.Minute
 )
 

@@ -8,28 +8,28 @@ import (
 	"time"
 )
 
-// Cluster is how a cluster is.
+// Cluster is the status of a cluster.
 type Cluster struct {
 	ClusterID string `json:"clusterId"`
 	Term      uint64 `json:"term"`
-	Leader    string `json:"leader"`     // "": none is known
-	SeenBy    string `json:"seenBy"`     // whose view it is
-	Voters    int    `json:"voters"`     //
-	Well      int    `json:"votersWell"` // of them
-	Healthy   bool   `json:"healthy"`    // there is a leader, and a majority is well
-	MayFail   int    `json:"mayFail"`    // how many more voters
+	Leader    string `json:"leader"` // empty if no leader is known
+	SeenBy    string `json:"seenBy"` // the node that produced this status
+	Voters    int    `json:"voters"`
+	Well      int    `json:"votersWell"` // the number of healthy voters
+	Healthy   bool   `json:"healthy"`    // whether there is a leader and a healthy quorum
+	MayFail   int    `json:"mayFail"`    // how many more voters can fail without losing the quorum
 	Nodes     []Node `json:"nodes"`
 
-	Warnings []string `json:"warnings"` // what somebody has to look after, in sentences
+	Warnings []string `json:"warnings"` // descriptions of problems that need an operator
 }
 
-// Node is one of a [Cluster]. What is not known of it is zero.
+// Node is the status of one node of a [Cluster]. Unknown values are zero.
 type Node struct {
 	Name          string `json:"name"`
 	Instance      string `json:"instance"`
 	Role          string `json:"role"`
 	Reachable     bool   `json:"reachable"`
-	LastContactMs int64  `json:"lastContactMs"` // -1: none yet
+	LastContactMs int64  `json:"lastContactMs"` // -1 if there has been no contact yet
 	PeerAddress   string `json:"peerAddress"`
 	APIAddress    string `json:"apiAddress"`
 	GossipAddress string `json:"gossipAddress"`
@@ -38,23 +38,24 @@ type Node struct {
 	CommitIndex   uint64 `json:"commitIndex"`
 	LagEntries    uint64 `json:"lagEntries"`
 	ClockOffsetMs int64  `json:"clockOffsetMs"`
-	StateIndex    uint64 `json:"stateIndex"` // after which entry the state had the hash
+	StateIndex    uint64 `json:"stateIndex"` // the log index at which StateHash was computed
 	StateHash     string `json:"stateHash"`
 	Diverged      bool   `json:"diverged"`
 	DiskFull      bool   `json:"diskFull"`
-	Outdated      bool   `json:"outdated"` // its version can't read the log any more
+	Outdated      bool   `json:"outdated"` // whether the node's version is too old to read the log
 
-	Full            string `json:"full"`            // what it has too little of to store more: memory or disk; "": neither
-	MemoryBytes     int64  `json:"memoryBytes"`     // that its process may use
-	MemoryUsedBytes int64  `json:"memoryUsedBytes"` // that it keeps
-	DiskBytes       int64  `json:"diskBytes"`       // of the disk of its data
+	Full            string `json:"full"`            // the exhausted resource, "memory" or "disk"; empty if the node has capacity
+	MemoryBytes     int64  `json:"memoryBytes"`     // the memory limit of the process
+	MemoryUsedBytes int64  `json:"memoryUsedBytes"` // the memory in use
+	DiskBytes       int64  `json:"diskBytes"`       // the size of the disk that holds the data directory
 	DiskFreeBytes   int64  `json:"diskFreeBytes"`
 
-	// MissingPayloadBytes is what the node has yet to fetch from the others before it has caught up.
+	// MissingPayloadBytes is how much payload data the node must still fetch from its peers to
+	// catch up.
 	MissingPayloadBytes int64 `json:"missingPayloadBytes,omitempty"`
 
-	// Behind says why the node does not keep up with the log, in one word, and BehindDetail says it
-	// for people. Both are empty if it does.
+	// Behind is a one-word reason why the node lags behind the log, and BehindDetail is a
+	// readable explanation. Both are empty if the node keeps up.
 	Behind       string `json:"behind,omitempty"`
 	BehindDetail string `json:"behindDetail,omitempty"`
 }
@@ -63,13 +64,13 @@ type Node struct {
 const (
 	RoleLeader   = "leader"
 	RoleVoter    = "voter"
-	RoleNonVoter = "non-voter" // catches up, and gets a vote then
-	RoleJoining  = "joining"   // waits to be taken in
+	RoleNonVoter = "non-voter" // becomes a voter once it has caught up
+	RoleJoining  = "joining"   // waits to be added to the cluster
 )
 
 const clusterPath = "/v1/cluster"
 
-// Cluster tells how the cluster is.
+// Cluster returns the status of the cluster.
 func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return fetch[Cluster](ctx, c, call{method: http.MethodGet, path: clusterPath})
 }
@@ -80,8 +81,8 @@ func (c *Client) Features(ctx context.Context) ([]string, error) {
 	return body.Features, err
 }
 
-// Backup begins to save the whole cluster while it runs, and returns the bytes, which
-// only their own end proves to be all. The caller closes it.
+// Backup starts an online backup of the whole cluster and returns it as a stream, which the
+// caller must close. Only the trailer at the end of the backup proves that it is complete.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	a, err := c.do(ctx, call{method: http.MethodGet, path: clusterPath + "/backup", stream: true})
 	if err != nil {
@@ -90,10 +91,12 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return a.stream, nil
 }
 
-// open makes a call once whose answer may be large and take long.
+// open makes one attempt at a request whose response may be large and slow, and returns the
+// body as a stream.
 func (c *Client) open(ctx context.Context, node string, k call) (*answer, *Error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	late := time.AfterFunc(c.config.Timeout, func() { cancel(context.DeadlineExceeded) }) // of the beginning only
+	// The timeout applies only until the response headers arrive.
+	late := time.AfterFunc(c.config.Timeout, func() { cancel(context.DeadlineExceeded) })
 	req, err := c.request(ctx, node, k)
 	if err != nil {
 		cancel(err)
@@ -110,11 +113,11 @@ func (c *Client) open(ctx context.Context, node string, k call) (*answer, *Error
 	}
 	defer cancel(nil)
 	defer res.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes)) // as much as came explains it
+	body, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes)) // A partial body is enough for the error message.
 	return nil, answerError(&answer{status: res.StatusCode, header: res.Header, body: body}, false)
 }
 
-// stream is the body of an answer whose context ends with it.
+// stream is a response body that cancels its request's context when it is closed.
 type stream struct {
 	io.ReadCloser
 	cancel context.CancelCauseFunc
@@ -125,8 +128,9 @@ func (s stream) Close() error {
 	return s.ReadCloser.Close()
 }
 
-// RemoveNode takes a node out of the cluster for good. Where an instance is given,
-// only the node that has it, so that the call can't hit one that came since.
+// RemoveNode removes a node from the cluster permanently. If instance is not empty, the node
+// must have that instance id, so that the request cannot remove a replacement with the same
+// name.
 func (c *Client) RemoveNode(ctx context.Context, node, instance string) error {
 	q := url.Values{}
 	set(q, "instance", instance)
@@ -135,8 +139,8 @@ func (c *Client) RemoveNode(ctx context.Context, node, instance string) error {
 	return err
 }
 
-// TransferLead moves the lead to a node, or where none is named to one that is fit
-// for it, and names the new leader.
+// TransferLead transfers leadership to the named node, or to any suitable node if to is empty.
+// It returns the new leader's name.
 func (c *Client) TransferLead(ctx context.Context, to string) (leader string, err error) {
 	q := url.Values{}
 	set(q, "to", to)

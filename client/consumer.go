@@ -18,11 +18,13 @@ const (
 	// pollWait is how long one receive waits. It is short because a shutdown lets receives
 	// finish: a cancelled one may still lease a message.
 	pollWait = 2 * time.Second
-	// failoverAfter is how long a silent node gets before the next one is tried.
+	// failoverAfter is how long a consumer waits for an unresponsive node before it tries the
+	// next one.
 	failoverAfter = 2 * time.Second
-	// errorPause follows a request that failed in spite of the client's retries.
+	// errorPause is the pause after a request that failed in spite of the client's retries.
 	errorPause = time.Second
-	// maxRatePause limits the wait for a token, because the queue's rate limit may be raised meanwhile.
+	// maxRatePause limits the wait for a rate limit token, because the queue's limit may be
+	// raised meanwhile.
 	maxRatePause = 10 * time.Second
 	// defaultAbandonAfter is the default of [Consumer.AbandonAfter].
 	defaultAbandonAfter = 2 * time.Second
@@ -49,20 +51,22 @@ type Consumer struct {
 	// The context is cancelled when the lease is lost, at the Timeout and at the drain deadline.
 	Handle func(ctx context.Context, d *Delivery) error
 
-	Workers  int           // how many messages are handled at a time; 0: 1
-	DrainFor time.Duration // how long handlers may continue at shutdown; 0: DefaultDrainFor
-	OnError  func(error)   // is called, concurrently, with errors that do not end Run; may be nil
+	Workers  int           // how many messages are handled at a time; the default is 1
+	DrainFor time.Duration // how long handlers may continue at shutdown; the default is DefaultDrainFor
+	OnError  func(error)   // OnError, if set, receives errors that do not end Run. It may be called concurrently.
 
 	// OnDeliveryError, if set, is called instead of OnError for errors that concern one message.
 	OnDeliveryError func(d *Delivery, err error)
 
-	// Timeout limits one call of Handle. 0: no limit.
+	// Timeout limits one call of Handle. Zero means no limit.
 	Timeout time.Duration
-	// AbandonAfter is how long a handler gets to return after its Timeout or the drain deadline.
-	// Its message is then settled while it still runs, and its worker moves on. 0: two seconds.
+	// AbandonAfter is how long a handler gets to return after its Timeout or the drain
+	// deadline. The consumer then settles the message while the handler still runs, and the
+	// worker moves on. The default is two seconds.
 	AbandonAfter time.Duration
-	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. It is how
-	// long the messages of a crashed process wait for redelivery, at most a year. 0: the queue's.
+	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. It is how long
+	// the messages of a crashed process wait for redelivery, at most a year. Zero selects the
+	// queue's lease timeout.
 	LeaseFor time.Duration
 	// Backoff returns the delay before a failed message is retried, at most a week. If it is nil
 	// or fails, the queue's retry backoff applies, or without one an exponential backoff with
@@ -76,7 +80,7 @@ type consumerRun struct {
 	receiving context.Context // ends when the shutdown begins
 	working   context.Context // ends at the drain deadline
 	tasks     sync.WaitGroup
-	held      chan struct{} // a semaphore of maxHeld
+	held      chan struct{} // a semaphore with maxHeld slots
 	window    *pollWindow
 
 	leaseForIgnored sync.Once
@@ -135,14 +139,14 @@ func (r *consumerRun) work() error {
 	return nil
 }
 
-// next polls with one receive key until it knows that the key holds a message or none, or until
-// the shutdown. It returns [RateLimited] only after it has waited for the next token.
+// next polls with one receive key until it gets a message, learns that no attempt leased one,
+// or the shutdown begins. It returns [RateLimited] only after it has waited for the next token.
 func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 	c, key := r.impatient(failoverAfter), rand.Text()
 	k := c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}).keyed(key)
 	k.retrying, k.ownRateWait = r.receiving, true
 	setLeaseFor(k.query, min(r.LeaseFor, longestLease))
-	unresolved := false // an attempt without a response may have leased a message
+	unresolved := false // whether an attempt without a response may have leased a message
 	for r.receiving.Err() == nil {
 		d, retried, err := c.receiveOne(polling, r.Queue, k)
 		unresolved = unresolved || retried || errors.Is(err, Unknown)
@@ -173,8 +177,8 @@ func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 	return nil, nil
 }
 
-// impatient returns a client for requests that race against a lease or a shutdown. They
-// do not wait for OnRetry.
+// impatient returns a client for requests that must finish before a lease or a shutdown ends.
+// The client fails over quickly and does not wait for OnRetry to return.
 func (r *consumerRun) impatient(firstTimeout time.Duration) *Client {
 	var onRetry func(*Error)
 	if own := r.Client.config.OnRetry; own != nil {
@@ -209,7 +213,7 @@ func (r *consumerRun) process(d *Delivery) {
 		l.close()
 		return
 	}
-	if err == nil { // worth trying even if the lease seems lost: only the cluster knows
+	if err == nil { // Try the ack even if the lease seems lost, because only the cluster knows for certain.
 		l.settle(Settle{Op: OpAck})
 		return
 	}
@@ -221,7 +225,7 @@ func (r *consumerRun) process(d *Delivery) {
 		}
 		return
 	}
-	defer r.report(d, err) // afterwards, so that a slow callback does not delay the settlement
+	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the settlement.
 	switch _, permanent := errors.AsType[permanentError](err); {
 	case permanent:
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
@@ -268,8 +272,8 @@ func (r *consumerRun) reportLater(d *Delivery, err error) {
 	r.tasks.Go(func() { r.report(d, err) })
 }
 
-// withGrace returns a context that ends the grace period after its parent does, or after
-// now if the parent has ended already.
+// withGrace returns a context that ends one grace period after its parent. If the parent has
+// already ended, the period starts now.
 func withGrace(parent context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
 	stop := context.AfterFunc(parent, func() {

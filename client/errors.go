@@ -11,32 +11,33 @@ import (
 	"time"
 )
 
-// Outcome says what a failed call did. It is an error itself, for
-// errors.Is(err, client.Unknown).
+// Outcome says whether a failed request took effect. It implements error, so that
+// errors.Is(err, client.Unknown) works.
 type Outcome string
 
-// The outcomes.
+// The possible outcomes of a failed request.
 const (
-	// Failed: the call reached no server, or only asked for something to read.
-	// Nothing changed.
+	// Failed means that nothing changed, because the request reached no server or was
+	// read-only.
 	Failed Outcome = "failed"
-	// Refused: the server said no. The change did not happen and never will.
+	// Refused means that the server rejected the request. The change did not happen and never
+	// will.
 	Refused Outcome = "refused"
-	// Unknown: the change may have happened, or may yet happen.
+	// Unknown means that the change may have happened, or may still happen.
 	Unknown Outcome = "unknown outcome"
 )
 
-// Error returns the outcome in words.
+// Error returns the outcome as text.
 func (o Outcome) Error() string { return string(o) }
 
-// Kind is the reason of a refusal, for programs. It is an error itself, for
-// errors.Is(err, client.StaleToken).
+// Kind is the machine-readable reason why a request was rejected. It implements error, so that
+// errors.Is(err, client.StaleToken) works.
 type Kind string
 
-// Error returns the kind as the contract has it.
+// Error returns the kind as the API spells it.
 func (k Kind) Error() string { return string(k) }
 
-// The kinds. docs/reference/errors.md explains each of them.
+// The error kinds. docs/reference/errors.md explains each of them.
 const (
 	AccountBlocked       Kind = "account_blocked"
 	AccountSuspended     Kind = "account_suspended"
@@ -72,7 +73,7 @@ const (
 	UnknownHeader        Kind = "unknown_header"
 	UpgradePending       Kind = "upgrade_pending"
 
-	// Of keys, channels and connectors.
+	// These kinds concern API keys, channels and connectors.
 	ChannelLimit      Kind = "channel_limit"
 	ChannelNotFound   Kind = "channel_not_found"
 	ConnectorLimit    Kind = "connector_limit"
@@ -82,7 +83,7 @@ const (
 	KeyNotFound       Kind = "key_not_found"
 	SQSKeysDisabled   Kind = "sqs_keys_disabled"
 
-	// Of changes of the cluster.
+	// These kinds concern membership and leadership changes.
 	LastVoter       Kind = "last_voter"
 	NoMajorityLeft  Kind = "no_majority_left"
 	NoSuccessor     Kind = "no_successor"
@@ -92,36 +93,36 @@ const (
 	NotAVoter       Kind = "not_a_voter"
 )
 
-// Error is a call that failed. Every error of a call is one.
+// Error describes a failed request. Every request that fails returns this type.
 type Error struct {
 	Outcome    Outcome
-	Status     int    // of the answer, 0 where none came
-	Kind       Kind   // of the answer, "" where it has none
-	Message    string // a sentence for people
+	Status     int    // the HTTP status; 0 if no response arrived
+	Kind       Kind   // empty if the response has no kind
+	Message    string // a human-readable description
 	Details    Details
-	RetryAfter time.Duration // 0: the server did not say
+	RetryAfter time.Duration // 0 if the server did not suggest a delay
 
-	cause   error // where no answer came
-	final   bool  // no server was asked, or none would help
-	foreign bool  // the answer is none of a node's
+	cause   error // the underlying error, if no response arrived
+	final   bool  // whether retrying is pointless, because the request or the address is invalid
+	foreign bool  // whether the response came from something other than a node
 
-	repeatable bool // the request was a repeatable settlement
+	repeatable bool // whether the request was a repeatable settlement
 }
 
-// Details are what a kind tells beside itself.
+// Details holds the additional fields of certain error kinds.
 type Details struct {
-	Header     string `json:"header"`     // of UnknownHeader
-	Queue      string `json:"queue"`      // of QueueNotFound
-	UID        string `json:"uid"`        // of QueueReplaced: of the queue that is there
-	ID         string `json:"id"`         // of DedupClaimed: the message that has the key
-	Limit      string `json:"limit"`      // of SpoolFull: messages, dataBytes or dedupKeys; of NodeFull: memory or disk
-	Max        int64  `json:"max"`        // of SpoolFull, and of limits on how many there can be
-	MaxSeconds int64  `json:"maxSeconds"` // of RetentionLimit
-	Node       string `json:"node"`       // of NodeFull, and of changes of the cluster
-	Path       string `json:"path"`       // of InvalidConfig: to what is wrong in the document
+	Header     string `json:"header"`     // for UnknownHeader: the rejected header
+	Queue      string `json:"queue"`      // for QueueNotFound: the missing queue
+	UID        string `json:"uid"`        // for QueueReplaced: the uid of the current queue
+	ID         string `json:"id"`         // for DedupClaimed: the message that has the key
+	Limit      string `json:"limit"`      // the exceeded limit: messages, dataBytes or dedupKeys for SpoolFull, and memory or disk for NodeFull
+	Max        int64  `json:"max"`        // for SpoolFull and count limits: the value of the limit
+	MaxSeconds int64  `json:"maxSeconds"` // for RetentionLimit: the longest retention allowed
+	Node       string `json:"node"`       // for NodeFull and cluster changes: the node concerned
+	Path       string `json:"path"`       // for InvalidConfig: the location of the mistake in the document
 }
 
-// Error returns the message, with the kind where there is one.
+// Error returns the message, followed by the kind if there is one.
 func (e *Error) Error() string {
 	if e.Kind == "" {
 		return e.Message
@@ -134,10 +135,10 @@ func (e *Error) Is(target error) bool {
 	return target == e.Outcome || e.Kind != "" && target == e.Kind
 }
 
-// Unwrap returns why no answer came, nil where one did.
+// Unwrap returns the underlying error if no response arrived, and nil otherwise.
 func (e *Error) Unwrap() error { return e.cause }
 
-// passing reports whether the same call may end better in a moment.
+// passing reports whether the failure is temporary, so that a retry may succeed.
 func (e *Error) passing() bool {
 	switch {
 	case e.final:
@@ -151,12 +152,12 @@ func (e *Error) passing() bool {
 	}
 }
 
-// invalid is the error for a request that the client cannot send.
+// invalid returns the error for a request that the client cannot send.
 func invalid(err error) *Error {
 	return &Error{Outcome: Failed, cause: err, final: true, Message: fmt.Sprintf("The request is invalid and was not sent: %s.", reason(err))}
 }
 
-// answerError turns an answer that is no success into an error.
+// answerError converts an unsuccessful response to an error.
 func answerError(a *answer, change bool) *Error {
 	var body struct {
 		Kind    Kind
@@ -164,8 +165,8 @@ func answerError(a *answer, change bool) *Error {
 		Details Details
 	}
 	e := &Error{Outcome: outcomeOf(a.status, change), Status: a.status, RetryAfter: retryAfter(a.header)}
-	// Gateways say 503 too, in JSON even, and after the request was passed on. Only a
-	// node says when to come back.
+	// A gateway can also respond with 503, even in JSON and after it has forwarded the request.
+	// A node's 503 always has a Retry-After header.
 	if json.Unmarshal(a.body, &body) != nil || body.Message == "" || a.status == http.StatusServiceUnavailable && e.RetryAfter == 0 {
 		e = foreign(a, change)
 		e.RetryAfter = retryAfter(a.header)
@@ -175,7 +176,8 @@ func answerError(a *answer, change bool) *Error {
 	return e
 }
 
-// outcomeOf is what a status promises about a change, where a node answers.
+// outcomeOf returns the outcome that a node's error status implies. The argument change says
+// whether the request could modify state.
 func outcomeOf(status int, change bool) Outcome {
 	switch {
 	case status >= 400 && status < 500, status == http.StatusServiceUnavailable, status == http.StatusInsufficientStorage:
@@ -187,8 +189,8 @@ func outcomeOf(status int, change bool) Outcome {
 	}
 }
 
-// retryAfter is how long the server wants to be left alone: to the millisecond where
-// it says that.
+// retryAfter returns the delay that the server asks for. It prefers the header with millisecond
+// precision.
 func retryAfter(h http.Header) time.Duration {
 	if ms, err := strconv.Atoi(h.Get("Retry-After-Ms")); err == nil && ms > 0 {
 		return time.Duration(ms) * time.Millisecond
@@ -200,13 +202,12 @@ func retryAfter(h http.Header) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// maxForeignBytes is how much of an answer that is none of the contract's goes into
-// a message.
+// maxForeignBytes limits how much of an unrecognized response an error message quotes.
 const maxForeignBytes = 200
 
-// foreign is an answer that no node gives: a proxy's page, for example. It says
-// nothing of what a node did, but for a limit, which is checked before a request is
-// passed on.
+// foreign returns the error for a response that did not come from a node, such as a proxy's
+// error page. Such a response does not reveal what a node did. The exception is 429, because
+// proxies check rate limits before they forward a request.
 func foreign(a *answer, change bool) *Error {
 	e := &Error{Outcome: Failed, Status: a.status, foreign: true, Message: "The response did not come from spoolraft."}
 	if a.status > 299 {
@@ -224,8 +225,8 @@ func foreign(a *answer, change bool) *Error {
 	return e
 }
 
-// lost is a call whose answer did not come. Where no connection was made the
-// server cannot have seen it.
+// lost returns the error for a request that got no response. If no connection was made, the
+// server cannot have seen the request.
 func lost(err error, connected, change bool) *Error {
 	e := &Error{Outcome: Failed, cause: err, Message: fmt.Sprintf("The connection was lost before the response arrived: %s.", reason(err))}
 	switch {

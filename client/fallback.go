@@ -21,7 +21,8 @@ const (
 	legacyFor = 5 * time.Second
 )
 
-// withFallback returns a copy to add optional features to. It falls back to the original.
+// withFallback returns a copy of the call, to which the caller adds optional features. The
+// original becomes the copy's fallback.
 func (k call) withFallback() call {
 	if k.fallback == nil {
 		k.fallback = new(k)
@@ -93,7 +94,7 @@ func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*answe
 	fallback.read = k.read
 	a, err := c.attempt(ctx, p, fallback)
 	if err != nil {
-		return nil, err // the request may have been rejected for a mistake of the caller's
+		return nil, err // The rejection may be due to the caller's mistake, so it does not prove that the cluster is a legacy one.
 	}
 	if !known {
 		c.markLegacy()

@@ -6,51 +6,50 @@ import (
 	"net/url"
 )
 
-// FaultRule makes calls fail on purpose, at a server that was started with
-// --faults, to test a program. Zero values are left to the server;
-// docs/guides/testing-retries.md has the rest.
+// FaultRule makes requests fail on purpose, to test a program against a server that was started
+// with --faults. Zero values select the server's defaults. See docs/guides/testing-retries.md.
 type FaultRule struct {
-	ID          string  `json:"id,omitempty"` // given by the server
+	ID          string  `json:"id,omitempty"` // assigned by the server
 	Fault       string  `json:"fault"`
 	When        string  `json:"when,omitempty"`
 	Operation   string  `json:"operation,omitempty"`
 	Spool       string  `json:"spool,omitempty"`
 	Queue       string  `json:"queue,omitempty"`
 	DelayMs     int64   `json:"delayMs,omitempty"`
-	ForMs       int64   `json:"forMs,omitempty"` // of a refuse
+	ForMs       int64   `json:"forMs,omitempty"` // how long a "refuse" fault lasts
 	Probability float64 `json:"probability,omitempty"`
 	Count       uint64  `json:"count,omitempty"`
 	FirstOfKey  uint64  `json:"firstOfKey,omitempty"`
 	Seed        *uint32 `json:"seed,omitempty"`
 
-	// What it has done, told by the server.
+	// The server reports the rule's statistics in the remaining fields.
 	Matched         uint64 `json:"matched,omitempty"`
 	Injected        uint64 `json:"injected,omitempty"`
 	HiddenSuccesses uint64 `json:"hiddenSuccesses,omitempty"`
-	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest delay to whose end the client of a send has waited
+	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay that a sending client waited out
 }
 
-// FaultState is what a server with --faults has done so far.
+// FaultState is the state of fault injection on a server that was started with --faults.
 type FaultState struct {
 	Items        []FaultRule `json:"items"`
-	PendingSends int         `json:"pendingSends"` // that it holds back or carries out right now
-	Injector     string      `json:"injector"`     // nodes with the same one share their rules
+	PendingSends int         `json:"pendingSends"` // sends that the server is delaying or executing now
+	Injector     string      `json:"injector"`     // an id that is the same on nodes that share their rules
 }
 
 const faultsPath = "/faults"
 
-// AddFault adds a rule and returns it as the server took it.
+// AddFault adds a rule and returns it as the server stored it.
 func (c *Client) AddFault(ctx context.Context, rule FaultRule) (FaultRule, error) {
 	return fetch[FaultRule](ctx, c, call{effect: everyTime, method: http.MethodPost, path: faultsPath}.withJSON(rule))
 }
 
-// Faults lists the rules, with what each has done.
+// Faults lists the rules with their statistics.
 func (c *Client) Faults(ctx context.Context) ([]FaultRule, error) {
 	state, err := c.FaultState(ctx)
 	return state.Items, err
 }
 
-// FaultState tells the rules, and what is still under way.
+// FaultState returns the rules and the number of sends in progress.
 func (c *Client) FaultState(ctx context.Context) (FaultState, error) {
 	return fetch[FaultState](ctx, c, call{method: http.MethodGet, path: faultsPath})
 }
@@ -61,7 +60,7 @@ func (c *Client) ClearFaults(ctx context.Context) error {
 	return err
 }
 
-// ClearFault removes the rule of this id.
+// ClearFault removes the rule with the given id.
 func (c *Client) ClearFault(ctx context.Context, id string) error {
 	_, err := c.do(ctx, call{effect: everyTime, method: http.MethodDelete, path: faultsPath + "/" + url.PathEscape(id), read: noBody(http.StatusNoContent)})
 	return err

@@ -45,7 +45,7 @@ func failureReason(err error) string {
 	if p, ok := errors.AsType[*panicError](err); ok {
 		return fmt.Sprintf("panic: %v", p.value)
 	}
-	return fmt.Sprint(err) // unlike err.Error, this survives a nil pointer in the interface
+	return fmt.Sprint(err) // Unlike err.Error, this survives a nil pointer in the interface.
 }
 
 // handle runs the handler in its own goroutine, so that it can be abandoned after its timeout
@@ -58,11 +58,12 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	waiting, stopWaiting := withGrace(allowed, cmp.Or(r.AbandonAfter, defaultAbandonAfter))
 	defer stopWaiting()
 
-	own := *d // an abandoned handler may still write to its copy
+	own := *d // An abandoned handler may still write to its copy.
 	var returned error
 	err := isolate(waiting, "the handler", func() {
 		returned = r.Handle(ctx, &own)
-		// The error's methods are the user's code too. If they panic, they must do so here.
+		// The error's methods are the user's code too. Call them here, where a panic is
+		// recovered.
 		_, _ = errors.Is(returned, errExited), failureReason(returned)
 	})
 	if err == nil {
@@ -83,7 +84,7 @@ func (c *Consumer) withTimeout(ctx context.Context) (context.Context, context.Ca
 
 const (
 	maxDefaultBackoff = 5 * time.Minute
-	longestDelay      = 7 * 24 * time.Hour // that the server accepts
+	longestDelay      = 7 * 24 * time.Hour // the longest delay that the server accepts
 )
 
 // backoff returns the delay before a retry, and whether it comes from the user's function.
@@ -101,7 +102,8 @@ func (r *consumerRun) backoff(d *Delivery, cause error) (_ time.Duration, own bo
 	return defaultBackoff(d.Retries), false
 }
 
-// defaultBackoff is between half of and all of 2^retries seconds, up to maxDefaultBackoff.
+// defaultBackoff returns a random delay between half of a limit and the limit. The limit is
+// 2^retries seconds, up to maxDefaultBackoff.
 func defaultBackoff(retries int) time.Duration {
 	limit := min(time.Second<<min(uint(retries), 16), maxDefaultBackoff)
 	return limit - rand.N(limit/2)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// History is what a spool and some of its queues were like. Each list has a value for each
-// time in SampledAt, the oldest first; a time is missing where nobody knows.
+// History holds past statistics of a spool and some of its queues. Each list has one value for
+// each time in SampledAt, oldest first. Times without a sample are omitted.
 type History struct {
 	IntervalSeconds int                `json:"intervalSeconds"`
 	SampledAt       []time.Time        `json:"sampledAt"`
@@ -16,14 +16,14 @@ type History struct {
 	Queues          Page[QueueHistory] `json:"queues"`
 }
 
-// QueueHistory is what a queue was like.
+// QueueHistory holds past statistics of one queue.
 type QueueHistory struct {
 	Name  string    `json:"name"`
 	UID   string    `json:"uid"`
 	Stats PastStats `json:"stats"`
 }
 
-// PastStats are the [Stats] of several times.
+// PastStats holds a series of samples for fields of [Stats].
 type PastStats struct {
 	Total            []int64 `json:"total"`
 	Visible          []int64 `json:"visible"`
@@ -33,19 +33,19 @@ type PastStats struct {
 	AckedTotal       []int64 `json:"ackedTotal"`
 	OldestAgeSeconds []int64 `json:"oldestAgeSeconds"`
 	NackedTotal      []int64 `json:"nackedTotal,omitempty"`
-	WaitingSeconds   []int64 `json:"waitingSeconds,omitempty"` // of the longest-waiting deliverable message
+	WaitingSeconds   []int64 `json:"waitingSeconds,omitempty"` // the wait of the longest-waiting deliverable message
 }
 
 // Period is how far back a [History] goes.
 type Period string
 
-// The periods.
+// The supported periods.
 const (
 	Hour Period = "hour" // a value every 15 seconds
 	Day  Period = "day"  // a value every 10 minutes
 )
 
-// History tells what the spool was like, and the queues that are named.
+// History returns past statistics of the spool and of the named queues.
 func (c *Client) History(ctx context.Context, p Period, queues ...string) (History, error) {
 	q := url.Values{"period": {string(p)}, "queue": queues}
 	return fetch[History](ctx, c, call{method: http.MethodGet, path: c.inSpool("/history"), query: q})

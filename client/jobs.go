@@ -7,29 +7,33 @@ import (
 	"time"
 )
 
-// What a [Job] can do to its messages.
+// The actions that a [Job] can apply to its messages.
 const (
 	DiscardAll = "discard"
-	RecoverAll = "recover" // failed ones
+	RecoverAll = "recover" // applies only to failed messages
 	MoveAll    = "move"
 )
 
-// Job is something that the cluster does to all messages of a queue that are in one state.
-// It continues without its client. The caller sets the fields before Status.
+// Job is an action that the cluster applies to all messages of a queue that are in one state.
+// It continues if the client disconnects. The caller sets the fields before Status.
 type Job struct {
-	ID     string `json:"id"` // chosen by who opens it, so that it is opened once however often that is tried
+	ID     string `json:"id"` // The caller chooses the ID, so that retries open the job only once.
 	Action string `json:"action"`
-	State  string `json:"state"` // of the messages: delayed, visible or failed; "": any, and failed where they are recovered
-	To     string `json:"to"`    // MoveAll: the other queue
-	AsOf   string `json:"asOf"`  // of the [Counts] that led to the job: what has come since stays. "": as of now
+	// State selects delayed, visible or failed messages. If it is empty, RecoverAll selects
+	// failed messages and the other actions select all three.
+	State string `json:"state"`
+	To    string `json:"to"` // for MoveAll: the target queue
+	// AsOf is taken from [Counts], and makes the job skip messages that arrived later. If it is
+	// empty, the job skips those that arrive after it opens.
+	AsOf string `json:"asOf"`
 
-	ToOrigin         bool `json:"toOrigin,omitempty"`         // MoveAll, instead of To: redrive each message to the queue it failed in
-	PerSecond        int  `json:"perSecond,omitempty"`        // MoveAll: the maximum rate; 0: unlimited
-	RestartRetention bool `json:"restartRetention,omitempty"` // RecoverAll: retention counts from the recovery
+	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: redrive each message to the queue it failed in
+	PerSecond        int  `json:"perSecond,omitempty"`        // for MoveAll: the maximum rate, or 0 for no limit
+	RestartRetention bool `json:"restartRetention,omitempty"` // for RecoverAll: retention counts from the recovery
 
 	Status   string    `json:"status"`            // running, done, stopped, or target_gone
-	Expected int64     `json:"expected"`          // messages there were for it, about
-	Done     int64     `json:"done"`              // messages
+	Expected int64     `json:"expected"`          // the estimated number of messages to process
+	Done     int64     `json:"done"`              // the number of messages processed
 	Skipped  int64     `json:"skipped,omitempty"` // messages that could not be moved
 	OpenedAt time.Time `json:"openedAt"`
 	EndedAt  time.Time `json:"endedAt"`
@@ -42,7 +46,7 @@ func (c *Client) jobPath(queue, id string) string {
 	return c.queuePath(queue) + "/jobs/" + url.PathEscape(id)
 }
 
-// OpenJob has the cluster begin a job. Another one with the same id is refused as [JobExists].
+// OpenJob starts a job. A different job with the same id is rejected with [JobExists].
 func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) {
 	body := struct {
 		Action           string `json:"action"`
@@ -56,42 +60,42 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
 }
 
-// Job looks how far a job is.
+// Job returns a job and its progress.
 func (c *Client) Job(ctx context.Context, queue, id string) (Job, error) {
 	return fetch[Job](ctx, c, call{method: http.MethodGet, path: c.jobPath(queue, id)})
 }
 
-// Jobs lists the jobs that a queue remembers, the latest last.
+// Jobs lists a queue's recent jobs, oldest first.
 func (c *Client) Jobs(ctx context.Context, queue string) ([]Job, error) {
 	page, err := fetch[Page[Job]](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue) + "/jobs"})
 	return page.Items, err
 }
 
-// StopJob ends a job. What it has done stays done.
+// StopJob stops a job without undoing its work.
 func (c *Client) StopJob(ctx context.Context, queue, id string) error {
 	_, err := c.do(ctx, call{effect: once, method: http.MethodDelete, path: c.jobPath(queue, id), read: noBody(http.StatusNoContent)})
 	return err
 }
 
-// Found is a message that was looked for. Of one that is gone the State is "gone".
+// Found is the result of a message lookup. Its State is "gone" if the message no longer exists.
 type Found struct {
 	Queue string `json:"queue"`
 	MessageInfo
-	DedupUntil time.Time `json:"dedupUntil"` // until when its key is remembered, where it was looked for by that
+	DedupUntil time.Time `json:"dedupUntil"` // when the deduplication key expires; set only in a lookup by key
 }
 
-// Find finds the message of an id: none, or one.
+// Find looks up a message by id. It returns at most one result.
 func (c *Client) Find(ctx context.Context, id string) ([]Found, error) {
 	return c.find(ctx, call{query: url.Values{"id": {id}, "handle": {"true"}}})
 }
 
-// FindKey finds the messages that were sent with a dedup key, one for each queue that
-// remembers it.
+// FindKey finds the messages that were sent with a deduplication key, one for each queue that
+// remembers the key.
 func (c *Client) FindKey(ctx context.Context, key string) ([]Found, error) {
 	return c.find(ctx, call{query: url.Values{"handle": {"true"}}, header: http.Header{headerDedupKey: {key}}})
 }
 
-// FindKeyHash is [Client.FindKey] for what was sent with a [Message.KeyHash].
+// FindKeyHash is like [Client.FindKey], for messages that were sent with a [Message.KeyHash].
 func (c *Client) FindKeyHash(ctx context.Context, hash string) ([]Found, error) {
 	return c.find(ctx, call{query: url.Values{"handle": {"true"}}, header: http.Header{headerDedupHash: {hash}}})
 }

@@ -10,43 +10,43 @@ import (
 	"time"
 )
 
-// Key is a key of the API that the cluster keeps. The key itself is known to its
-// holder alone.
+// Key describes an API key that the cluster stores. It does not contain the secret, which only
+// the key's holder knows.
 type Key struct {
 	ID         string    `json:"id"` // see [KeyID]
 	Name       string    `json:"name"`
-	Scopes     []string  `json:"scopes"` // of send, receive, read and admin
-	Spools     []string  `json:"spools"` // that it may use; nil: all
+	Scopes     []string  `json:"scopes"` // any of send, receive, read and admin
+	Spools     []string  `json:"spools"` // the spools that the key may use; nil means all
 	CreatedAt  time.Time `json:"createdAt"`
-	LastUsedAt time.Time `json:"lastUsedAt"` // to the hour; zero: not yet
+	LastUsedAt time.Time `json:"lastUsedAt"` // accurate to the hour; zero if the key was never used
 }
 
 const keysPath = "/v1/keys"
 
-// NewKey makes a key up, at random. No server knows it before [Client.PutKey].
+// NewKey generates a random API key. Register it with [Client.PutKey] before you use it.
 func NewKey() string {
 	var b [32]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return "srk_" + base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// KeyID names a key without giving it away: it is the key's SHA-256.
+// KeyID returns a key's SHA-256 in hex, which identifies the key without revealing it.
 func KeyID(key string) string {
 	digest := sha256.Sum256([]byte(key))
 	return hex.EncodeToString(digest[:])
 }
 
-// PutKey makes the key of k.ID known, or changes its name, scopes and spools.
+// PutKey registers the key with the id k.ID, or changes its name, scopes and spools.
 func (c *Client) PutKey(ctx context.Context, k Key) (Key, error) {
 	terms := struct {
 		Name   string   `json:"name"`
 		Scopes []string `json:"scopes"`
-		Spools []string `json:"spools,omitzero"` // an empty list must not stand for all spools
+		Spools []string `json:"spools,omitzero"` // An empty list is sent as it is, because an omitted one means all spools.
 	}{k.Name, k.Scopes, k.Spools}
 	return fetch[Key](ctx, c, call{effect: once, method: http.MethodPut, path: keysPath + "/" + k.ID}.withJSON(terms))
 }
 
-// OwnKey tells what the client's own key may do: its name, scopes and spools.
+// OwnKey returns the name, scopes and spools of the client's own key.
 func (c *Client) OwnKey(ctx context.Context) (Key, error) {
 	return fetch[Key](ctx, c, call{method: http.MethodGet, path: "/v1/key"})
 }
@@ -62,7 +62,7 @@ func (c *Client) SQSCredentials(ctx context.Context) (SQSCredentials, error) {
 	return fetch[SQSCredentials](ctx, c, call{method: http.MethodGet, path: "/v1/key/sqs"})
 }
 
-// Keys returns the keys that the cluster keeps. Those in files are not among them.
+// Keys returns the keys that the cluster stores. It does not include keys from files.
 func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	page, err := fetch[struct{ Items []Key }](ctx, c, call{method: http.MethodGet, path: keysPath})
 	return page.Items, err

@@ -25,11 +25,11 @@ const (
 	// The pause between searches doubles until a write takes the shortcut. The client may not
 	// have the leader's address, or may write too rarely to use it.
 	firstSearchPause, maxSearchPause = time.Second, time.Minute
-	// avoidFor is how long searches skip an address at which the shortcut has failed. It may
-	// still respond to a probe.
+	// avoidFor is how long searches skip an address at which the shortcut has failed. Such a
+	// node may still respond to probes.
 	avoidFor = 30 * time.Second
-	// shortcutTimeout limits a probe, and a shortcut that can be retried. The other nodes
-	// replace a hung leader in less time.
+	// shortcutTimeout limits a probe, and a retriable request that takes the shortcut. The
+	// other nodes replace a hung leader in less time.
 	shortcutTimeout = 3 * time.Second
 	// freshFor is how recently the leader must have responded to get a write that cannot be
 	// retried. A follower would forward such writes to a hung leader for longer.
@@ -40,13 +40,13 @@ const (
 type shortcut struct {
 	mu        sync.Mutex
 	off       bool
-	leader    string    // its address; "" if there is no shortcut
-	heard     time.Time // when it last responded
+	leader    string    // the leader's address; "" if there is no shortcut
+	heard     time.Time // when the leader last responded
 	forwarded int       // consecutive writes at a follower
 	searching bool
 	notBefore time.Time
 	pause     time.Duration
-	avoided   map[string]time.Time // until when, by address
+	avoided   map[string]time.Time // for each address, the time until which searches skip it
 }
 
 // suitsShortcut reports whether a call changes messages and does not wait.
@@ -54,13 +54,14 @@ func (k call) suitsShortcut() bool {
 	return k.method == http.MethodPost && k.effect != reads && k.wait == 0 && strings.HasPrefix(k.path, "/v1/spools/")
 }
 
-// mayCutShort reports whether a call can give up on the leader after shortcutTimeout and be
-// made again.
+// mayCutShort reports whether a request to the leader can safely be abandoned after
+// shortcutTimeout and retried.
 func (c *Client) mayCutShort(k call) bool {
 	return k.effect == once && k.timeout == 0 && c.config.RetryFor > 2*shortcutTimeout
 }
 
-// endsSoon reports whether a context may end before a call that was cut short is made again.
+// endsSoon reports whether a context's deadline leaves too little time for a retry after
+// shortcutTimeout.
 func endsSoon(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ok && time.Until(deadline) < 2*shortcutTimeout
@@ -76,7 +77,7 @@ func (s *shortcut) address(retriable bool) string {
 	return s.leader
 }
 
-// stop ends the preference permanently.
+// stop disables the shortcut permanently.
 func (s *shortcut) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

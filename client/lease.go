@@ -56,7 +56,7 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	patience := failoverAfter
-	if d.left > 0 { // four attempts fit between the first renewal and the lease's end
+	if d.left > 0 { // This fits four attempts between the first renewal and the end of the lease.
 		patience = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
 	l := &keptLease{run: r, delivery: d, client: r.impatient(patience)}
@@ -86,7 +86,7 @@ func (l *keptLease) renewWithin(ctx context.Context, left time.Duration) time.Du
 			return renewed
 		}
 		if leaseGone(err) {
-			go l.loseAfterSettlements() // close must not wait for an abandoned handler's request
+			go l.loseAfterSettlements() // This runs in the background, because close must not wait for an abandoned handler's request.
 			return 0
 		}
 		if ctx.Err() == nil {
@@ -118,7 +118,9 @@ func (l *keptLease) settle(s Settle) {
 	case err == nil:
 	case !leaseGone(err):
 		l.run.report(l.delivery, err)
-	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken): // otherwise an earlier attempt probably succeeded, without a receipt
+	// A stale token after an unknown outcome is not reported, because an earlier attempt
+	// probably succeeded without a receipt.
+	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}
 }

@@ -17,29 +17,30 @@ type MessageInfo struct {
 	LeaseExpiresAt time.Time `json:"leaseExpiresAt"`
 	ExpiresAt      time.Time `json:"expiresAt"`
 	FailedAt       time.Time `json:"failedAt"`
-	FailedBy       string    `json:"failedBy"` // fail, nack, lease or expiry; "": it has not failed, or nobody noted why
-	Handle         string    `json:"handle"`   // where asked for
+	FailedBy       string    `json:"failedBy"` // fail, nack, lease or expiry; empty if the message has not failed or the cause was not recorded
+	Handle         string    `json:"handle"`   // set only if handles were requested
 	MovedFrom      Origin    `json:"movedFrom,omitzero"`
 	Reason         string    `json:"reason,omitempty"` // the latest failure reason
 }
 
-// Origin is where a message had failed before it was dead-lettered or moved by a [Job]. It is zero for all others.
+// Origin describes where a message had failed before it was dead-lettered or moved by a [Job].
+// It is zero for all other messages.
 type Origin struct {
 	Queue     string    `json:"queue"`
 	Retries   int       `json:"retries"`
 	FailedAt  time.Time `json:"failedAt"`
 	FailedBy  string    `json:"failedBy"`
 	Reason    string    `json:"reason,omitempty"`
-	ID        string    `json:"id,omitempty"` // in that queue
+	ID        string    `json:"id,omitempty"` // the message's id in that queue
 	CreatedAt time.Time `json:"createdAt,omitzero"`
 }
 
-// MessageList narrows a listing of messages. Zero values are left to the server.
+// MessageList holds the options of [Client.Messages]. Zero values select the server's defaults.
 type MessageList struct {
-	State   string // delayed, visible, pending, failed or unavailable; "": any
-	Limit   int    // of a page, 1 to 1,000
-	After   string // the id of a message
-	Handles bool   // with their handles, to inspect, recover or cancel them
+	State   string // delayed, visible, pending, failed or unavailable; empty for any state
+	Limit   int    // the page size, 1 to 1,000
+	After   string // the message id after which the page starts
+	Handles bool   // whether to return handles, which can inspect, recover or cancel a message
 }
 
 // Messages lists the messages of a queue by id, without payloads.
@@ -52,13 +53,13 @@ func (c *Client) Messages(ctx context.Context, queue string, l MessageList) (Pag
 	return fetch[Page[MessageInfo]](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue) + "/messages", query: q})
 }
 
-// Inspected is what a handle shows of its message. A time that does not apply is zero.
+// Inspected is a message as [Client.Inspect] returns it. A time that does not apply is zero.
 type Inspected struct {
 	ID             string
 	State          string
 	Retries        int
 	CreatedAt      time.Time
-	VisibleAt      time.Time // of a delayed one
+	VisibleAt      time.Time // when a delayed message becomes visible
 	LeaseExpiresAt time.Time
 	ExpiresAt      time.Time
 	Payload        []byte
@@ -66,7 +67,7 @@ type Inspected struct {
 	Metadata
 }
 
-// Inspect reads the message of a handle and moves nothing.
+// Inspect reads the message that a handle refers to, without changing its state.
 func (c *Client) Inspect(ctx context.Context, handle string) (Inspected, error) {
 	a, err := c.do(ctx, call{
 		method: http.MethodPost,
@@ -87,14 +88,14 @@ func (c *Client) Inspect(ctx context.Context, handle string) (Inspected, error) 
 	return m, nil
 }
 
-// Cancel removes the message of a handle, also one that was never delivered.
+// Cancel removes the message that a handle refers to, even if it was never delivered.
 func (c *Client) Cancel(ctx context.Context, handle string) error {
 	_, err := c.do(ctx, c.tokenCall("discard", headerHandle, handle))
 	return err
 }
 
-// TakeBack ends the lease of the message of a handle, as [Client.Release] does by
-// the lease itself: where that was lost and never ends.
+// TakeBack is like [Client.Release], but identifies the message by its handle. Use it if the
+// token of a lease that never expires was lost.
 func (c *Client) TakeBack(ctx context.Context, handle string, delay time.Duration) error {
 	k := c.tokenCall("take-back", headerHandle, handle)
 	setDelay(k.header, delay)
@@ -102,8 +103,8 @@ func (c *Client) TakeBack(ctx context.Context, handle string, delay time.Duratio
 	return err
 }
 
-// Recover returns the failed message of a handle to its queue, with no retry
-// counted. It stays invisible for the delay, up to whole seconds.
+// Recover returns a failed message to its queue and resets its retry count. The message stays
+// invisible for the delay, rounded up to whole seconds.
 func (c *Client) Recover(ctx context.Context, handle string, delay time.Duration) error {
 	return c.RecoverWith(ctx, handle, RecoverOptions{Delay: delay})
 }

@@ -30,10 +30,10 @@ func (a *answer) metadata() Metadata {
 	m := Metadata{Group: a.header.Get(headerGroup), AttributesOmitted: a.header.Get(headerOmitted) == "true"}
 	m.Reason, _ = url.PathUnescape(a.header.Get(headerReason))
 	if text := a.header.Get(headerAttributes); text != "" && json.Unmarshal([]byte(text), &m.Attributes) != nil {
-		m.AttributesOmitted = true // a proxy damaged the header
+		m.AttributesOmitted = true // A proxy damaged the header.
 	}
 	if text := a.header.Get(headerMovedFrom); text != "" {
-		_ = json.Unmarshal([]byte(text), &m.MovedFrom) // the message is usable without it
+		_ = json.Unmarshal([]byte(text), &m.MovedFrom) // The message is usable even if this header is malformed.
 	}
 	return m
 }
@@ -71,7 +71,8 @@ func attributesSize(attributes map[string]string) (size int) {
 	return size
 }
 
-// truncateReason keeps what the server would, so that a long error cannot overflow a header.
+// truncateReason cuts a reason to the length that the server stores, so that a long error
+// cannot overflow a header.
 func truncateReason(reason string) string {
 	reason = strings.ToValidUTF8(reason, "\uFFFD")
 	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")

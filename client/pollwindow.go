@@ -12,10 +12,10 @@ import (
 type pollWindow struct {
 	mu      sync.Mutex
 	changed sync.Cond
-	size    int // 1 to workers
+	size    int // between 1 and workers
 	workers int
 	polling int
-	limited bool // the latest poll met the rate limit
+	limited bool // whether the latest poll hit the rate limit
 }
 
 func newPollWindow(workers int) *pollWindow {
@@ -32,7 +32,7 @@ func (w *pollWindow) enter(ctx context.Context) bool {
 		w.changed.Wait()
 	}
 	if ctx.Err() != nil {
-		w.changed.Signal() // the next worker must stop too
+		w.changed.Signal() // The next worker must stop too.
 		return false
 	}
 	w.polling++
@@ -46,12 +46,12 @@ func (w *pollWindow) leave(received, limited bool) {
 	switch {
 	case !received:
 		w.size = max(w.size/2, 1)
-	case !w.limited: // a message that had to wait for the rate limit is no sign of more
+	case !w.limited: // A message that had to wait for the rate limit does not indicate that more are available.
 		w.size = min(w.size+1, w.workers)
 	}
 	w.limited = limited
 	w.polling--
-	for range min(w.size-w.polling, 2) { // this turn's place, and the one that it may have added
+	for range min(w.size-w.polling, 2) { // Wake a worker for the freed slot, and another if the window grew.
 		w.changed.Signal()
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// RateLimit is a token bucket for deliveries, full at first.
+// RateLimit is a token bucket for deliveries. The bucket starts full.
 type RateLimit struct {
 	IntervalMicros int64 `json:"intervalMicros"`
 	Burst          int   `json:"burst"`
@@ -22,20 +22,20 @@ type RetryBackoff struct {
 	MaxSeconds     int `json:"maxSeconds"`
 }
 
-// Settings are what a queue is made or changed with. What is nil is left out: a
-// new queue gets the default, an existing one keeps what it has. new(3600) is a
+// Settings holds the settings for creating or updating a queue. A nil field selects the default
+// for a new queue, and leaves an existing queue's value unchanged. Write new(3600) to get a
 // pointer to 3600.
 type Settings struct {
-	LeaseTimeoutSeconds *int       `json:"leaseTimeoutSeconds,omitempty"` // 0: leases never expire
+	LeaseTimeoutSeconds *int       `json:"leaseTimeoutSeconds,omitempty"` // 0 means that leases never expire
 	MaxRetries          *int       `json:"maxRetries,omitempty"`
-	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0: sends with a key are refused
+	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0 rejects sends with a key
 	RetentionSeconds    *int       `json:"retentionSeconds,omitempty"`
-	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"` // zero: none
-	Paused              *bool      `json:"paused,omitempty"`        // true: receives find nothing, and all else goes on
+	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"` // the zero value removes the limit
+	Paused              *bool      `json:"paused,omitempty"`        // A paused queue delivers nothing, but all other operations work.
 
-	RetryBackoff     *RetryBackoff `json:"retryBackoff,omitempty"`     // zero: none
-	DeadLetterQueue  *string       `json:"deadLetterQueue,omitempty"`  // the queue that failed messages move to; "": none
-	UnlimitedRetries *bool         `json:"unlimitedRetries,omitempty"` // true: MaxRetries does not apply
+	RetryBackoff     *RetryBackoff `json:"retryBackoff,omitempty"`     // the zero value removes the backoff
+	DeadLetterQueue  *string       `json:"deadLetterQueue,omitempty"`  // the queue that failed messages move to, or "" for none
+	UnlimitedRetries *bool         `json:"unlimitedRetries,omitempty"` // if true, MaxRetries does not apply
 
 	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them.
 	DeadLetterExpired *bool `json:"deadLetterExpired,omitempty"`
@@ -62,58 +62,60 @@ func nullIfZero[T comparable](setting *T) any {
 	}
 }
 
-// AppliedSettings are all settings of a queue, as they are.
+// AppliedSettings holds all current settings of a queue.
 type AppliedSettings struct {
 	LeaseTimeoutSeconds       int        `json:"leaseTimeoutSeconds"`
 	MaxRetries                int        `json:"maxRetries"`
 	DedupWindowSeconds        int        `json:"dedupWindowSeconds"`
 	RetentionSeconds          int        `json:"retentionSeconds"`
-	EffectiveRetentionSeconds int        `json:"effectiveRetentionSeconds"` // the spool may allow less
-	RecvRateLimit             *RateLimit `json:"recvRateLimit"`             // nil: none
+	EffectiveRetentionSeconds int        `json:"effectiveRetentionSeconds"` // RetentionSeconds, limited by the spool's maximum
+	RecvRateLimit             *RateLimit `json:"recvRateLimit"`             // nil if there is no limit
 	Paused                    bool       `json:"paused,omitempty"`
 
-	RetryBackoff      RetryBackoff `json:"retryBackoff,omitzero"` // zero: none
+	RetryBackoff      RetryBackoff `json:"retryBackoff,omitzero"` // zero if there is no backoff
 	DeadLetterQueue   string       `json:"deadLetterQueue,omitempty"`
 	UnlimitedRetries  bool         `json:"unlimitedRetries,omitempty"`
 	DeadLetterExpired bool         `json:"deadLetterExpired,omitempty"`
 }
 
-// Queue is a queue as it is.
+// Queue describes an existing queue.
 type Queue struct {
 	Name      string          `json:"name"`
-	UID       string          `json:"uid"` // another one where the queue was made again
+	UID       string          `json:"uid"` // changes if the queue is deleted and created again
 	CreatedAt time.Time       `json:"createdAt"`
 	State     string          `json:"state"` // active, draining or deleting
 	Settings  AppliedSettings `json:"settings"`
 }
 
-// QueueCounts is a queue with what it holds at the moment.
+// QueueCounts is a queue with its current [Counts].
 type QueueCounts struct {
 	Queue
 	Stats Counts `json:"stats"`
 }
 
-// Counts are stats with the times that they are of. An older server leaves them zero.
+// Counts extends [Stats] with timestamps and consumer activity. An older server leaves the
+// added fields zero.
 type Counts struct {
 	Stats
-	OldestCreatedAt time.Time `json:"oldestCreatedAt"` // of the oldest message; zero without any
+	OldestCreatedAt time.Time `json:"oldestCreatedAt"` // when the oldest message was created; zero if the queue is empty
 	SampledAt       time.Time `json:"sampledAt"`
-	StartedAt       time.Time `json:"startedAt"` // of the totals
-	AsOf            string    `json:"asOf"`      // for a [Job] that leaves alone what has come since
+	StartedAt       time.Time `json:"startedAt"` // when the totals started counting
+	AsOf            string    `json:"asOf"`      // a value for [Job.AsOf], which makes a job skip later messages
 
 	WaitingReceives  int64     `json:"waitingReceives,omitempty"` // long polls that are waiting now
-	LastReceiveAt    time.Time `json:"lastReceiveAt,omitzero"`    // zero: none since the current leader took over
+	LastReceiveAt    time.Time `json:"lastReceiveAt,omitzero"`    // zero if there was no receive since the current leader took over
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
 }
 
-// QueueStats is a queue with what is in it.
+// QueueStats is a queue with its [Stats].
 type QueueStats struct {
 	Queue
 	Stats Stats `json:"stats"`
 }
 
-// Stats of a queue, or of a spool. The totals count since the queue was made.
+// Stats holds the message counts of a queue or a spool. The totals count from the creation of
+// the queue.
 type Stats struct {
 	Total          int64 `json:"total"`
 	DataBytes      int64 `json:"dataBytes"`
@@ -136,24 +138,24 @@ type Stats struct {
 	FailedGroups      int64 `json:"failedGroups,omitempty"` // groups that a failed message blocks
 }
 
-// SpoolStats is the answer of [Client.Stats]. Its count and its sums are over all
-// queues of the spool.
+// SpoolStats is the result of [Client.Stats]. QueueCount and Stats cover all queues of the
+// spool.
 type SpoolStats struct {
 	QueueCount int              `json:"queueCount"`
 	Stats      Stats            `json:"stats"`
 	Queues     Page[QueueStats] `json:"queues"`
 }
 
-// Page is a part of a listing.
+// Page is one page of a listing.
 type Page[T any] struct {
 	Items []T    `json:"items"`
-	Next  string `json:"next"` // goes into [List.After] for the next page; "": this is the last
+	Next  string `json:"next"` // the value of [List.After] for the next page; empty on the last page
 }
 
-// List narrows a listing. Zero values are left to the server.
+// List holds the options of a listing. Zero values select the server's defaults.
 type List struct {
 	Match string // an RE2 expression for names
-	Limit int    // of a page, 1 to 1,000
+	Limit int    // the page size, 1 to 1,000
 	After string
 }
 
@@ -175,43 +177,43 @@ func set(q url.Values, name, value string) {
 
 func (c *Client) queuePath(queue string) string { return c.inSpool("/queues/" + url.PathEscape(queue)) }
 
-// CreateQueue makes a queue. One that exists is refused as [QueueExists].
+// CreateQueue creates a queue. It fails with [QueueExists] if the name is taken.
 func (c *Client) CreateQueue(ctx context.Context, queue string, s Settings) (Queue, error) {
 	return fetch[Queue](ctx, c, call{effect: everyTime, method: http.MethodPut, path: c.queuePath(queue)}.withJSON(s.body()))
 }
 
-// UpdateQueue changes the settings that are given, at least one. A changed window
-// forgets every key of the queue.
+// UpdateQueue changes the given settings, of which there must be at least one. Changing the
+// deduplication window makes the queue forget all its keys.
 func (c *Client) UpdateQueue(ctx context.Context, queue string, s Settings) (Queue, error) {
 	return c.UpdateQueueByUID(ctx, queue, "", s)
 }
 
-// UpdateQueueByUID is [Client.UpdateQueue] of the queue that has this uid. One that was
-// made since under its name is refused as [QueueReplaced].
+// UpdateQueueByUID is like [Client.UpdateQueue], but fails with [QueueReplaced] if the queue
+// with that name no longer has the given uid.
 func (c *Client) UpdateQueueByUID(ctx context.Context, queue, uid string, s Settings) (Queue, error) {
 	q := url.Values{}
 	set(q, "uid", uid)
 	return fetch[Queue](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.queuePath(queue), query: q}.withJSON(s.body()))
 }
 
-// Queue looks at a queue.
+// Queue returns a queue and its settings.
 func (c *Client) Queue(ctx context.Context, queue string) (Queue, error) {
 	return fetch[Queue](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue)})
 }
 
-// QueueCounts looks at a queue and what it holds, to scale workers by, say.
+// QueueCounts returns a queue with its current counts, which can be used to scale workers.
 func (c *Client) QueueCounts(ctx context.Context, queue string) (QueueCounts, error) {
 	return fetch[QueueCounts](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue)})
 }
 
-// DeleteQueue removes a queue with its messages and keys. Where a uid is given,
-// only the queue that has it, so that the call can't hit one made since.
+// DeleteQueue removes a queue with its messages and keys. If uid is not empty, the queue must
+// have that uid, so that the request cannot delete a newer queue with the same name.
 func (c *Client) DeleteQueue(ctx context.Context, queue, uid string) error {
 	return c.deleteQueue(ctx, queue, uid, "force")
 }
 
-// DrainQueue has a queue take no more sends, and go with its last message. The uid
-// is as in [Client.DeleteQueue].
+// DrainQueue makes a queue reject sends, and deletes the queue once it is empty. The uid works
+// as in [Client.DeleteQueue].
 func (c *Client) DrainQueue(ctx context.Context, queue, uid string) error {
 	return c.deleteQueue(ctx, queue, uid, "drain")
 }
@@ -223,7 +225,8 @@ func (c *Client) deleteQueue(ctx context.Context, queue, uid, mode string) error
 	return err
 }
 
-// onceWith is the effect of a removal of the one thing that has this name for good.
+// onceWith returns the effect of a deletion. A deletion is idempotent only if it names its
+// target by a unique id that is never reused.
 func onceWith(name string) effect {
 	if name == "" {
 		return everyTime
@@ -236,12 +239,12 @@ func (c *Client) Queues(ctx context.Context, l List) (Page[Queue], error) {
 	return fetch[Page[Queue]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/queues"), query: l.query()})
 }
 
-// QueuesCounts lists queues by name, with what they hold.
+// QueuesCounts lists queues by name, with their counts.
 func (c *Client) QueuesCounts(ctx context.Context, l List) (Page[QueueCounts], error) {
 	return fetch[Page[QueueCounts]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/queues"), query: l.query()})
 }
 
-// Stats counts the messages of the queues that are named, or else of all.
+// Stats counts the messages of the named queues, or of all queues if none are named.
 func (c *Client) Stats(ctx context.Context, l List, queues ...string) (SpoolStats, error) {
 	q := l.query()
 	if len(queues) > 0 {

@@ -11,42 +11,42 @@ import (
 	"time"
 )
 
-// Delivery is a message that was received and is leased until it is settled, or
-// the lease ends.
+// Delivery is a received message. It stays leased until it is settled or the lease expires.
 type Delivery struct {
 	ID             string
 	Retries        int
 	CreatedAt      time.Time // zero in a batch from an older server
 	Lease          string
-	LeaseExpiresAt time.Time // by the server's clock; zero: never
+	LeaseExpiresAt time.Time // by the server's clock; zero if the lease never expires
 	Payload        []byte
-	Traceparent    string // see [Message]; "": its sender gave none
+	Traceparent    string // see [Message]; empty if the sender gave none
 	Metadata
 
-	left         time.Duration // of the lease when it was received; 0: it never ends
-	legacy       bool          // the cluster did not support the receive key
-	queueBackoff bool          // the queue has its own retry backoff
+	left         time.Duration // the lease's remaining time on arrival; 0 if it never expires
+	legacy       bool          // whether the cluster did not support the receive key
+	queueBackoff bool          // whether the queue has its own retry backoff
 }
 
 // ReceiveOptions are the options of [Client.ReceiveWith] and [Client.ReceiveBatchWith].
 // Durations are rounded up to whole seconds.
 type ReceiveOptions struct {
 	Wait     time.Duration // how long to wait for a message, up to a minute
-	LeaseFor time.Duration // replaces the queue's lease timeout for this receive; 0: the queue's
+	LeaseFor time.Duration // replaces the queue's lease timeout for this receive, unless it is 0
 
-	// PerGroup is how many consecutive messages of one group a batch may hold. Process
-	// them in order. 0: 1.
+	// PerGroup is how many consecutive messages of one group a batch may hold. Process them in
+	// order. The default is 1.
 	PerGroup int
 
-	// Key is the receive key, for programs that retry receives themselves: repeating a
-	// receive with its key returns the same leases. Draw it with [crypto/rand.Text], and
-	// keep it until you get messages or [ReceiveKeySpent], or call [Client.AbandonReceive].
-	// It has no effect on a cluster without receive keys. "": the client manages the key.
+	// Key is the receive key, for programs that retry receives themselves: repeating a receive
+	// with its key returns the same leases. Generate it with [crypto/rand.Text], and keep it
+	// until you get messages or [ReceiveKeySpent], or call [Client.AbandonReceive]. It has no
+	// effect on a cluster without receive keys. If it is empty, the client manages the key.
 	Key string
 }
 
 func (o ReceiveOptions) check() error {
-	// The server's 400 for a bad key would look like a server without receive keys.
+	// Validate the key here, because a 400 for a bad key would look like the response of a
+	// server that does not support receive keys.
 	blank := o.Key != "" && strings.Trim(o.Key, " ") == ""
 	if blank || len(o.Key) > maxReceiveKey || strings.ContainsFunc(o.Key, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return errors.New("the receive key must be 1 to 256 printable ASCII characters, and not only spaces")
@@ -99,7 +99,7 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 // on a receive whose outcome is unknown; otherwise its messages wait for their leases to expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 	if c.isLegacy() {
-		return nil // the key was not sent
+		return nil // The key was never sent.
 	}
 	deliveries, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if err != nil && !errors.Is(err, ReceiveKeySpent) && !errors.Is(err, RateLimited) {
@@ -135,7 +135,7 @@ func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o Recei
 	if ctx.Err() != nil && errors.Is(err, Unknown) {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonFor)
 		defer cancel()
-		_ = c.AbandonReceive(cleanup, queue, key) // err already says that a message may be leased
+		_ = c.AbandonReceive(cleanup, queue, key) // err already says that a message may be leased.
 	}
 	return received, err
 }
@@ -147,7 +147,7 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 		q.Set("perGroup", strconv.Itoa(o.PerGroup))
 	}
 	h := http.Header{}
-	if c.config.RetryFor > 0 { // a 429 would only be retried
+	if c.config.RetryFor > 0 { // The client would retry a 429 anyway, so the server may as well wait.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
 	// Giving up on a receive without a key can strand a lease, so it always gets the full timeout.
@@ -162,7 +162,8 @@ func setLeaseFor(q url.Values, leaseFor time.Duration) {
 	}
 }
 
-// receiveOne makes a single receive. If that is empty, retried reports whether an attempt failed first.
+// receiveOne receives at most one message. If it gets none, retried reports whether an earlier
+// attempt failed.
 func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Delivery, retried bool, err error) {
 	k.read = func(a *answer) bool {
 		return a.status == http.StatusNoContent || a.header.Get(headerID) != "" && a.header.Get(headerLease) != ""
@@ -205,7 +206,7 @@ func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Deli
 	return nil
 }
 
-// leaseEnd is when the answer's lease ends, and how long that is from now.
+// leaseEnd returns when the lease in the response expires, and how much time remains.
 func (a *answer) leaseEnd() (at time.Time, left time.Duration) {
 	if at = a.instant(headerExpires); at.IsZero() {
 		return at, 0
@@ -213,13 +214,13 @@ func (a *answer) leaseEnd() (at time.Time, left time.Duration) {
 	return at, a.until(at)
 }
 
-// instant is the time in a header, zero where there is none.
+// instant returns the time in a header, or zero if the header is missing.
 func (a *answer) instant(header string) time.Time {
 	at, _ := time.Parse(time.RFC3339, a.header.Get(header))
 	return at
 }
 
-// The bounds of a lease that expires.
+// These constants bound the length of a lease that expires.
 const (
 	shortestLease = time.Second
 	longestLease  = 365 * 24 * time.Hour

@@ -40,22 +40,22 @@ const (
 type Message struct {
 	Payload []byte
 
-	// Key is under what the message is stored once within the queue's window: 1 to
-	// 256 printable ASCII characters, made from what the message is, or drawn before
-	// the first attempt and kept with the work. "": the message is not sent again
-	// where its outcome is unknown.
+	// Key is the deduplication key: within its deduplication window, a queue stores only one
+	// message per key. It has 1 to 256 printable ASCII characters. Derive it from the message's
+	// identity, or generate it before the first attempt and save it with the work. Without a
+	// key, a send with an unknown outcome is not retried.
 	Key string
-	// KeyHash may stand for the key: the first 16 bytes of its SHA-256, in hex.
+	// KeyHash is an alternative to Key: the first 16 bytes of the key's SHA-256, in hex.
 	KeyHash string
 
-	// Traceparent is the context of the sender's trace as the W3C's header has it, which
-	// propagators of OpenTelemetry write. Receivers get it with the message. "": that which the
-	// Transport sets, if it is instrumented. The server ignores a malformed one, as the W3C
-	// standard requires. Nodes of the first release refuse one in a batch.
+	// Traceparent is the sender's trace context in the W3C format, as OpenTelemetry propagators
+	// write it. Receivers get it with the message. If it is empty, the header that an
+	// instrumented Transport sets applies. The server ignores a malformed value, as the W3C
+	// standard requires. Nodes of the first release reject the field in a batch.
 	Traceparent string
 
-	Delay  time.Duration // it stays invisible for so long; up to whole seconds
-	Handle bool          // ask for a handle
+	Delay  time.Duration // how long the message stays invisible, rounded up to whole seconds
+	Handle bool          // whether to request a handle
 
 	// Attributes are up to 32 strings that are delivered with the payload and count toward
 	// its size limit. [Client.AckAndSend] accepts at most 32 KiB of them, encoded as JSON.
@@ -65,8 +65,8 @@ type Message struct {
 	Group string
 }
 
-// key is the key as a header carries it, which loses spaces around it. A batch has to
-// mean the same key.
+// key returns Key without surrounding spaces. HTTP strips them from a header, and a batch must
+// use the same key as a single send.
 func (m *Message) key() string { return strings.Trim(m.Key, " ") }
 
 func (m *Message) effect() effect {
@@ -76,16 +76,16 @@ func (m *Message) effect() effect {
 	return everyTime
 }
 
-// Sent is where a message is.
+// Sent is the result of a successful send.
 type Sent struct {
 	ID        string
-	Duplicate bool   // an earlier request or attempt already stored the message
-	Handle    string // where asked for, and not for a duplicate
+	Duplicate bool   // whether an earlier request or attempt already stored the message
+	Handle    string // set if a handle was requested and the message is not a duplicate
 	Attempts  int
 }
 
-// Send stores a message. One with a key is sent again until its outcome is known,
-// see [Config.RetryFor].
+// Send stores a message. If the message has a key, Send retries until the outcome is known or
+// [Config.RetryFor] has passed.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
 	k := m.call(c.queuePath(queue) + "/send")
 	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader {

@@ -32,15 +32,16 @@ var opRoutes = map[Op]string{OpAck: "ack", OpNack: "nack", OpRelease: "release",
 type Settle struct {
 	Lease string
 	Op    Op
-	// Delay is how long the message stays invisible after an OpRelease or OpNack. 0: no delay
-	// after a release, and the queue's retry backoff after a nack.
+	// Delay is how long the message stays invisible after an OpRelease or OpNack. Zero means no
+	// delay after a release, and the queue's retry backoff after a nack.
 	Delay time.Duration
 	// Backoff is like Delay, but overrides the queue's retry backoff even if it is zero.
 	Backoff *time.Duration
 	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
 	// with the message, if the cluster supports failure reasons.
 	Reason string
-	// LeaseFor is how long the lease lasts after an OpRenew. 0: the queue's lease timeout.
+	// LeaseFor is how long the lease lasts after an OpRenew. Zero selects the queue's lease
+	// timeout.
 	LeaseFor time.Duration
 }
 
@@ -152,7 +153,7 @@ func (c *Client) renew(ctx context.Context, lease string, leaseFor time.Duration
 	return at, left, nil
 }
 
-// tokenCall is a request that names its message by a lease or a handle.
+// tokenCall returns a request that identifies its message by a lease or a handle.
 func (c *Client) tokenCall(route, header, token string) call {
 	return call{
 		effect: once, method: http.MethodPost, path: c.inSpool("/" + route), query: url.Values{},

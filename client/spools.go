@@ -6,19 +6,19 @@ import (
 	"net/url"
 )
 
-// SpoolSettings are what a spool is made or changed with. What is nil is left out:
-// a new spool has no such cap, an existing one keeps what it has. 0 is no cap.
+// SpoolSettings holds the settings for creating or updating a spool. A nil field means no quota
+// for a new spool, and leaves an existing spool's value unchanged. A quota of 0 means no limit.
 type SpoolSettings struct {
 	MaxMessages         *int64 `json:"maxMessages,omitempty"`
-	MaxDataBytes        *int64 `json:"maxDataBytes,omitempty"` // of payloads
+	MaxDataBytes        *int64 `json:"maxDataBytes,omitempty"` // the total size of payloads
 	MaxDedupKeys        *int64 `json:"maxDedupKeys,omitempty"`
 	MaxQueues           *int64 `json:"maxQueues,omitempty"`
 	MaxRetentionSeconds *int   `json:"maxRetentionSeconds,omitempty"`
-	Suspended           *bool  `json:"suspended,omitempty"` // every call about its queues is refused
+	Suspended           *bool  `json:"suspended,omitempty"` // A suspended spool rejects every request for its queues.
 }
 
-// Spool is a spool as it is. A cap of 0 is none. Caps and usage are for keys with the
-// scope admin; [Client.Stats] counts for the others.
+// Spool describes an existing spool. A quota of 0 means no limit. Only keys with the admin
+// scope see quotas and usage. Other keys can get counts from [Client.Stats].
 type Spool struct {
 	Name                string     `json:"name"`
 	Suspended           bool       `json:"suspended"`
@@ -30,7 +30,7 @@ type Spool struct {
 	Usage               SpoolUsage `json:"usage"`
 }
 
-// SpoolUsage is what counts towards the caps of a spool.
+// SpoolUsage is how much of each quota a spool uses.
 type SpoolUsage struct {
 	Messages  int64 `json:"messages"`
 	DataBytes int64 `json:"dataBytes"`
@@ -42,17 +42,17 @@ const spoolsPath = "/v1/spools"
 
 func spoolPath(spool string) string { return spoolsPath + "/" + url.PathEscape(spool) }
 
-// CreateSpool makes a spool. One that exists is refused as [SpoolExists].
+// CreateSpool creates a spool. It fails with [SpoolExists] if the name is taken.
 func (c *Client) CreateSpool(ctx context.Context, spool string, s SpoolSettings) (Spool, error) {
 	return fetch[Spool](ctx, c, call{effect: everyTime, method: http.MethodPut, path: spoolPath(spool)}.withJSON(s))
 }
 
-// UpdateSpool changes what is given, at least one thing.
+// UpdateSpool changes the given settings, of which there must be at least one.
 func (c *Client) UpdateSpool(ctx context.Context, spool string, s SpoolSettings) (Spool, error) {
 	return fetch[Spool](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: spoolPath(spool)}.withJSON(s))
 }
 
-// Spool looks at a spool, also at one that is suspended.
+// Spool returns a spool, even if it is suspended.
 func (c *Client) Spool(ctx context.Context, spool string) (Spool, error) {
 	return fetch[Spool](ctx, c, call{method: http.MethodGet, path: spoolPath(spool)})
 }

@@ -1,10 +1,8 @@
-// Command spoolraft is the one binary: the server, and the commands that speak
-// to it.
+// Command spoolraft is both the server and its command-line client.
 //
-// internal/cli holds the commands, internal/bench the load generator, and
-// internal/server what runs nodes for serve and dev. The commands speak HTTP
-// only, through the client package, so that they work against any server of the
-// contract.
+// internal/cli holds the commands, internal/bench is the load generator, and internal/server
+// runs the nodes for serve and dev. The client commands use only HTTP, through the client
+// package, so they work with any server that implements the API.
 //
-// DESIGN.md says why it is so and what was rejected.
+// DESIGN.md gives the reasons for this design and the rejected alternatives.
 package main

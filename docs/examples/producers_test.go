@@ -12,8 +12,8 @@ const orderCount = 40
 
 var orderNumber = regexp.MustCompile(`order-\d+`)
 
-// TestProducers: under the same faults one producer stores each order once, and
-// the other loses some and stores some twice.
+// Under the same faults, the right producer stores each order once, while the wrong one loses
+// some orders and duplicates others.
 func TestProducers(t *testing.T) {
 	w := newWorld(t)
 	var orders strings.Builder
@@ -41,8 +41,9 @@ func TestProducers(t *testing.T) {
 	}
 }
 
-// addFaults adds one rule for each way in which a send can fail. Each strikes
-// soon and often, and those that a producer answers with a pause not for long.
+// addFaults adds one rule for each way in which a send can fail. The probabilities are high so
+// that every fault occurs. Faults that make a producer pause have a low count, which keeps the
+// test short.
 func (w *world) addFaults(queue, seed string) {
 	w.t.Helper()
 	for _, rule := range []string{
@@ -60,7 +61,8 @@ func (w *world) addFaults(queue, seed string) {
 	}
 }
 
-// count receives every message and holds them against the orders.
+// count receives every message and returns how many orders are missing and how many are
+// duplicated.
 func (w *world) count(queue string) (lost, doubled int) {
 	w.t.Helper()
 	out := w.mustRun("", "spoolraft", "recv", queue, "--ack", "--count", "1000", "--wait", "0")

@@ -1,4 +1,4 @@
-// Package monitoring asks a real Prometheus, which watches real clusters, every query of
-// deploy/monitoring, brings about what the alerts are for, and draws what the panels show
-// while a leader dies.
+// Package monitoring tests deploy/monitoring with a real Prometheus that scrapes real clusters.
+// It runs every query, causes the incidents that the alerts cover, and renders the dashboard's
+// panels during a leader failure.
 package monitoring

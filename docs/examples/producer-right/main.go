@@ -1,10 +1,10 @@
-// Command producer-right sends each line of its standard input to a queue, as
-// one order, and stores each once, whatever fails in between:
+// Command producer-right sends each line of its standard input to a queue as one order. It
+// stores each order once, even if requests fail:
 //
 //	producer-right QUEUE < orders.txt
 //
-// Each line starts with an order number, which becomes the deduplication key.
-// The function try decides which failures to retry.
+// Each line starts with an order number, which becomes the deduplication key. The function try
+// decides which failures to retry.
 package main
 
 import (
@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	// attemptTimeout bounds one attempt, so that a server that hangs does not
-	// use up the time of all of them.
+	// attemptTimeout limits one attempt, so that a hung server leaves time for retries.
 	attemptTimeout = 5 * time.Second
-	// orderTimeout bounds all attempts of an order. The queue's window is longer.
+	// orderTimeout limits all attempts for one order. The queue's deduplication window must be
+	// longer.
 	orderTimeout = 10 * time.Minute
 
 	firstPause = 50 * time.Millisecond
@@ -42,8 +42,8 @@ func main() {
 	failed := false
 	orders := bufio.NewScanner(os.Stdin)
 	for orders.Scan() {
-		// The key is made from what the order is, before the first attempt. It is
-		// the same in every attempt, and if this program is run again.
+		// The key is the order number. It is the same in every attempt, and in every run of
+		// this program.
 		key, _, _ := strings.Cut(orders.Text(), " ")
 		if err := send(url, key, orders.Text()); err != nil {
 			log.Printf("%s: %v", key, err)
@@ -58,7 +58,7 @@ func main() {
 	}
 }
 
-// send repeats an order until it is stored, or will never be.
+// send retries an order until it is stored, it is rejected permanently, or orderTimeout passes.
 func send(url, key, order string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), orderTimeout)
 	defer cancel()
@@ -90,10 +90,10 @@ func try(ctx context.Context, url, key, order string) (again bool, wait time.Dur
 	req.Header.Set("Spooler-Dedup-String", key)
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return true, 0, err // no response: the order may be stored
+		return true, 0, err // No response arrived, so the order may have been stored.
 	}
 	defer res.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10)) // it explains, the status decides
+	body, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10)) // The body only supplies details, so a read error is harmless.
 	var problem struct{ Kind, Message string }
 	_ = json.Unmarshal(body, &problem) // a proxy's error page is not JSON
 	err = fmt.Errorf("answered %s: %s", res.Status, problem.Message)
@@ -102,12 +102,12 @@ func try(ctx context.Context, url, key, order string) (again bool, wait time.Dur
 
 	switch {
 	case res.StatusCode == http.StatusCreated, res.StatusCode == http.StatusOK:
-		return false, 0, nil // stored, now or by an earlier attempt
+		return false, 0, nil // This attempt or an earlier one stored the order.
 	case res.StatusCode == http.StatusInsufficientStorage:
-		return false, 0, err // refused
+		return false, 0, err // The spool or the node is full.
 	case res.StatusCode >= 500, res.StatusCode == http.StatusTooManyRequests, problem.Kind == "dedup_in_flight":
 		return true, wait, err
 	default:
-		return false, 0, err // refused: a retry would be refused too
+		return false, 0, err // A retry would be rejected too.
 	}
 }

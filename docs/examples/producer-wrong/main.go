@@ -1,6 +1,5 @@
-// Command producer-wrong does what producer-right does, with the two mistakes
-// that are found most often. It looks fine, it has retries and keys, and it
-// works until something fails:
+// Command producer-wrong is producer-right with the two most common mistakes. It has retries
+// and keys, and it works until a request fails:
 //
 //	producer-wrong QUEUE < orders.txt
 package main

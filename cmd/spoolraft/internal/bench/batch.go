@@ -32,7 +32,7 @@ func (c *client) sendBatch(due time.Time) {
 	}
 }
 
-// appendJSONBatch relies on payloads and keys that need no escaping.
+// appendJSONBatch appends a batch in JSON. It assumes that payloads and keys need no escaping.
 func (c *client) appendJSONBatch(b []byte) []byte {
 	b = append(b, `{"items":[`...)
 	for i := range c.run.config.Batch {
@@ -58,7 +58,7 @@ func (c *client) appendBinaryBatch(b []byte) []byte {
 		if c.run.config.Keyed {
 			head[0] = withKey
 			key := c.appendKey(head[2:2])
-			head = append(head[:2], key...) // keys are shorter than 128 bytes
+			head = append(head[:2], key...) // Keys are shorter than 128 bytes, so their length fits in one byte.
 			head[1] = byte(len(key))
 		}
 		b = binary.AppendUvarint(b, uint64(len(head)+len(c.payload)))
@@ -67,7 +67,8 @@ func (c *client) appendBinaryBatch(b []byte) []byte {
 	return b
 }
 
-// countAnswers counts the items that were stored, and the others by kind.
+// countAnswers returns the number of stored items in a batch response, and records the failed
+// items by kind.
 func (c *client) countAnswers(due time.Time, body []byte) (stored int) {
 	failed := func(status int, kind string) { c.shard.failure(due, statusKind(status, kind), 1) }
 	if c.run.config.JSON {
@@ -78,8 +79,9 @@ func (c *client) countAnswers(due time.Time, body []byte) (stored int) {
 
 var storedInJSON = []byte(`{"status":201,`)
 
-// countJSONAnswers reads the answers only where not all items are seen to be
-// stored: a quote inside of a text is escaped, so that what is looked for is no text.
+// countJSONAnswers returns the number of stored items. It parses the JSON only if a byte search
+// does not show that all were stored. The search cannot match inside a string, because quotes
+// are escaped there.
 func countJSONAnswers(body []byte, items int, failed func(status int, kind string)) (stored int) {
 	if stored = bytes.Count(body, storedInJSON); stored == items {
 		return stored
@@ -138,7 +140,7 @@ func countBinaryAnswers(body []byte, failed func(status int, kind string)) (stor
 			stored++
 		case len(body) > 0 && body[0] == withError:
 			body = body[1:]
-			_, _ = take() // when to retry
+			_, _ = take() // Skip the retry delay.
 			length, _ := take()
 			failed(int(status), string(body[:min(length, uint64(len(body)))]))
 		default:
@@ -149,8 +151,8 @@ func countBinaryAnswers(body []byte, failed func(status int, kind string)) (stor
 	return stored
 }
 
-// appendStamp and readStamp are when a message was due, in nanoseconds since the
-// run began, and whose it is.
+// stampBytes is the size of the stamp at the start of a payload. A stamp holds the seed of the
+// run, and the message's scheduled time in nanoseconds since the run began.
 const stampBytes = 40
 
 func appendStamp(b []byte, seed uint64, since time.Duration) []byte {

@@ -8,7 +8,7 @@ import (
 
 // chart is a plot that the page draws as SVG.
 type chart struct {
-	Label          string // for those who cannot see it
+	Label          string // a description for screen readers
 	XTitle, YTitle string
 	XTicks, YTicks []tick
 	Lines          []line
@@ -24,16 +24,16 @@ type tick struct {
 type line struct {
 	Name   string
 	Class  string
-	Points string // of an SVG polyline
+	Points string // the points attribute of an SVG polyline
 }
 
-// The plot within the drawing, which has room for the ticks around it.
+// These are the edges of the plot within the drawing. The margins hold the tick labels.
 const (
 	chartLeft, chartRight = 64.0, 880.0
 	chartTop, chartBottom = 12.0, 250.0
 )
 
-// scale maps values to a side of the plot.
+// scale maps values to positions along one axis.
 type scale struct {
 	least, most float64
 	from, to    float64
@@ -48,7 +48,7 @@ func (s scale) at(v float64) float64 {
 	return s.from + (v-least)/(most-least)*(s.to-s.from)
 }
 
-// rounds are round numbers, evenly spread from 0 to most or just beyond.
+// rounds returns evenly spaced round numbers from 0 to most or just beyond.
 func rounds(most float64) (values []float64) {
 	if most <= 0 {
 		most = 1
@@ -63,14 +63,14 @@ func rounds(most float64) (values []float64) {
 	return values
 }
 
-// linear is a scale from 0 to a round number.
+// linear returns a linear scale from 0 to a round number that is at least most.
 func linear(most, from, to float64) (scale, []tick) {
 	values := rounds(most)
 	s := scale{least: 0, most: values[len(values)-1], from: from, to: to}
 	return s, ticksAt(s, values)
 }
 
-// exact is a scale from 0 to most.
+// exact returns a linear scale from 0 to exactly most.
 func exact(most, from, to float64) (scale, []tick) {
 	s := scale{least: 0, most: most, from: from, to: to}
 	values := rounds(most)
@@ -87,7 +87,7 @@ func ticksAt(s scale, values []float64) (ticks []tick) {
 	return ticks
 }
 
-// logarithmic is a scale over decades, with ticks at 1, 2 and 5 of each.
+// logarithmic returns a logarithmic scale, with ticks at 1, 2 and 5 times each power of ten.
 func logarithmic(least, most, from, to float64) (scale, []tick) {
 	least, most = max(least, 0.001), max(most, 0.001)
 	s := scale{least: math.Pow(10, math.Floor(math.Log10(least))), from: from, to: to, log: true}
@@ -104,7 +104,7 @@ func logarithmic(least, most, from, to float64) (scale, []tick) {
 	return s, ticksAt(s, values)
 }
 
-// plain writes a number as short as it reads well.
+// plain formats a number compactly, with thousands separators or up to three decimals.
 func plain(v float64) string {
 	switch {
 	case v >= 1000:
@@ -133,7 +133,7 @@ func polyline(name, class string, x, y scale, n int, point func(i int) (float64,
 	return line{name, class, strings.TrimSpace(b.String())}
 }
 
-// nines is where a percentile stands on the axis: 90 at 1, 99 at 2 and so on.
+// nines returns a percentile's position on the axis: 1 for 90, 2 for 99, and so on.
 func nines(percent float64) float64 { return -math.Log10(1 - percent/100) }
 
 func latencyChart(latencies []Latency) chart {

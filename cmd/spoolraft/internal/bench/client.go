@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// client makes calls over one connection and records them.
+// client sends requests over one connection and records the results.
 type client struct {
 	conn
 	run    *run
 	shard  *shard
 	number int
-	queue  string // path of its queue
-	sends  int    // so far, for the keys
+	queue  string // the URL path of the client's queue
+	sends  int    // a counter that makes keys unique
 
 	payload []byte
-	request []byte // is made anew in place for each call
-	batch   []byte // the same, of its body
+	request []byte // a reused buffer for the request
+	batch   []byte // a reused buffer for the body of a batch
 }
 
 func (r *run) newClient(number int) *client {
@@ -49,7 +49,7 @@ func (c *client) header(name, value string) {
 	c.request = append(append(append(append(c.request, name...), ": "...), value...), "\r\n"...)
 }
 
-// finish ends a request with its body.
+// finish completes a request by appending its body.
 func (c *client) finish(body []byte) {
 	b := append(c.request, "Content-Length: "...)
 	b = strconv.AppendInt(b, int64(len(body)), 10)
@@ -64,8 +64,8 @@ func (c *client) appendKey(b []byte) []byte {
 	return strconv.AppendInt(append(b, '-'), int64(c.sends), 10)
 }
 
-// measured makes the call that was prepared, and records it as a part of an
-// operation. It reports whether the answer had the status; else that is counted.
+// measured sends the prepared request like try, and also records its latency in the given
+// series.
 func (c *client) measured(series int, due time.Time, wait time.Duration, want int) (response, bool) {
 	begun := time.Now()
 	res, ok := c.try(due, wait, want)
@@ -75,8 +75,8 @@ func (c *client) measured(series int, due time.Time, wait time.Duration, want in
 	return res, ok
 }
 
-// try makes the call that was prepared. What it was answered other than wanted
-// is counted, unless it is the end of the run that ended it.
+// try sends the prepared request and reports whether the response had the wanted status. It
+// records any other result as a failure, unless the end of the run interrupted the request.
 func (c *client) try(due time.Time, wait time.Duration, want int) (response, bool) {
 	res, err := c.call(c.request, wait)
 	switch {
@@ -94,15 +94,15 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 	return res, false
 }
 
-// reconnectPause keeps clients of a node that is gone from spinning.
+// reconnectPause keeps the clients of an unreachable node from spinning.
 const reconnectPause = 100 * time.Millisecond
 
-// answerKind names an answer that was not wanted.
+// answerKind returns the label under which an unexpected response is counted.
 func answerKind(res response) string {
 	var e struct {
 		Kind string `json:"kind"`
 	}
-	_ = json.Unmarshal(res.body, &e) // a foreign server's has no kind
+	_ = json.Unmarshal(res.body, &e) // A response from a proxy has no kind.
 	return statusKind(res.status, e.Kind)
 }
 
@@ -113,7 +113,6 @@ func statusKind(status int, kind string) string {
 	return strconv.Itoa(status) + " " + kind
 }
 
-// prepareSend prepares a send of the payload.
 func (c *client) prepareSend() {
 	c.post(c.queue, "/send")
 	if c.run.config.Keyed {
@@ -127,7 +126,7 @@ func (c *client) prepareSend() {
 	c.finish(c.payload)
 }
 
-// operation is one turn of a client, which was due at a time.
+// operation is one iteration of a client's loop. The argument due is its scheduled start.
 type operation func(c *client, due time.Time)
 
 var operations = map[Mode]operation{
@@ -137,7 +136,7 @@ var operations = map[Mode]operation{
 	ModeWait:      (*client).sendStamped,
 }
 
-// ended records an operation as a whole.
+// ended records the latency and result of a whole operation.
 func (c *client) ended(due time.Time, good bool, messages int) {
 	if c.ctx.Err() != nil {
 		return
@@ -154,7 +153,8 @@ func (c *client) send(due time.Time) {
 	c.ended(due, ok, 1)
 }
 
-// receiveWait is how long a receive of a cycle waits. There is a message for each.
+// receiveWait is how long the receive in a cycle waits. Each cycle sends first, so a message is
+// always available.
 const receiveWait = 5 * time.Second
 
 func (c *client) cycle(due time.Time) {

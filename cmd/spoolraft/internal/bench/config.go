@@ -7,18 +7,19 @@ import (
 	"time"
 )
 
-// Mode is what a client does again and again.
+// Mode selects the operation that each client repeats.
 type Mode string
 
-// The modes.
+// The supported modes.
 const (
 	ModeSend      Mode = "send"       // send a message
-	ModeSendBatch Mode = "send-batch" // send many in one call
-	ModeCycle     Mode = "cycle"      // send one, receive one, ack it
-	ModeWait      Mode = "wait"       // wait for a message, and ack it, while others send
+	ModeSendBatch Mode = "send-batch" // send a batch of messages
+	ModeCycle     Mode = "cycle"      // send, receive and ack one message
+	ModeWait      Mode = "wait"       // wait for a message and ack it, while other clients send
 )
 
-// series are the names of what each mode measures, first that of its operations.
+// series lists the names of each mode's latency series. The first series measures the whole
+// operation.
 var series = map[Mode][]string{
 	ModeSend:      {"send"},
 	ModeSendBatch: {"send-batch"},
@@ -26,41 +27,41 @@ var series = map[Mode][]string{
 	ModeWait:      {"from send to receive", "send", "ack"},
 }
 
-// Config is what to measure.
+// Config describes a benchmark run.
 type Config struct {
 	Mode   Mode
-	Nodes  []string // addresses of APIs; clients spread over them
+	Nodes  []string // API addresses, over which the clients are spread
 	Key    string
 	Spool  string
-	Queues []string // that exist; clients spread over them
+	Queues []string // existing queues, over which the clients are spread
 
 	Clients       int
-	RatePerSecond float64 // operations that are due; 0: a closed loop
+	RatePerSecond float64 // scheduled operations per second; 0 selects a closed loop
 	Warmup        time.Duration
 	Duration      time.Duration
-	Timeout       time.Duration // of a call
+	Timeout       time.Duration // the timeout of one request
 
-	SizeBytes int // of a payload
+	SizeBytes int // the size of a payload
 	Keyed     bool
-	Groups    int  // ordered groups that the messages are spread over; 0: none
-	Batch     int  // messages a send-batch
-	JSON      bool // of batches, instead of the binary encoding
+	Groups    int  // the number of ordered groups to spread messages over, or 0 for none
+	Batch     int  // messages per batch
+	JSON      bool // whether batches use JSON instead of the binary encoding
 
-	// Progress is told every second how it goes. It may be nil.
+	// Progress, if set, is called every second.
 	Progress func(Progress)
 
 	// Once Stop is closed, clients finish their operations and start no more. It may be nil.
 	Stop <-chan struct{}
 
-	dial dialFunc // nil: TCP
+	dial dialFunc // TCP if nil
 }
 
-// Bounds of a configuration.
+// The limits of a configuration.
 const (
 	MaxClients   = 100_000
 	MaxBatch     = 1_000
 	MaxSizeBytes = 32 << 20
-	// waitSenders is how many clients send for those who wait.
+	// waitSenders is the number of clients that send in ModeWait.
 	waitSenders = 16
 )
 
@@ -69,7 +70,7 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// Check says what is wrong with the configuration.
+// Check returns an error if the configuration is invalid.
 func (c *Config) Check() error {
 	switch {
 	case series[c.Mode] == nil:

@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// node is where the API of one node is.
+// node is the parsed API address of one node.
 type node struct {
 	address string // host and port
-	host    string // as the Host header has it
-	name    string // as a certificate has it
-	path    string // of the spool, with /v1
+	host    string // the value of the Host header
+	name    string // the server name for TLS
+	path    string // the URL path of the spool, including /v1
 	secure  bool
 }
 
-// parseNode reads the address of an API, with or without /v1.
+// parseNode parses an API address, with or without /v1.
 func parseNode(text, spool string) (node, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || u.RawQuery != "" || u.Fragment != "" {
@@ -46,34 +46,33 @@ func parseNode(text, spool string) (node, error) {
 // dialFunc opens a connection to a host and port.
 type dialFunc func(ctx context.Context, address string) (net.Conn, error)
 
-// conn is a client's connection, which makes one call at a time. It is HTTP/1.1
-// as far as a server of the contract speaks it: an answer has a length, is
-// chunked, or has no body.
+// conn is a client's connection, which carries one request at a time. It implements only the
+// part of HTTP/1.1 that the API needs: a response has a length, is chunked, or has no body.
 type conn struct {
-	ctx     context.Context // its end ends a call
+	ctx     context.Context // cancels the current request when it ends
 	node    node
 	dial    dialFunc
 	timeout time.Duration
 
-	nc     net.Conn // nil: to be opened
+	nc     net.Conn // nil while disconnected
 	forget func() bool
 	r      *bufio.Reader
 	body   []byte
 }
 
-// response is an answer. Its bytes are good until the next call.
+// response is an HTTP response. Its body is valid until the next request.
 type response struct {
 	status int
 	lease  string
 	body   []byte
 }
 
-// callError is a call without an answer.
+// callError is the error for a request that got no response.
 type callError struct{ kind string }
 
 func (e callError) Error() string { return e.kind }
 
-// The kinds of calls without an answer.
+// The kinds of [callError].
 const (
 	notConnected = "not connected"
 	lost         = "connection lost"
@@ -110,15 +109,16 @@ func (c *conn) close() {
 	}
 }
 
-// call sends a whole request and reads its answer, which the server may keep
-// waiting on purpose.
+// call writes a request and reads its response. The timeout is extended by wait, for long
+// polls.
 func (c *conn) call(request []byte, wait time.Duration) (response, error) {
 	if c.nc == nil {
 		if c.open() != nil {
 			return response{}, callError{notConnected}
 		}
 	}
-	// The context is looked at after the deadline was set, since its end sets another.
+	// Check the context after setting the deadline, which could overwrite the deadline that a
+	// cancellation sets.
 	if err := c.nc.SetDeadline(time.Now().Add(c.timeout + wait)); err != nil || c.ctx.Err() != nil {
 		c.close()
 		return response{}, callError{lost}
@@ -151,7 +151,7 @@ func (c *conn) read() (res response, err error) {
 		return res, errNotHTTP
 	}
 	if res.status, err = strconv.Atoi(string(line[len(version) : len(version)+3])); err != nil || res.status < 200 {
-		return res, errNotHTTP // the requests ask for no interim answer
+		return res, errNotHTTP // The requests never ask for a 1xx response.
 	}
 	length, chunked, closing := int64(-1), false, false
 	for {
@@ -195,7 +195,7 @@ func is(got []byte, want string) bool {
 	return len(got) == len(want) && strings.EqualFold(string(got), want)
 }
 
-// maxAnswerBytes is more than any answer of the contract has.
+// maxAnswerBytes exceeds the size of any valid API response.
 const maxAnswerBytes = 64 << 20
 
 func (c *conn) readBody(status int, length int64, chunked bool) (err error) {
@@ -206,7 +206,7 @@ func (c *conn) readBody(status int, length int64, chunked bool) (err error) {
 	case chunked:
 		c.body, err = io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.r), maxAnswerBytes))
 		if err == nil {
-			_, err = c.line() // after the last chunk
+			_, err = c.line() // Read the empty line after the last chunk.
 		}
 		return err
 	case length < 0 || length > maxAnswerBytes:

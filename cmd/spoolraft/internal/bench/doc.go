@@ -1,14 +1,13 @@
-// Package bench is the load generator behind spoolraft bench. It speaks HTTP only,
-// like every command, over connections of its own, so that on a machine which it
-// shares with the nodes it takes as little of it as it can.
+// Package bench is the load generator behind spoolraft bench. Like every client command, it
+// uses only HTTP. It has its own minimal HTTP client, so that it takes little CPU from nodes on
+// the same machine.
 //
 // These invariants hold:
 //
-//   - In an open loop a latency counts from when its call was due, whenever it was
-//     made. A server that stalls is charged with every call that it kept waiting,
-//     not with the one that was under way (Gil Tene's coordinated omission; the
-//     remedy is that of wrk2).
-//   - Every call that began in the measured time counts, however late it ends and
-//     whatever it is answered.
-//   - Nothing is sent twice under one key. What failed is counted, not repeated.
+//   - In an open loop, latency counts from a request's scheduled time, even if the request was
+//     sent later. A stall therefore affects every request that it delays, not only the one in
+//     flight. This avoids what Gil Tene calls coordinated omission, in the same way as wrk2.
+//   - Every request that begins in the measured period counts, regardless of its result and of
+//     when it ends.
+//   - No key is sent twice. Failed requests are counted and never retried.
 package bench

@@ -8,7 +8,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latencies are kept in microseconds, to three digits, up to ten minutes.
+// Histograms record latencies of up to ten minutes in microseconds, with three significant
+// digits.
 const (
 	lowestMicros  = 1
 	highestMicros = int64(10 * time.Minute / time.Microsecond)
@@ -19,12 +20,12 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(lowestMicros, highestMicros, digits)
 }
 
-// tally is what was measured in some time.
+// tally holds the measurements of one period.
 type tally struct {
-	latencies  []*hdrhistogram.Histogram // by series; the first is that of the operations
-	operations int64                     // that succeeded as a whole
+	latencies  []*hdrhistogram.Histogram // one histogram per series; the first measures whole operations
+	operations int64                     // operations that succeeded completely
 	messages   int64
-	failures   map[string]int64 // by kind
+	failures   map[string]int64 // counts by kind of failure
 }
 
 func newTally(series int) *tally {
@@ -61,9 +62,8 @@ func (t *tally) failed() (n int64) {
 	return n
 }
 
-// recorder takes what the clients measure. It is cut into shards, so that clients
-// rarely wait for each other, and few of them, since a histogram has to stay in
-// the processor's cache.
+// recorder collects the clients' measurements. It is sharded so that clients rarely contend for
+// a lock. It has few shards, so that their histograms stay in the CPU cache.
 type recorder struct {
 	shards []*shard
 	series int
@@ -72,7 +72,7 @@ type recorder struct {
 type shard struct {
 	mu sync.Mutex
 	*tally
-	from time.Time // what began before does not count
+	from time.Time // the end of the warm-up; earlier operations are ignored
 }
 
 func newRecorder(series int, from time.Time) *recorder {
@@ -83,10 +83,10 @@ func newRecorder(series int, from time.Time) *recorder {
 	return r
 }
 
-// of is the shard of a client.
+// of returns the shard that a client records to.
 func (r *recorder) of(client int) *shard { return r.shards[client%len(r.shards)] }
 
-// collect moves what was measured since the last time to t.
+// collect moves all measurements since the previous call into t.
 func (r *recorder) collect(t *tally) {
 	for _, s := range r.shards {
 		s.mu.Lock()
@@ -96,14 +96,14 @@ func (r *recorder) collect(t *tally) {
 	}
 }
 
-// latency records how long something took for an operation that was due at start.
+// latency records a duration for an operation that was scheduled at start.
 func (s *shard) latency(series int, start time.Time, took time.Duration) {
 	if start.Before(s.from) {
 		return
 	}
 	micros := min(max(took.Microseconds(), lowestMicros), highestMicros)
 	s.mu.Lock()
-	_ = s.latencies[series].RecordValue(micros) // it is within the bounds
+	_ = s.latencies[series].RecordValue(micros) // The value was clamped above, so this cannot fail.
 	s.mu.Unlock()
 }
 
@@ -118,7 +118,7 @@ func (s *shard) success(start time.Time, messages int) {
 	s.mu.Unlock()
 }
 
-// partly counts messages of an operation that did not succeed as a whole.
+// partly counts the stored messages of an operation that partly failed.
 func (s *shard) partly(start time.Time, messages int) {
 	if start.Before(s.from) {
 		return

@@ -21,7 +21,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"px":    func(v float64) string { return fmt.Sprintf("%.1f", v) },
 }).Parse(pageText))
 
-// WritePage writes a page that needs nothing beside itself.
+// WritePage writes the result as a self-contained HTML page.
 func (r *Result) WritePage(w io.Writer) error {
 	return pageTemplate.Execute(w, struct {
 		*Result
@@ -29,7 +29,7 @@ func (r *Result) WritePage(w io.Writer) error {
 	}{r, []chart{latencyChart(r.Latencies), rateChart(r.Timeline), timeChart(r.Timeline)}})
 }
 
-// WriteText writes what a person wants to know.
+// WriteText writes a readable summary of the result.
 func (r *Result) WriteText(w io.Writer) error {
 	fmt.Fprintf(w, "%s\n%s\n\n", r.Subject(), r.HowMeasured())
 	fmt.Fprintf(w, "%s messages/s", thousands(int64(r.MessagesPerSecond)))
@@ -60,7 +60,7 @@ func (r *Result) WriteText(w io.Writer) error {
 	return nil
 }
 
-// Subject says what was measured.
+// Subject describes the workload in one line.
 func (r *Result) Subject() string {
 	keyed := "without keys"
 	if r.Keyed {
@@ -77,7 +77,7 @@ func (r *Result) Subject() string {
 		plural(r.Clients, "client"), fmt.Sprintf("%d bytes, %s", r.SizeBytes, keyed), plural(r.Nodes, "node"), plural(r.Queues, "queue")), " · ")
 }
 
-// HowMeasured says what the latencies mean.
+// HowMeasured explains how the latencies were measured.
 func (r *Result) HowMeasured() string {
 	switch {
 	case r.RatePerSecond == 0:
@@ -89,7 +89,7 @@ func (r *Result) HowMeasured() string {
 	}
 }
 
-// Warning says what is wrong with the figures, if anything.
+// Warning explains why the figures are unreliable, or returns "" if they are sound.
 func (r *Result) Warning() string {
 	switch {
 	case r.Operations == 0:
@@ -112,7 +112,7 @@ func plural64(n int64, what string) string {
 	return thousands(n) + " " + what + "s"
 }
 
-// readable writes milliseconds with three digits.
+// readable formats milliseconds with about three significant digits.
 func readable(ms float64) string {
 	switch {
 	case ms >= 99.95:

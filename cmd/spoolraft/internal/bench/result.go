@@ -7,32 +7,32 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result is what was measured.
+// Result holds the measurements of a run.
 type Result struct {
 	Mode          Mode      `json:"mode"`
 	Nodes         int       `json:"nodes"`
 	Queues        int       `json:"queues"`
 	Clients       int       `json:"clients"`
-	RatePerSecond float64   `json:"ratePerSecond,omitempty"` // that was asked for; none: a closed loop
+	RatePerSecond float64   `json:"ratePerSecond,omitempty"` // the requested rate; 0 for a closed loop
 	SizeBytes     int       `json:"sizeBytes"`
 	Keyed         bool      `json:"keyed"`
 	Groups        int       `json:"groups,omitempty"`
 	Batch         int       `json:"batch,omitempty"`
 	Encoding      string    `json:"encoding,omitempty"`
 	StartedAt     time.Time `json:"startedAt"`
-	Seconds       float64   `json:"seconds"` // measured, until the last answer
+	Seconds       float64   `json:"seconds"` // from the end of the warm-up to the last response
 
 	Messages            int64            `json:"messages"`
 	MessagesPerSecond   float64          `json:"messagesPerSecond"`
-	Operations          int64            `json:"operations"` // that succeeded
+	Operations          int64            `json:"operations"` // successful operations
 	OperationsPerSecond float64          `json:"operationsPerSecond"`
-	Failures            map[string]int64 `json:"failures"` // by kind
-	Missed              int64            `json:"missed"`   // due and never made, or sent and never received
+	Failures            map[string]int64 `json:"failures"` // counts by kind of failure
+	Missed              int64            `json:"missed"`   // operations that were scheduled but never started, or messages that were sent but never received
 	Latencies           []Latency        `json:"latencies"`
 	Timeline            []Point          `json:"timeline"`
 }
 
-// Latency is one series, in milliseconds.
+// Latency summarizes one latency series, in milliseconds.
 type Latency struct {
 	Name   string  `json:"name"`
 	Count  int64   `json:"count"`
@@ -46,12 +46,12 @@ type Latency struct {
 	curve []percentile
 }
 
-// percentile is a point of the curve of a series.
+// percentile is one point on a latency curve.
 type percentile struct{ percent, ms float64 }
 
-// Point is about a second of the measured time.
+// Point holds the measurements of about one second of a run.
 type Point struct {
-	Second            float64 `json:"second"` // its end, from the start of the measured time
+	Second            float64 `json:"second"` // the end of the interval, in seconds since the warm-up ended
 	MessagesPerSecond float64 `json:"messagesPerSecond"`
 	P50Ms             float64 `json:"p50Ms"`
 	P99Ms             float64 `json:"p99Ms"`
@@ -69,7 +69,8 @@ func newLatency(name string, h *hdrhistogram.Histogram) Latency {
 	}
 }
 
-// curveOf has its points evenly spread over the nines: 90, 99, 99.9 and so on.
+// curveOf returns a histogram's latency curve. The points are evenly spaced on an axis of
+// nines: 90, 99, 99.9 and so on.
 func curveOf(h *hdrhistogram.Histogram) (curve []percentile) {
 	if h.TotalCount() == 0 {
 		return nil

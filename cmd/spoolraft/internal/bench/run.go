@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-// run is one measurement.
+// run is the state of one benchmark run.
 type run struct {
 	config   *Config
-	ctx      context.Context // its end ends every call
+	ctx      context.Context // cancels all requests when it ends
 	nodes    []node
-	seed     uint64 // tells this run's keys and messages from others'
+	seed     uint64 // distinguishes this run's keys and messages from those of other runs
 	recorder *recorder
 
-	start   time.Time // of the warm-up
-	from    time.Time // of what counts
-	until   time.Time // nothing is due from then on
+	start   time.Time // when the warm-up starts
+	from    time.Time // when the measurement starts
+	until   time.Time // when the last operation may be scheduled
 	missed  atomic.Int64
-	flowing sync.WaitGroup // clients that send
+	flowing sync.WaitGroup // the sending clients
 
-	sent, received atomic.Int64 // of ModeWait
+	sent, received atomic.Int64 // message counts in ModeWait
 }
 
-// Run measures. It ends early, with what was measured until then, where ctx does.
+// Run runs a benchmark. If ctx ends early, Run returns what it has measured so far.
 func Run(ctx context.Context, config Config) (*Result, error) {
 	if err := config.Check(); err != nil {
 		return nil, err
@@ -66,11 +66,11 @@ func (r *run) seriesCount() int {
 	return n
 }
 
-// hasUncorrected reports whether there is a further series, of how long
-// operations took once they had begun.
+// hasUncorrected reports whether the run has an extra series, which measures operations from
+// their actual start instead of their scheduled one.
 func (r *run) hasUncorrected() bool { return r.config.RatePerSecond > 0 && r.config.Mode != ModeWait }
 
-// generate runs the clients to their end.
+// generate runs the clients and waits for them to finish.
 func (r *run) generate(endCalls context.CancelFunc) {
 	senders, receivers := r.config.Clients, 0
 	if r.config.Mode == ModeWait {
@@ -99,10 +99,10 @@ func (r *run) generate(endCalls context.CancelFunc) {
 	all.Wait()
 }
 
-// grace is how long after the end the rest may take.
+// grace is how long outstanding operations may take after the end of the run.
 const grace = 10 * time.Second
 
-// awaitReceived waits until those who wait have what was sent.
+// awaitReceived waits up to the grace period for the receivers to get every sent message.
 func (r *run) awaitReceived() {
 	for end := r.until.Add(grace); r.received.Load() < r.sent.Load() && time.Now().Before(end) && r.ctx.Err() == nil; {
 		r.sleep(10 * time.Millisecond)
@@ -110,8 +110,8 @@ func (r *run) awaitReceived() {
 	r.missed.Add(r.sent.Load() - r.received.Load())
 }
 
-// loop does operations until the end of the run: as fast as they are answered, or
-// as they are due.
+// loop performs operations until the run ends: back to back in a closed loop, and on schedule
+// in an open loop.
 func (c *client) loop(turn, clients int) {
 	do := operations[c.run.config.Mode]
 	if c.run.config.RatePerSecond == 0 {
@@ -150,7 +150,7 @@ func (r *run) stopped() bool {
 	}
 }
 
-// sleep ends early with the run.
+// sleep waits for d, or until the run is cancelled.
 func (r *run) sleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()

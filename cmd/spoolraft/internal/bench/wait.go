@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// sendStamped sends a message that carries when it was due.
+// sendStamped sends a message that carries its scheduled time.
 func (c *client) sendStamped(due time.Time) {
 	appendStamp(c.payload[:0], c.run.seed, due.Sub(c.run.start))
 	c.prepareSend()
@@ -17,7 +17,7 @@ func (c *client) sendStamped(due time.Time) {
 // receiverWait is how long one receive waits.
 const receiverWait = 20 * time.Second
 
-// receive waits for messages, one after the other, until the run ends.
+// receive receives and acks one message at a time until the run ends.
 func (c *client) receive() {
 	for c.ctx.Err() == nil {
 		c.post(c.queue, "/recv?waitSeconds="+strconv.Itoa(int(receiverWait/time.Second)))

@@ -2,22 +2,22 @@ package bench
 
 import "time"
 
-// watch gathers what the clients record, second by second.
+// watch collects the clients' measurements every second.
 type watch struct {
 	run      *run
 	total    *tally
 	second   *tally
 	timeline []Point
-	last     time.Time // until when it has been gathered
+	last     time.Time // the time of the latest collection
 }
 
-// Progress is how a run goes.
+// Progress is the current state of a run.
 type Progress struct {
-	Elapsed, Total    time.Duration // the warm-up included
+	Elapsed, Total    time.Duration // including the warm-up
 	WarmingUp         bool
 	MessagesPerSecond float64
 	P50Ms, P99Ms      float64
-	Failures          int64 // so far
+	Failures          int64 // the total so far
 }
 
 func newWatch(r *run) *watch {
@@ -25,7 +25,7 @@ func newWatch(r *run) *watch {
 	return &watch{run: r, total: newTally(n), second: newTally(n), last: r.from}
 }
 
-// until gathers every second until all clients are done.
+// until collects measurements every second until done is closed.
 func (w *watch) until(done <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -54,7 +54,7 @@ func (w *watch) gather() {
 	took := now.Sub(w.last).Seconds()
 	w.last = now
 	if took < minPointSeconds || w.second.messages == 0 && w.second.failed() == 0 && now.After(w.run.until) {
-		return // too short to say a rate, or nothing came after the end
+		return // Skip an interval that is too short to give a rate, or that is empty and after the end of the run.
 	}
 	h := w.second.latencies[0]
 	w.timeline = append(w.timeline, Point{

@@ -21,16 +21,15 @@ import (
 
 const (
 	authorityKeyFile = "ca.key"
-	// GossipKeysFile holds the keys of gossip.
+	// GossipKeysFile is the name of the file with the gossip encryption keys.
 	GossipKeysFile = "gossip.keys"
 
 	devLife = 365 * 24 * time.Hour
 )
 
-// MakeDev writes into dir an authority, a directory with a certificate for each
-// node, and a key for gossip. What is there of the authority and the key is used
-// again; certificates are always new. Each names its node and the hosts, so that
-// it serves both clients and peers.
+// MakeDev writes a CA, a gossip key and one certificate directory per node into dir. It reuses
+// an existing CA and gossip key, but always issues new certificates. Each certificate names its
+// node and the hosts, so that it works for both clients and peers.
 func MakeDev(dir string, nodes, hosts []string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -53,14 +52,14 @@ func MakeDev(dir string, nodes, hosts []string) error {
 	return os.WriteFile(keys, []byte(base64.StdEncoding.EncodeToString(key)+"\n"), 0o600)
 }
 
-// authority signs certificates.
+// authority is a certificate authority (CA) with its private key.
 type authority struct {
 	certificate *x509.Certificate
 	pem         []byte
 	key         *ecdsa.PrivateKey
 }
 
-// openAuthority reads the authority of a directory, or makes one.
+// openAuthority loads the CA in a directory, or creates one if there is none.
 func openAuthority(dir string) (*authority, error) {
 	certPath, keyPath := filepath.Join(dir, AuthorityFile), filepath.Join(dir, authorityKeyFile)
 	keyPEM, err := readPEM(keyPath)
@@ -110,13 +109,13 @@ func makeAuthority(certPath, keyPath string) (*authority, error) {
 	return ca, errors.Join(writeKey(keyPath, key), os.WriteFile(certPath, ca.pem, 0o644))
 }
 
-// newTemplate returns what all certificates have in common.
+// newTemplate returns a template with the fields that all certificates share.
 func newTemplate(name string) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	now := time.Now()
 	return &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(devLife), // clocks differ
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(devLife), // NotBefore allows for clock skew.
 	}
 }
 

@@ -1,3 +1,3 @@
-// Package certs reads certificates for servers and peers, and makes some to try
-// them out with.
+// Package certs loads TLS certificates for the API and for peers, and creates certificates for
+// development.
 package certs

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// The files of a directory with a certificate, as Kubernetes and cert-manager name
-// them.
+// These are the file names in a certificate directory. They match those of Kubernetes and
+// cert-manager.
 const (
-	CertificateFile = "tls.crt" // with those of the authorities between
+	CertificateFile = "tls.crt" // includes any intermediate certificates
 	KeyFile         = "tls.key"
 	AuthorityFile   = "ca.crt"
 )
 
-// Identity is the certificate in a directory, and the authorities beside it where
-// others are checked with them. It is safe for concurrent use.
+// Identity holds the certificate in a directory. For peer TLS, it also holds the CAs that
+// verify other nodes. It is safe for concurrent use.
 type Identity struct {
 	dir  string
 	node string
@@ -28,16 +28,17 @@ type Identity struct {
 
 type identity struct {
 	certificate *tls.Certificate
-	authorities *x509.CertPool // nil: clients have theirs
-	unread      error          // authorities beside those
-	unfit       bool           // it can't do its job
+	authorities *x509.CertPool // nil for an API certificate, which clients verify with their own CAs
+	unread      error          // set if some certificates in the CA file could not be parsed
+	unfit       bool           // whether the certificate would fail verification
 }
 
-// New returns what is in a directory, once Reload has read it: what a node proves to the
-// others that it is, or where none is named, what a server shows its clients.
+// New returns an Identity for a directory. Call Reload before you use it. If node is set, the
+// certificate authenticates that node to its peers. Otherwise it is the API server's
+// certificate.
 func New(dir, node string) *Identity { return &Identity{dir: dir, node: node} }
 
-// Files are those that Reload reads.
+// Files returns the paths that Reload reads.
 func (i *Identity) Files() []string {
 	files := []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.dir, KeyFile)}
 	if i.node != "" {
@@ -46,9 +47,10 @@ func (i *Identity) Files() []string {
 	return files
 }
 
-// Reload reads the files. Where one is no good, or the certificate can't do its job, what
-// was read before stays. One that can't is taken if it is lenient, or the one before is no
-// better: then the doubt says why.
+// Reload reads the files again. If a file is invalid or the certificate would fail
+// verification, it returns an error and keeps the previous certificate. However, it accepts a
+// certificate that would fail verification if lenient is set or the previous one would fail
+// too. In that case, doubt describes the problem.
 func (i *Identity) Reload(lenient bool) (doubt string, err error) {
 	next, err := i.read()
 	if err != nil {
@@ -81,7 +83,7 @@ func (i *Identity) read() (*identity, error) {
 	return next, err
 }
 
-// check looks at a certificate as those do whom it is shown.
+// check verifies the certificate in the same way as a client or peer would.
 func (i *identity) check(node string) error {
 	leaf := i.certificate.Leaf
 	between := x509.NewCertPool()
@@ -98,7 +100,7 @@ func (i *identity) check(node string) error {
 		if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 {
 			return errors.New("it names no host. Issue it with the hosts that clients connect to as subject alternative names")
 		}
-		itself := x509.NewCertPool() // whom clients trust is not known here
+		itself := x509.NewCertPool() // The clients' trusted CAs are unknown here, so trust the certificate itself.
 		itself.AddCert(leaf)
 		return as(x509.ExtKeyUsageServerAuth, itself)
 	}
@@ -117,13 +119,13 @@ func (i *identity) check(node string) error {
 // Certificate returns the certificate with its key.
 func (i *Identity) Certificate() *tls.Certificate { return i.now.Load().certificate }
 
-// Authorities returns those that sign others' certificates.
+// Authorities returns the CAs that verify peer certificates.
 func (i *Identity) Authorities() *x509.CertPool { return i.now.Load().authorities }
 
-// ExpiresAt is when the certificate ends.
+// ExpiresAt returns when the certificate expires.
 func (i *Identity) ExpiresAt() time.Time { return i.Certificate().Leaf.NotAfter }
 
-// Server is the configuration of a server that clients call.
+// Server returns the TLS configuration for the API server.
 func (i *Identity) Server() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// joined matches where two files were put together of which the first had no last line end,
-// and the second maybe a byte-order mark.
+// joined matches the seam between two concatenated PEM files if the first lacks a final
+// newline. The second may start with a byte-order mark.
 var joined = regexp.MustCompile(`(-----END [A-Z0-9 ]+-----)\x{feff}?(-----BEGIN )`)
 
 // appendedUTF16 recovers a PEM block that Windows PowerShell appended with >>. The PEM decoder
@@ -28,7 +28,7 @@ func readPEM(path string) ([]byte, error) {
 	return joined.ReplaceAll(data, []byte("$1\n$2")), err
 }
 
-// readPair reads a certificate, with those of the authorities between, and its key.
+// readPair reads a certificate chain and its private key.
 func readPair(certificate, key string) (*tls.Certificate, error) {
 	certPEM, err := readPEM(certificate)
 	if err != nil {
@@ -45,8 +45,8 @@ func readPair(certificate, key string) (*tls.Certificate, error) {
 	return &pair, err
 }
 
-// readAuthorities returns the certificates of a file. Where it has others that can't be
-// read, unread says so.
+// readAuthorities returns the CA certificates in a file. If only some of them can be parsed, it
+// returns those and describes the problem in unread.
 func readAuthorities(path string) (pool *x509.CertPool, unread, err error) {
 	data, err := readPEM(path)
 	if err != nil {

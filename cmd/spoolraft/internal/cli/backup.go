@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// backupFlags are those of a schedule.
+// backupFlags holds the flags for scheduled backups.
 type backupFlags struct {
 	keep  int
 	every seconds
@@ -77,7 +77,7 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 // retryBackupAfter is how long a schedule waits after a failure.
 const retryBackupAfter = time.Minute
 
-// backUpInto makes backups in a directory, as the schedule has it.
+// backUpInto makes one backup in a directory, or repeats it on the schedule in f.
 func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f backupFlags) error {
 	ctx := c.Context()
 	for {
@@ -107,13 +107,13 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 
 const (
 	backupName = "spoolraft-20060102T150405.000Z.backup"
-	partSuffix = ".part" // of a file that is not whole yet
+	partSuffix = ".part" // marks a backup file that is still being written
 )
 
-// prune removes older backups, so that with the one just made so many are left.
-// That one stays also where a clock was set back. What people named is theirs.
+// prune removes the oldest backups until keep remain. It always keeps the backup just made,
+// even if the clock was set back. It ignores files whose names this command did not generate.
 func prune(dir, made string, keep int) error {
-	entries, err := os.ReadDir(dir) // in the order of names, which is that of time
+	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {
 		return partly(err, "the backup was saved, but older backups could not be listed")
 	}
@@ -127,7 +127,7 @@ func prune(dir, made string, keep int) error {
 	return partly(err, "the backup was saved, but older backups could not be removed")
 }
 
-// backUp makes one backup and prints what is in it.
+// backUp makes one backup and prints a summary of its contents.
 func (r *remote) backUp(c *cobra.Command, api *client.Client, part, path string) error {
 	s, lost, err := download(c.Context(), api, time.Duration(r.timeout), part, path, c.ErrOrStderr())
 	if err != nil {
@@ -153,8 +153,8 @@ func warnOfLosses(stderr io.Writer, lost snapshot.Losses) {
 	}
 }
 
-// download saves a backup under path once it is whole and on the disk. It may take
-// long as a whole, but the server has to go on within the timeout.
+// download writes a backup to part, and renames it to path once it is complete and fsynced. The
+// timeout limits each pause in the stream, not the whole download.
 func download(ctx context.Context, api *client.Client, timeout time.Duration, part, path string, progress io.Writer) (s snapshot.Summary, lost snapshot.Losses, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -187,17 +187,18 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, pa
 	return s, lost, durable.SyncDir(filepath.Dir(path))
 }
 
-// openPart empties the file that a backup is written to, or makes it. Two commands that
-// wrote to it at once would take what they mixed for whole.
+// openPart creates or truncates the temporary file of a backup. It locks the file, because two
+// commands that wrote to it concurrently would each report the mixed result as a valid backup.
 func openPart(name string) (*os.File, error) {
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	locked := durable.Lock(file, false) // other errors: a file system without locks
+	locked := durable.Lock(file, false) // Errors other than ErrLocked are ignored, because some file systems have no locks.
 	ours, _ := file.Stat()
 	there, _ := os.Stat(name)
-	if errors.Is(locked, durable.ErrLocked) || !os.SameFile(ours, there) { // it may just have become a backup
+	// Another command may just have renamed the file to its final name.
+	if errors.Is(locked, durable.ErrLocked) || !os.SameFile(ours, there) {
 		err = fmt.Errorf("another backup is being written to %s", name)
 	} else {
 		err = file.Truncate(0)
@@ -209,11 +210,11 @@ func openPart(name string) (*os.File, error) {
 	return file, nil
 }
 
-// patient waits for so long for more of what it reads.
+// patient is a reader that fails if a single read takes longer than the timeout.
 type patient struct {
 	r       io.Reader
 	timeout time.Duration
-	stop    context.CancelFunc // ends the read
+	stop    context.CancelFunc // interrupts the read
 }
 
 func (p *patient) Read(b []byte) (int, error) {
@@ -227,7 +228,7 @@ func (p *patient) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// meter tells now and then how much was written.
+// meter is a writer that periodically reports how much has been written.
 type meter struct {
 	w        io.Writer
 	progress io.Writer
@@ -247,7 +248,7 @@ func (m *meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// backupLine is a backup for programs.
+// backupLine is the JSON output for a backup.
 type backupLine struct {
 	File          string    `json:"file"`
 	FormatVersion uint32    `json:"formatVersion"`

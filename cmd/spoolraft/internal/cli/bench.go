@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/bench"
 )
 
-// benchFlags are what bench is asked for.
+// benchFlags holds the flags of the bench command.
 type benchFlags struct {
 	config    bench.Config
 	timeout   seconds
@@ -25,7 +25,7 @@ type benchFlags struct {
 	report    string
 }
 
-// defaultWaitRate is how many messages a second come for those who wait.
+// defaultWaitRate is the default number of messages per second in the wait mode.
 const defaultWaitRate = 100
 
 func benchCommand() *cobra.Command {
@@ -89,7 +89,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	return c
 }
 
-// complete fills in what was left out, and refuses what nothing can be measured with.
+// complete applies defaults and environment variables, and rejects invalid flags.
 func (f *benchFlags) complete(c *cobra.Command) error {
 	if len(f.config.Nodes) == 0 {
 		return usagef("no nodes to measure: start some with spoolraft dev --nodes 3, then pass " +
@@ -184,14 +184,14 @@ func newQueueNames(n int) (names []string) {
 	return names
 }
 
-// Settings of the queues that bench makes. Should it be killed, what it sent is
-// gone within the hour.
+// These are the settings of the queues that bench creates. If bench is killed, its messages
+// expire within an hour.
 var (
 	benchWindowSeconds    = 300
 	benchRetentionSeconds = 3600
 )
 
-// makeQueues makes the queues. The function that it returns removes them.
+// makeQueues creates the queues and returns a function that deletes them.
 func (f *benchFlags) makeQueues(c *cobra.Command, names []string) (remove func(), err error) {
 	api, err := client.New(client.Config{Nodes: f.config.Nodes, Key: f.config.Key, Spool: f.config.Spool, Timeout: time.Duration(f.timeout), RetryFor: -1})
 	if err != nil {
@@ -199,7 +199,7 @@ func (f *benchFlags) makeQueues(c *cobra.Command, names []string) (remove func()
 	}
 	var made []string
 	remove = func() {
-		ctx := context.WithoutCancel(c.Context()) // an interrupted run leaves no queue either
+		ctx := context.WithoutCancel(c.Context()) // Delete the queues even after an interrupt.
 		for _, name := range made {
 			if err := api.DeleteQueue(ctx, name, ""); err != nil {
 				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: the queue %s was not removed: %s\n", name, oneLine(err))

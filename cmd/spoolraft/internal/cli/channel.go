@@ -58,7 +58,7 @@ ${SPOOLRAFT_SECRET_REDIS}.`,
 	return c
 }
 
-// configuredKind is what the commands of channels and connectors differ in.
+// configuredKind holds the differences between the channel commands and the connector commands.
 type configuredKind struct {
 	word, example string
 	put           func(*client.Client, context.Context, string, json.RawMessage) (client.Configured, error)
@@ -66,7 +66,7 @@ type configuredKind struct {
 	remove        func(*client.Client, context.Context, string) error
 	list          func(*client.Client, context.Context, client.List) (client.Page[client.Configured], error)
 	removal       string
-	rows          func([]client.Configured) [][]string // of a listing
+	rows          func([]client.Configured) [][]string // formats the table of a listing
 }
 
 func configuredCommands(k configuredKind) []*cobra.Command {
@@ -94,7 +94,8 @@ standard input if FILE is omitted. The output of get --json is also accepted.`,
 	})
 }
 
-// configIn is the configuration itself, also of what get --json has printed.
+// configIn extracts the configuration from the output of get --json. It returns any other JSON
+// unchanged.
 func configIn(text json.RawMessage) json.RawMessage {
 	var printed struct {
 		Name, Version, Config json.RawMessage
@@ -235,7 +236,8 @@ func statusRows(s client.ChannelStatus) [][]string {
 	return rows
 }
 
-// kafkaRows tell of what is wrong where it is.
+// kafkaRows returns the status rows for a Kafka channel. It omits rows for problems that have
+// not occurred.
 func kafkaRows(k *client.ChannelKafka) (rows [][]string) {
 	if k.TopicLag != nil {
 		rows = append(rows, []string{"Lag of all nodes", count(*k.TopicLag)})

@@ -42,8 +42,8 @@ the replay stopped early.`,
 	})
 }
 
-// replayAll repeats a call until it has taken as many dead letters as there were at first:
-// those that fail again would keep it busy for ever.
+// replayAll repeats the replay request until it has handled as many dead letters as existed at
+// the start. Without that limit, records that fail again would make it loop forever.
 func replayAll(replay func() (client.Replay, error)) (all client.Replay, err error) {
 	for first := int64(-1); ; {
 		r, err := replay()

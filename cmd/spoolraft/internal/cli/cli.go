@@ -14,13 +14,13 @@ import (
 
 // The exit codes of every command.
 const (
-	ExitDone    = 0 // it happened
-	ExitFailed  = 1 // it could not be tried, or was only a read: nothing changed
-	ExitUsage   = 2 // wrong arguments or configuration: nothing was tried
-	ExitNothing = 3 // nothing received
-	ExitRefused = 4 // the server said no: it did not happen and never will
-	ExitUnknown = 5 // it may have happened
-	ExitRemoved = 6 // of serve alone: the node, or its data directory, has no place in the cluster any more
+	ExitDone    = 0 // The command succeeded.
+	ExitFailed  = 1 // The command failed and changed nothing.
+	ExitUsage   = 2 // The arguments or the configuration are invalid, so nothing was attempted.
+	ExitNothing = 3 // No message was available.
+	ExitRefused = 4 // The server rejected the request, so nothing changed.
+	ExitUnknown = 5 // Something may have changed.
+	ExitRemoved = 6 // For serve only: the node was removed from the cluster, or its data directory was retired.
 )
 
 const exitCodesHelp = `Exit codes:
@@ -32,7 +32,7 @@ const exitCodesHelp = `Exit codes:
   5  unknown or partial outcome: something may have changed
   6  serve only: the node was removed from the cluster, or its data directory was retired`
 
-// usageError is a command line that cannot be carried out.
+// usageError reports an invalid command line.
 type usageError struct{ text string }
 
 func (e usageError) Error() string { return e.text }
@@ -41,13 +41,15 @@ func usagef(format string, args ...any) error {
 	return usageError{fmt.Sprintf(format, args...)}
 }
 
-// errNothing ends a receive that received nothing.
+// errNothing means that no message was available.
 var errNothing = errors.New("nothing received")
 
-// Tree returns the root of all commands. The further commands run servers.
+// Tree returns the root command. The caller passes in the additional commands that run servers.
 func Tree(further ...*cobra.Command) *cobra.Command {
 	root := newRoot()
-	rejectEmpty(root) // not for servers, where an empty flag overrides the environment and the file
+	// The server commands are exempt, because for them an empty flag overrides the environment
+	// and the configuration file.
+	rejectEmpty(root)
 	for _, c := range further {
 		c.GroupID = groupServer
 		root.AddCommand(c)
@@ -122,8 +124,8 @@ const (
 	groupChannels = "channels"
 )
 
-// exitCode sorts an error. One that is not sorted yet comes from cobra, and is
-// about the command line.
+// exitCode maps an error to an exit code. An unclassified error comes from cobra, and is
+// therefore a usage error.
 func exitCode(err error) int {
 	var (
 		call *client.Error
@@ -147,13 +149,13 @@ func exitCode(err error) int {
 	}
 }
 
-// Failure is an error of a command that is not about its command line.
+// Failure wraps an error that is not a usage error and that changed nothing.
 type Failure struct{ Err error }
 
 func (f Failure) Error() string { return f.Err.Error() }
 func (f Failure) Unwrap() error { return f.Err }
 
-// ExitCode is that of a failed command.
+// ExitCode returns ExitFailed.
 func (f Failure) ExitCode() int { return ExitFailed }
 
 func oneLine(err error) string {
@@ -168,8 +170,9 @@ func (u unfinished) Error() string { return u.text }
 // ExitCode reports that something may have changed.
 func (unfinished) ExitCode() int { return ExitUnknown }
 
-// partly wraps an error that occurred after the command had changed something, so that the
-// exit code does not claim that nothing happened. The text says what did. A nil error stays nil.
+// partly wraps an error that occurred after the command had changed something, so that the exit
+// code does not claim that nothing happened. The text describes what has changed. A nil error
+// stays nil.
 func partly(err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -177,7 +180,8 @@ func partly(err error, format string, args ...any) error {
 	return fmt.Errorf("%w: %w", unfinished{fmt.Sprintf(format, args...)}, err)
 }
 
-// afterSome is [partly] for a loop that had completed n steps, possibly none.
+// afterSome calls [partly] if a loop completed any steps before it failed. It returns err
+// unchanged if n is 0.
 func afterSome(err error, n int, what string) error {
 	if n == 0 {
 		return err
@@ -185,7 +189,8 @@ func afterSome(err error, n int, what string) error {
 	return partly(err, "%s: %d. The next step failed", what, n)
 }
 
-// advise adds the next step to an error of unknown outcome.
+// advise appends advice to an error whose outcome is unknown. It returns other errors
+// unchanged.
 func advise(err error, text string) error {
 	var e *client.Error
 	if !errors.As(err, &e) || e.Outcome != client.Unknown {

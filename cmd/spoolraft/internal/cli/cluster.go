@@ -74,10 +74,10 @@ it is 0 as soon as every node is healthy, and 1 if that takes too long.`,
 	})
 }
 
-// allWell reports whether every node votes and is well.
+// allHealthy reports whether every node is a healthy voter.
 func allWell(o client.Cluster) bool { return o.Healthy && o.Well == len(o.Nodes) }
 
-// unwell says what is wrong, "" where nothing is.
+// problems lists what is wrong with the cluster, or returns "" if nothing is.
 func unwell(o client.Cluster) string {
 	var faults []string
 	if !o.Healthy && o.Leader == "" {
@@ -94,7 +94,7 @@ func unwell(o client.Cluster) string {
 	return strings.Join(faults, ", ")
 }
 
-// stateOf is how a node is, in a word or a few.
+// stateOf returns a short description of a node's state.
 func stateOf(n client.Node) string {
 	switch {
 	case !n.Reachable && n.LastContactMs < 1000:
@@ -124,8 +124,8 @@ func stateOf(n client.Node) string {
 	}
 }
 
-// lagTold is how many entries a voter may be behind and be up to date, as the
-// server has it.
+// maxVoterLag is how many entries a voter may lag and still count as up to date. It matches the
+// server's threshold.
 const lagTold = 4096
 
 func printCluster(c *cobra.Command, o client.Cluster) error {
@@ -146,7 +146,7 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 	return table(out, rows)
 }
 
-// share is how much is used of what there is.
+// share formats usage as a percentage of the total.
 func share(used, of int64) string {
 	if of == 0 {
 		return "-"
@@ -154,7 +154,7 @@ func share(used, of int64) string {
 	return fmt.Sprintf("%.0f%%", 100*float64(used)/float64(of))
 }
 
-// describe says how the cluster is, in a line.
+// describe summarizes the cluster's health in one line.
 func describe(o client.Cluster) string {
 	switch {
 	case o.ClusterID == "":
@@ -210,7 +210,7 @@ cannot be forced.`,
 			return err
 		}
 		o, err := w.once()
-		if err != nil { // the node that was asked may be the one that has gone
+		if err != nil { // The request may have gone to the node that was just removed.
 			fmt.Fprintf(c.OutOrStdout(), "%s was removed.\n", name)
 			return nil
 		}
@@ -243,7 +243,7 @@ that arrive during the transfer wait briefly and then continue.`,
 	})
 }
 
-// watcher looks at a cluster again and again while it changes.
+// watcher polls the status of a cluster while it changes.
 type watcher struct {
 	c        *cobra.Command
 	api      *client.Client
@@ -254,9 +254,9 @@ const watchEvery = 300 * time.Millisecond
 
 func (w watcher) once() (client.Cluster, error) { return w.api.Cluster(w.c.Context()) }
 
-// until looks until it is done or the patience is over, and returns what it saw
-// last. It tells a person what is missing whenever that changes. A node that does
-// not answer for a moment is one more thing to wait for.
+// until polls until done reports true or the timeout passes, and returns the last status. It
+// prints what it is waiting for whenever that changes. It keeps polling if a node temporarily
+// fails to respond.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
 	var said progressTeller
 	for end := time.Now().Add(w.patience); ; {
@@ -281,8 +281,8 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 	}
 }
 
-// progressTeller sorts out what a person need not read again: numbers move on all
-// the time.
+// progressFilter suppresses repeated progress messages. It lets a message that differs only in
+// its numbers through once per numbersEvery.
 type progressTeller struct {
 	last string
 	at   time.Time
@@ -308,8 +308,8 @@ func (p *progressTeller) isNews(what string) bool {
 
 func (w watcher) tell(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
 
-// instanceOf is that of the only node of a name or, where another is taking its place,
-// of the only one that can't be reached; "" where that is not one.
+// instanceOf returns the instance id of the named node. While a replacement shares the name, it
+// selects the unreachable node. It returns "" unless exactly one node matches.
 func (w watcher) instanceOf(name string) (string, error) {
 	o, err := w.once()
 	if err != nil {
@@ -320,7 +320,7 @@ func (w watcher) instanceOf(name string) (string, error) {
 		found = slices.DeleteFunc(found, func(n client.Node) bool { return n.Reachable })
 	}
 	if len(found) != 1 {
-		return "", nil // the server says what it thinks of none
+		return "", nil // The server reports the missing or ambiguous name.
 	}
 	return found[0].Instance, nil
 }
@@ -329,7 +329,8 @@ func named(o client.Cluster, name string) (found []client.Node) {
 	return slices.DeleteFunc(slices.Clone(o.Nodes), func(n client.Node) bool { return n.Name != name })
 }
 
-// gone waits for a removal of unknown outcome to have happened.
+// gone waits for a removal with an unknown outcome to take effect. It returns the original
+// error if the node is still a member.
 func (w watcher) gone(unknown error, name, instance string) error {
 	is := func(n client.Node) bool { return n.Name == name && (instance == "" || n.Instance == instance) }
 	there := true

@@ -34,8 +34,8 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, api, time.Duration(wait)}
 		name := args[0]
-		// The nodes may have been started a moment ago, and the first to answer be the new
-		// one, which knows of no other yet.
+		// The nodes may have just started. The first one to respond may be the new node, which
+		// does not know any other node yet.
 		o, err := w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, unwell(o) })
 		if err != nil {
 			return err
@@ -62,14 +62,14 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 	})
 }
 
-// votes reports whether a node of the name is well and has its vote.
+// votes reports whether the cluster is healthy and the named node is a reachable voter.
 func votes(o client.Cluster, name string) bool {
 	return o.Healthy && slices.ContainsFunc(o.Nodes, func(n client.Node) bool {
 		return n.Name == name && n.Reachable && n.Role != client.RoleJoining && n.Role != client.RoleNonVoter
 	})
 }
 
-// progress says how far a node of the name has come.
+// progress describes how far the named node is in joining the cluster.
 func progress(o client.Cluster, name string) string {
 	found := named(o, name)
 	there := slices.IndexFunc(found, func(n client.Node) bool { return n.Reachable })
@@ -87,7 +87,7 @@ func progress(o client.Cluster, name string) string {
 	}
 }
 
-// othersOf are the gossip addresses of the nodes of other names.
+// othersOf returns the gossip addresses of all nodes except the named one.
 func othersOf(o client.Cluster, name string) (addresses []string) {
 	for _, n := range o.Nodes {
 		if n.GossipAddress != "" && n.Name != name {
@@ -97,8 +97,8 @@ func othersOf(o client.Cluster, name string) (addresses []string) {
 	return addresses
 }
 
-// explainStart prints what starts the node. It goes to standard error, where the
-// command that waits says everything but its result.
+// explainStart prints the command that starts the node. It writes to standard error, because
+// standard output carries only the result.
 func explainStart(c *cobra.Command, o client.Cluster, name string) error {
 	join := othersOf(o, name)
 	switch {
@@ -113,7 +113,8 @@ it with --advertise set to an address that the other nodes can reach.
 
 `, o.SeenBy)
 	}
-	// It counts itself in: a node that finds nobody must not found a cluster alone.
+	// The count includes the new node, so that it cannot bootstrap a cluster alone if it finds
+	// no peers.
 	expect := max(o.Voters, len(join)+1)
 	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, with an empty directory. If the other nodes use --tls, --peer-tls
 or --gossip-keys, it needs them too:

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// recoverFlags are those of cluster recover.
+// recoverFlags holds the flags of cluster recover.
 type recoverFlags struct {
 	data, into string
 	accepted   bool
@@ -93,7 +93,7 @@ Keep all old directories until you are sure that you need nothing from them.
 	return outputError(err)
 }
 
-// account says what is left and what is not.
+// account describes what the directory holds and what a recovery would lose.
 func (f *recoverFlags) account(r *storage.Remains) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `What is left in %s:

@@ -13,8 +13,8 @@ import (
 // completionTime bounds how long a shell waits for names.
 const completionTime = seconds(2 * time.Second)
 
-// completes has a shell complete the names of queues and spools, where the use line of the
-// command has them and in its flags.
+// completes registers shell completion of queue and spool names, for the arguments in the
+// command's usage line and for its flags.
 func (r *remote) completes(c *cobra.Command) {
 	use := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
 	c.ValidArgsFunction = func(c *cobra.Command, given []string, begun string) ([]string, cobra.ShellCompDirective) {
@@ -30,12 +30,13 @@ func (r *remote) completes(c *cobra.Command) {
 		if f := c.Flags().Lookup(flag); f != nil && f.Value.Type() == "string" {
 			_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
 				return r.names(c, what, begun)
-			}) // fails only where there is one already
+			}) // Registration fails only if the flag already has a completion function.
 		}
 	}
 }
 
-// names are those that begin so, and none where they can't be had.
+// names returns the queue or spool names that start with the given prefix. It returns none if
+// the request fails.
 func (r *remote) names(c *cobra.Command, what, begun string) (names []string, _ cobra.ShellCompDirective) {
 	r.timeout = completionTime
 	api, err := r.client(c.Flags())

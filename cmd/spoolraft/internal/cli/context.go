@@ -17,14 +17,14 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// savedContext is how to reach one cluster.
+// savedContext holds the connection settings for one cluster.
 type savedContext struct {
 	API   string `json:"api"`
 	Key   string `json:"key,omitempty"`
 	Spool string `json:"spool,omitempty"`
 }
 
-// savedContexts are what the file of contexts holds.
+// savedContexts is the content of contexts.json.
 type savedContexts struct {
 	Current  string                  `json:"current,omitempty"`
 	Contexts map[string]savedContext `json:"contexts"`
@@ -39,7 +39,7 @@ func readContexts() (all savedContexts, err error) {
 	all.Contexts = make(map[string]savedContext)
 	path, err := contextsPath()
 	if err != nil {
-		return all, nil // no home, no contexts
+		return all, nil // Without a home directory, there are no saved contexts.
 	}
 	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -51,13 +51,13 @@ func readContexts() (all savedContexts, err error) {
 	if err != nil {
 		return all, Failure{fmt.Errorf("cannot read the saved contexts: %w", err)}
 	}
-	if all.Contexts == nil { // the file says null
+	if all.Contexts == nil { // The file may contain null.
 		all.Contexts = make(map[string]savedContext)
 	}
 	return all, nil
 }
 
-// write replaces the file in one step: commands may read it at any time.
+// write replaces the file atomically, because other commands may read it at any time.
 func (all savedContexts) write() error {
 	path, err := contextsPath()
 	if err != nil {
@@ -87,9 +87,9 @@ func (all savedContexts) named(name string) (savedContext, error) {
 	return found, nil
 }
 
-// settle fills in what was not given: from the context that was asked for, else from the
-// environment, else from the current context. A context's key goes to no other address
-// than its own.
+// settle fills in the connection settings that no flag gave. It prefers the context named by
+// --context, then the environment, then the current context. A context's API key is sent only
+// to that context's address.
 func (r *remote) settle(f *pflag.FlagSet) error {
 	if r.context != "" && r.api != "" {
 		return usagef("use --context or --api, not both")
@@ -173,7 +173,8 @@ func contextSetCommand() *cobra.Command {
 	return c
 }
 
-// withContext runs a command that changes something about a context which is there.
+// withContext returns a command function that applies change to an existing context and saves
+// the result.
 func withContext(change func(all *savedContexts, name string)) func(*cobra.Command, []string) error {
 	return func(_ *cobra.Command, args []string) error {
 		all, err := readContexts()

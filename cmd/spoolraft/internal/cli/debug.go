@@ -25,7 +25,7 @@ func debugCommand() *cobra.Command {
 	return c
 }
 
-// debugLogFlags are those of debug log.
+// debugLogFlags holds the flags of debug log.
 type debugLogFlags struct {
 	from, to uint64
 	replay   bool
@@ -98,7 +98,7 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 		print = f.printLines
 	}
 	line := newProgressLine(c.ErrOrStderr())
-	if !isTerminalWriter(c.OutOrStdout()) { // Otherwise, the rows would overwrite it.
+	if !isTerminalWriter(c.OutOrStdout()) { // On a terminal, the rows would overwrite the progress line.
 		i.Progress = line.show
 	}
 	err = print(c, i, entries)
@@ -108,7 +108,8 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 	return judge(c.ErrOrStderr(), i.Damages())
 }
 
-// judge tells what could not be read, and why.
+// judge prints each part that could not be read, with the reason. It returns an error if there
+// is any.
 func judge(out io.Writer, damages []storage.Damage) error {
 	damaged, unreadable := false, false
 	for _, d := range damages {
@@ -131,15 +132,15 @@ func judge(out io.Writer, damages []storage.Damage) error {
 	return nil
 }
 
-// summary is what there is to say at the end.
+// summary is the last line of the output of debug log.
 type summary struct {
 	NodeID     string   `json:"nodeId"`
 	InstanceID string   `json:"instanceId"`
 	ClusterID  string   `json:"clusterId"`
-	First      uint64   `json:"first"` // entry of the log
+	First      uint64   `json:"first"` // the index of the first log entry
 	Last       uint64   `json:"last"`
-	Index      uint64   `json:"index,omitempty"` // of the last entry replayed
-	Hash       string   `json:"hash,omitempty"`  // of the state after it
+	Index      uint64   `json:"index,omitempty"` // the index of the last replayed entry
+	Hash       string   `json:"hash,omitempty"`  // the state's digest after that entry
 	Damages    []string `json:"damages,omitempty"`
 }
 
@@ -157,7 +158,7 @@ func summarize(i *storage.Inspection, last storage.LogEntry) summary {
 
 func hashText(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 
-// printLines prints JSON for programs.
+// printLines prints one line of JSON per entry, followed by a summary.
 func (f *debugLogFlags) printLines(c *cobra.Command, i *storage.Inspection, entries iter.Seq[storage.LogEntry]) error {
 	return buffered(c.OutOrStdout(), func(out lineWriter) error {
 		var last storage.LogEntry

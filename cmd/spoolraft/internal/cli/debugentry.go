@@ -10,55 +10,55 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// logLine is an entry of a log as it is printed.
+// logLine is the printed form of a log entry.
 type logLine struct {
 	Index      uint64        `json:"index"`
 	Term       uint64        `json:"term,omitempty"`
 	Kind       string        `json:"kind"`
 	AppendedAt *time.Time    `json:"appendedAt,omitempty"` // by the leader's clock
-	LogTime    *time.Time    `json:"logTime,omitempty"`    // that the batch brings
+	LogTime    *time.Time    `json:"logTime,omitempty"`    // the timestamp that the batch carries
 	Commands   []commandLine `json:"commands,omitempty"`
 	Members    []string      `json:"members,omitempty"`
 	Hash       string        `json:"hash,omitempty"`
 	Damage     string        `json:"damage,omitempty"`
 }
 
-// commandLine is one command.
+// commandLine is the printed form of a command.
 type commandLine struct {
 	Op            string         `json:"op"`
 	Spool         string         `json:"spool,omitempty"`
 	Queue         string         `json:"queue,omitempty"`
-	Name          string         `json:"name,omitempty"` // of a channel or a connector
+	Name          string         `json:"name,omitempty"` // the name of a channel or a connector
 	Group         string         `json:"group,omitempty"`
 	Token         *tokenLine     `json:"token,omitempty"`
 	DelaySeconds  uint32         `json:"delaySeconds,omitempty"`
-	Max           uint32         `json:"max,omitempty"` // messages to receive
+	Max           uint32         `json:"max,omitempty"` // the maximum number of messages to receive
 	Fingerprint   string         `json:"fingerprint,omitempty"`
 	PayloadBytes  *int           `json:"payloadBytes,omitempty"`
 	PayloadDigest string         `json:"payloadDigest,omitempty"`
 	Payload       []byte         `json:"payloadBase64,omitempty"`
-	Mode          string         `json:"mode,omitempty"` // of a removal
+	Mode          string         `json:"mode,omitempty"` // how a queue is deleted: force or drain
 	UID           string         `json:"uid,omitempty"`
-	Settings      map[string]any `json:"settings,omitempty"` // those that are set
+	Settings      map[string]any `json:"settings,omitempty"` // only the settings that the command sets
 	Caps          map[string]any `json:"caps,omitempty"`
 	ClusterID     string         `json:"clusterId,omitempty"`
-	Version       fsm.Version    `json:"version,omitempty"` // that the cluster adopts
+	Version       fsm.Version    `json:"version,omitempty"` // the log version that the cluster adopts
 	Result        *resultLine    `json:"result,omitempty"`
 }
 
-// tokenLine is the lease or the handle that a command came with.
+// tokenLine is the printed form of a command's lease or handle.
 type tokenLine struct {
 	Sort  string `json:"sort"`
 	ID    string `json:"id"`
 	Moves uint32 `json:"moves"`
 }
 
-// resultLine is what became of a command.
+// resultLine is the printed form of a command's result.
 type resultLine struct {
 	Outcome        string     `json:"outcome"`
-	Kind           string     `json:"kind,omitempty"` // of a refusal
+	Kind           string     `json:"kind,omitempty"` // the error kind, if the command was rejected
 	ID             string     `json:"id,omitempty"`
-	IDs            []string   `json:"ids,omitempty"` // of the messages received
+	IDs            []string   `json:"ids,omitempty"` // the ids of the received messages
 	Retries        *uint32    `json:"retries,omitempty"`
 	LeaseExpiresAt *time.Time `json:"leaseExpiresAt,omitempty"`
 }
@@ -73,8 +73,7 @@ const (
 	outcomeRefused   = "refused"
 )
 
-// opNames are the commands, under the names that the API's operations have in
-// metrics.
+// opNames maps commands to the names that metrics use for the API's operations.
 var opNames = map[fsm.Op]string{
 	fsm.OpInit: "init", fsm.OpSetCaps: "set_caps",
 	fsm.OpCreateQueue: "queue_create", fsm.OpUpdateQueue: "queue_update", fsm.OpDeleteQueue: "queue_delete",
@@ -89,8 +88,8 @@ var opNames = map[fsm.Op]string{
 	fsm.OpSendInOrder: "send_in_order", fsm.OpDeadLetter: "dead_letter", fsm.OpPurge: "queue_purge",
 }
 
-// refusalKinds are the machine's refusals, under their kinds in the API where
-// they have one.
+// refusalKinds names the state machine's error codes. It uses the API's error kind if there is
+// one.
 var refusalKinds = map[fsm.Code]string{
 	fsm.CodeQueueNotFound: "queue_not_found", fsm.CodeSpoolNotFound: "spool_not_found", fsm.CodeSpoolSuspended: "spool_suspended",
 	fsm.CodeQueueExists: "queue_exists", fsm.CodeQueueDeleting: "queue_deleting", fsm.CodeQueueReplaced: "queue_replaced",
@@ -141,7 +140,7 @@ func appendCommand(lines []commandLine, c *fsm.Command, result *fsm.Result, payl
 	return lines
 }
 
-// instantOf is nil for no time.
+// instantOf returns t in UTC with millisecond precision, or nil if t is zero.
 func instantOf(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
@@ -150,7 +149,8 @@ func instantOf(t time.Time) *time.Time {
 	return &t
 }
 
-// describeCommand leaves the cluster's secret out.
+// describeCommand returns the printed form of a command. It never includes the cluster's
+// secret.
 func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	l := commandLine{
 		Op: opNames[c.Op], Spool: c.Spool, Queue: c.Queue, DelaySeconds: c.DelaySeconds, Max: c.Count, UID: c.UID, ClusterID: c.ClusterID, Version: c.Rules,

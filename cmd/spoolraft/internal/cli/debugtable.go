@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// lineWriter writes one thing a line.
+// lineWriter is buffered output that can write a value as a line of JSON.
 type lineWriter struct{ *bufio.Writer }
 
 func buffered(to io.Writer, write func(lineWriter) error) error {
@@ -35,8 +35,8 @@ func (w lineWriter) json(v any) error {
 	return err
 }
 
-// rowsAligned is how many rows of a long table share their columns, so that it
-// need not be held as a whole.
+// rowsAligned is how many rows are aligned together. The limit avoids holding a long table in
+// memory.
 const rowsAligned = 500
 
 // printTable prints a row for each command.
@@ -83,7 +83,7 @@ func (f *debugLogFlags) columns() []string {
 	return columns
 }
 
-// rows are those of one entry: one for each command.
+// rows returns the table rows for one entry, one per command.
 func (f *debugLogFlags) rows(l logLine) (rows [][]string) {
 	at := l.AppendedAt
 	if l.LogTime != nil {
@@ -125,7 +125,7 @@ func momentText(t *time.Time) string {
 	return t.Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-// queueText names the spool where it is not the default one.
+// queueText returns the queue's name, prefixed with the spool unless that is the default spool.
 func queueText(c commandLine) string {
 	if c.Spool != "" && c.Spool != fsm.DefaultSpool {
 		return c.Spool + "/" + orDash(c.Queue)
@@ -133,7 +133,7 @@ func queueText(c commandLine) string {
 	return orDash(c.Queue)
 }
 
-// details are what only some commands have.
+// details formats the fields that only some commands have.
 func details(c commandLine) (d []string) {
 	if t := c.Token; t != nil {
 		d = append(d, fmt.Sprintf("%s %s.%d", t.Sort, t.ID, t.Moves))

@@ -61,8 +61,8 @@ type deliveryJSON struct {
 	AttributesOmitted bool              `json:"attributesOmitted,omitempty"`
 	Reason            string            `json:"reason,omitempty"`
 	MovedFrom         client.Origin     `json:"movedFrom,omitzero"`
-	Payload           *string           `json:"payload,omitempty"`       // if it is valid UTF-8
-	PayloadBase64     []byte            `json:"payloadBase64,omitempty"` // otherwise
+	Payload           *string           `json:"payload,omitempty"`       // set if the payload is valid UTF-8
+	PayloadBase64     []byte            `json:"payloadBase64,omitempty"` // set for any other payload
 }
 
 func (d deliveryJSON) with(m client.Metadata, payload []byte) deliveryJSON {

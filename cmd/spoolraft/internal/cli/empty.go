@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	// emptyFlags may be empty because that selects nothing more than the caller meant. For
-	// example, a paging loop starts with an empty --after.
+	// emptyFlags lists the flags for which an empty value is harmless. For example, a paging
+	// loop starts with an empty --after.
 	emptyFlags = []string{"after", "handle", "reason", "report", "separator"}
 
 	// dataCommands take the user's own data, which may be empty, after their first argument.
@@ -35,7 +35,7 @@ func rejectEmpty(c *cobra.Command) {
 	}
 }
 
-// firstEmpty names the first flag or argument that is empty but must not be.
+// firstEmpty names the first flag or argument that is empty although it requires a value.
 func firstEmpty(c *cobra.Command, args []string) (what string) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		empty := f.Value.Type() == "string" && blank(f.Value.String())

@@ -171,8 +171,9 @@ func faultsClearCommand() *cobra.Command {
 	})
 }
 
-// injectors are the nodes that were given and answer, without those that share their rules
-// with one before: a rule holds at every node.
+// injectors returns one client for each distinct fault injector among the given nodes, so that
+// a rule can be applied once to all of them. It skips unreachable nodes and nodes that share
+// their rules with an earlier one.
 func (r *remote) injectors(ctx context.Context) (nodes []*client.Client, err error) {
 	var silent error
 	addresses := r.addresses()
@@ -204,7 +205,7 @@ func (r *remote) injectors(ctx context.Context) (nodes []*client.Client, err err
 	return nodes, nil
 }
 
-// explainNoFaults says how a server is started that knows the path.
+// explainNoFaults replaces a 404 with the explanation that the server needs --faults.
 func explainNoFaults(err error) error {
 	return reword(err, http.StatusNotFound, "", "Fault injection is disabled: the server was started without --faults.")
 }
@@ -215,7 +216,7 @@ func printFaults(c *cobra.Command, rules ...client.FaultRule) error {
 	}}
 	for _, f := range rules {
 		fault, left, seed := f.Fault, "-", "-"
-		if d := f.DelayMs + f.ForMs; d > 0 { // one of them
+		if d := f.DelayMs + f.ForMs; d > 0 { // At most one of the two is set.
 			fault += " " + (time.Duration(d) * time.Millisecond).String()
 		}
 		if f.Count > 0 {

@@ -15,23 +15,23 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// verdict is what came of a test with faults.
+// verdict is the result of a fault test.
 type verdict struct {
 	Passed          bool     `json:"passed"`
 	Sent            int      `json:"sent"`
 	Stored          int      `json:"stored"`
-	Lost            []string `json:"lost"`       // sent, and not stored
-	Repeated        []string `json:"repeated"`   // stored more often than sent, once for each time
-	Unexpected      []string `json:"unexpected"` // stored, and never sent
+	Lost            []string `json:"lost"`       // payloads that were sent but not stored
+	Repeated        []string `json:"repeated"`   // payloads that were stored more often than sent, once per extra copy
+	Unexpected      []string `json:"unexpected"` // payloads that were stored but never sent
 	Injected        uint64   `json:"injected"`
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
-	LongestWaitMs   int64    `json:"longestWaitMs"` // of a client for the end of a delay
+	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that a client waited out
 }
 
 const (
 	settlePause = 100 * time.Millisecond
-	longestShut = time.Minute // that a rule has a node refuse connections
-	maxShown    = 20          // messages of each kind in the text
+	longestShut = time.Minute // the longest time for which a rule can close a node's port
+	maxShown    = 20          // how many messages of each kind the text output lists
 )
 
 func faultsCheckCommand() *cobra.Command {
@@ -106,8 +106,8 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 	})
 }
 
-// endFaults waits for the sends that are under way, and removes the rules. It returns what
-// they have done.
+// endFaults waits for the sends in flight and removes the rules. It returns the rules'
+// statistics.
 func (r *remote) endFaults(ctx context.Context, wait time.Duration) (v verdict, err error) {
 	nodes, err := r.injectors(ctx)
 	if err != nil {
@@ -149,7 +149,7 @@ func readLines(stdin io.Reader, name string) (lines []string, err error) {
 	return lines, nil
 }
 
-// payloads reads all messages of a queue and takes none.
+// payloads returns the payloads of all messages in a queue, without leasing them.
 func payloads(ctx context.Context, api *client.Client, queue string) (all []string, err error) {
 	after := ""
 	for {
@@ -172,7 +172,7 @@ func payloads(ctx context.Context, api *client.Client, queue string) (all []stri
 
 // compare finds the difference between what was sent and what is stored.
 func (v *verdict) compare(sent, stored []string) {
-	if !slices.ContainsFunc(stored, blank) { // then blank rows are layout, not payloads
+	if !slices.ContainsFunc(stored, blank) { // If no stored payload is blank, the file's blank lines are only layout.
 		sent = slices.DeleteFunc(sent, blank)
 	}
 	v.Sent, v.Stored = len(sent), len(stored)

@@ -25,7 +25,7 @@ func (m *importFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
 }
 
-// check rejects flags that do not go together. The template holds the flags for each message.
+// check rejects incompatible flags. The template holds the flags that apply to each message.
 func (m importFlags) check(args []string, template client.Message, asJSON bool) error {
 	switch {
 	case m.raw && !m.lines:
@@ -50,7 +50,7 @@ func (m importFlags) check(args []string, template client.Message, asJSON bool) 
 	return nil
 }
 
-// The size of one batch request.
+// These constants limit the size of one batch request.
 const (
 	batchItems       = 1000
 	importBatchBytes = 8 << 20
@@ -60,7 +60,7 @@ const (
 type entry struct {
 	client.Message
 	line int
-	item int // its number in a batch file, where items may share a line; 0 for --lines
+	item int // the item's number in a batch file, where items may share a line; 0 for --lines
 }
 
 func (e entry) position() string {

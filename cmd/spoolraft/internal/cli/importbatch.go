@@ -46,7 +46,7 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 	unsent, err := im.send(ctx, entries)
-	for _, e := range unsent { // --json has a result for every item
+	for _, e := range unsent { // --json prints a result for every item, even an unsent one.
 		err = cmp.Or(err, im.report.printResult(e, client.Result{Err: errNotSent}))
 	}
 	return im.report.finish(err)
@@ -73,12 +73,12 @@ func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
 		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Attributes: item.Attributes,
-		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // the batch format ignores a malformed one
+		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
 	}
 }
 
-// identity is the content from which --dedup-key derives the item's key. It does not depend on
-// the layout of the JSON.
+// identity returns the content from which --dedup-key derives the item's key. It does not
+// depend on the layout of the JSON.
 func (item batchItem) identity() (content []byte) {
 	parts := []string{item.ID, item.Group, string(item.payload())}
 	for _, name := range slices.Sorted(maps.Keys(item.Attributes)) {
@@ -105,7 +105,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(text.Data[base:]))
 	if closing != "" {
-		_, _ = d.Token() // the opening bracket
+		_, _ = d.Token() // Skip the opening bracket.
 	}
 	offset := func() int { return base + int(d.InputOffset()) }
 	for number, line, counted := 1, 1, 0; d.More(); number++ {
@@ -113,7 +113,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 		before := offset()
 		start := len(text.Data) - len(bytes.TrimLeft(text.Data[before:], ", \t\n"))
 		err := d.Decode(&item)
-		if offset() <= start { // a syntax error: decode again to find its position
+		if offset() <= start { // This is a syntax error. Decode again to find its position.
 			if closing != "" {
 				before = 0
 			}
@@ -129,12 +129,12 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 	case string(rest) == closing:
 		return nil
 	case closing == "]}" && string(rest) == "],}":
-		return text.JSON(new(json.RawMessage)) // names the trailing comma
+		return text.JSON(new(json.RawMessage)) // This error names the trailing comma.
 	}
 	return text.ErrorAt(offset(), "the items end here, but the input is truncated or has more text; expected %s", batchExample)
 }
 
-// deliveryFields describe an exported message's life in its old queue. An import ignores them.
+// deliveryFields describe an exported message's state in its old queue. An import ignores them.
 var deliveryFields = []string{"id", "state", "retries", "createdAt", "visibleAt", "expiresAt", "lease", "leaseExpiresAt", "reason", "movedFrom"}
 
 // checkItem applies the API's rules with two additions: an exported message may carry its

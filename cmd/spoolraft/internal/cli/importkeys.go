@@ -29,8 +29,8 @@ func idOf(content []byte) contentID {
 	return contentID(sum[:])
 }
 
-// lineContent is what identifies a line. It leaves out what decoding removes, so that an import
-// that is repeated with --raw gets the same keys.
+// lineContent returns the bytes that identify a line. It leaves out what decoding removes, so
+// that an import that is repeated with --raw gets the same keys.
 func lineContent(line []byte) []byte {
 	return bytes.TrimLeft(bytes.TrimRight(line, "\r"), "\ufeff")
 }
@@ -40,7 +40,7 @@ func lineContent(line []byte) []byte {
 type importKeys struct {
 	prefix  string
 	seen    map[contentID]int   // how often each content has occurred
-	earlier map[contentID][]int // the line numbers under which an earlier import stored it
+	earlier map[contentID][]int // the line numbers under which an earlier import stored each content
 }
 
 func newImportKeys(prefix string) importKeys {

@@ -17,8 +17,9 @@ import (
 const (
 	// blockBytes is the size of one read, and the capacity of a pipe on Linux.
 	blockBytes = 64 << 10
-	// cutLineWait is how long a pipe's last line is held back if it has no line ending. Ctrl-C also
-	// ends the pipe's writer, possibly in the middle of a line, and that can be noticed first.
+	// cutLineWait is how long a pipe's last line is held back if it has no line ending. Ctrl-C
+	// also stops the pipe's writer, possibly in the middle of a line, and the end of the input
+	// can arrive before the signal does.
 	cutLineWait = 250 * time.Millisecond
 )
 
@@ -43,7 +44,7 @@ func (im *importer) importLines(ctx context.Context, stdin io.Reader, file strin
 	return lineHint(im.report.finish(err), err)
 }
 
-// lineHint adds the alternative to converting the file if the cause of err is its encoding.
+// lineHint adds a suggestion to use --raw if the cause of err is the file's encoding.
 func lineHint(err, cause error) error {
 	if _, ok := errors.AsType[*textfile.Error](cause); ok {
 		return fmt.Errorf("%w, or use --raw to send the bytes as they are", err)

@@ -13,12 +13,12 @@ import (
 type importReport struct {
 	stdout, stderr io.Writer
 	json           bool
-	byPosition     bool // keys are line numbers
+	byPosition     bool // whether the keys are line numbers
 	total          int  // messages in the input; 0 for a stream
 
 	sent, stored, duplicates, unknown int
 	whitespace                        int   // lines skipped because they hold only whitespace
-	unkeyed                           bool  // a message was sent without a deduplication key
+	unkeyed                           bool  // whether any message was sent without a deduplication key
 	last                              entry // the last message that was sent
 	firstErr                          error
 	progressShown                     bool
@@ -50,7 +50,7 @@ func (p *importReport) record(entries []entry, results []client.Result) (err err
 	return err
 }
 
-// printResult prints the line that --json has for each message.
+// printResult prints one message's result if --json is set.
 func (p *importReport) printResult(e entry, result client.Result) error {
 	switch {
 	case !p.json:

@@ -67,7 +67,8 @@ no origin, if that queue is missing or draining, or if a consumer has leased it.
 	})
 }
 
-// jobCommand completes a command that starts a job like j and, unless it is detached, waits for its end.
+// jobCommand sets up c to start a job from the template j, and to wait for its end unless
+// --detach is given.
 func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	var (
 		r      remote
@@ -152,8 +153,8 @@ func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Jo
 	return j, nil
 }
 
-// pollFailure describes a failed poll without the server's assurance that nothing changed,
-// which is true only of the poll.
+// pollFailure describes a failed poll. It omits the server's statement that nothing changed,
+// which is true of the poll but not of the job.
 func pollFailure(err error) string {
 	e, ok := errors.AsType[*client.Error](err)
 	switch {
@@ -180,7 +181,7 @@ func jobOutcome(j client.Job) error {
 	return nil
 }
 
-// jobPoll is how often a job is looked at.
+// jobPoll is the interval between polls of a job's progress.
 const jobPoll = 200 * time.Millisecond
 
 func printJobs(w io.Writer, jobs ...client.Job) error {

@@ -82,7 +82,7 @@ their --keys file when it changes.`,
 	return create
 }
 
-// printKey prints the key alone for people and scripts, and all of it as JSON.
+// printKey prints only the secret key. With --json, it adds the key's id and name.
 func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	if r.json {
 		return printJSON(c.OutOrStdout(), struct {
@@ -95,8 +95,8 @@ func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	return outputError(err)
 }
 
-// addToFile adds a line to a file of keys. What would make the nodes refuse the
-// file is not written.
+// addToFile appends a key to a key file. It rejects input that would make the nodes refuse the
+// file.
 func addToFile(path string, k client.Key) error {
 	for _, word := range slices.Concat([]string{k.Name}, k.Scopes, k.Spools) {
 		if word == "" || strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
@@ -118,7 +118,7 @@ func addToFile(path string, k client.Key) error {
 		return Failure{fmt.Errorf("the key was not added: %w", err)}
 	case bytes.IndexByte(before, 0) >= 0:
 		return Failure{fmt.Errorf("the key was not added: %s is in UTF-16. Save it in UTF-8 first", path)}
-	case len(before) > 0 && before[len(before)-1] != '\n': // editors leave the last line end out
+	case len(before) > 0 && before[len(before)-1] != '\n': // Some editors omit the final newline.
 		line = "\n" + line
 	}
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
@@ -132,7 +132,7 @@ func addToFile(path string, k client.Key) error {
 	return nil
 }
 
-// shortID is as much of an id as people need.
+// shortID is how many characters of a key id a listing shows.
 const shortID = 12
 
 func keyListCommand() *cobra.Command {

@@ -32,7 +32,7 @@ func describeStates(s client.Stats) string {
 // noteLeftOut reports what the queue still holds after recv got fewer messages than it asked for.
 func (r *receiver) noteLeftOut(ctx context.Context) {
 	q, err := r.first.QueueCounts(ctx, r.queue)
-	if err != nil { // the API key may lack the read scope
+	if err != nil { // The API key may lack the read scope.
 		if r.grouped && !r.ack {
 			notef(r.stderr, "messages may have been left out. %s", perGroupAdvice)
 		}
@@ -55,8 +55,8 @@ func (r *receiver) noteLeftOut(ctx context.Context) {
 	notef(r.stderr, "received %d messages and left out %s%s", r.printed, left, why)
 }
 
-// notePeekLeftOut reports the messages that peek cannot read at once, or that are in a state
-// which the user has not ruled out.
+// notePeekLeftOut reports what peek did not show: messages beyond its limit and, unless --state
+// was given, messages in other states.
 func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncated bool) {
 	if truncated {
 		notef(c.ErrOrStderr(), "left out the messages after the first %d; recv can export any number", maxPeek)
@@ -64,20 +64,22 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 	if c.Flags().Changed("state") {
 		return
 	}
-	q, _ := api.QueueCounts(c.Context(), queue) // the listing needs the same scope, and has just succeeded
+	// The error can be ignored, because the listing needs the same scope and has just
+	// succeeded.
+	q, _ := api.QueueCounts(c.Context(), queue)
 	q.Stats.Visible = 0
 	if left := describeStates(q.Stats.Stats); left != "" {
 		notef(c.ErrOrStderr(), "left out messages in other states (%s); select them with --state", left)
 	}
 }
 
-// reportPassedOver reports the leased messages that a finished move of all states has passed
-// over. The job counts them only if it is a redrive in a fully upgraded cluster. They are the
-// older messages that are still in the queue.
-// Only a redrive fails for them, because a move off a queue with consumers normally leaves some.
+// reportPassedOver reports the leased messages that a finished move of all states has skipped.
+// The job itself counts them only if it is a redrive in a fully upgraded cluster, so this
+// function counts the remaining messages that are older than the job. Skipped messages are an
+// error only for a redrive, because a move from a queue with consumers normally leaves some.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
 	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPeek})
-	if err != nil && !errors.Is(err, client.QueueNotFound) { // a draining queue is removed once it is empty
+	if err != nil && !errors.Is(err, client.QueueNotFound) { // A draining queue is removed once it is empty.
 		notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))
 	}
 	left, atLeast := 0, ""

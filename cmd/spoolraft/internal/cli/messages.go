@@ -61,10 +61,12 @@ func messagesCommand() *cobra.Command {
 
 const wideReasonUsage = "add a column with the latest failure reason"
 
-// reason is why a message last failed: in its queue, or else in the one it was moved from.
+// reason returns a message's latest failure reason, from its queue or else from the queue that
+// it was moved from.
 func reason(m client.MessageInfo) string { return orDash(cell(cmp.Or(m.Reason, m.MovedFrom.Reason))) }
 
-// failure says when and by what a message failed: here, or else where it was moved from.
+// failure describes when and how a message failed, in its queue or else in the queue that it
+// was moved from.
 func failure(m client.MessageInfo) string {
 	switch from := m.MovedFrom; {
 	case !m.FailedAt.IsZero():

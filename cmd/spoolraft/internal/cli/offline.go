@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// This file holds what the commands that build a whole state have in common.
+// This file has helpers for the commands that load a node's whole state without a server.
 
 // limitMemory gives the process the memory limit that a node would have here, so that the garbage
 // collector keeps it inside its container.
@@ -21,9 +21,10 @@ func limitMemory() {
 	}
 }
 
-// progressLine shows the stage of a long command on a terminal, and nothing anywhere else.
+// progressLine shows the stage of a long command on a terminal. It prints nothing to other
+// outputs.
 type progressLine struct {
-	to    io.Writer // nil if it is not a terminal
+	to    io.Writer // nil if the output is not a terminal
 	next  time.Time
 	shown bool
 }

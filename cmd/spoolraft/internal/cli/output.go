@@ -19,8 +19,8 @@ const (
 	eraseLine = "\r\x1b[K" // clears a progress line on a terminal
 )
 
-// table prints rows in columns, the first row as their head. Where a terminal is too narrow
-// for them, each row becomes a list.
+// table prints rows in columns, with the first row as the header. If the terminal is too
+// narrow, it prints each row as a list of names and values.
 func table(w io.Writer, rows [][]string) error {
 	if len(rows) > 1 && len(rows[0]) > 2 && !fits(w, rows) {
 		for n, row := range rows[1:] {
@@ -47,7 +47,8 @@ func table(w io.Writer, rows [][]string) error {
 	return outputError(t.Flush())
 }
 
-// addColumn appends a column to a table. value gets the index of each row below the head.
+// addColumn appends a column to a table. It calls value with the index of each row below the
+// header.
 func addColumn(rows [][]string, head string, value func(i int) string) {
 	rows[0] = append(rows[0], head)
 	for i := range rows[1:] {
@@ -55,7 +56,8 @@ func addColumn(rows [][]string, head string, value func(i int) string) {
 	}
 }
 
-// fits reports whether the columns have room where w is a terminal.
+// fits reports whether the table fits the terminal's width. It returns true if w is not a
+// terminal.
 func fits(w io.Writer, rows [][]string) bool {
 	if !isTerminalWriter(w) {
 		return true
@@ -89,15 +91,16 @@ func outputError(err error) error {
 	return nil
 }
 
-// outputFailure leaves the reader in the dark about what was done.
+// outputFailure is an error in writing the output. The user then cannot see what the command
+// did.
 type outputFailure struct{ err error }
 
 func (f outputFailure) Error() string { return "the output could not be written: " + f.err.Error() }
 
-// ExitCode is that of an unknown outcome.
+// ExitCode returns ExitUnknown.
 func (outputFailure) ExitCode() int { return ExitUnknown }
 
-// span writes seconds for people.
+// span formats seconds in the largest unit that divides them evenly.
 func span(n int) string {
 	d := time.Duration(n) * time.Second
 	switch {
@@ -123,7 +126,7 @@ func orDash(s string) string {
 
 func count[T int | int64 | uint32 | uint64](n T) string { return fmt.Sprint(n) }
 
-// instant writes a time as the API does, and the zero time as what is not there.
+// instant formats a time as the API does. It returns none for the zero time.
 func instant(t time.Time, none string) string {
 	if t.IsZero() {
 		return none
@@ -138,7 +141,7 @@ func rate(r *client.RateLimit) string {
 	return fmt.Sprintf("every %dus, burst %d", r.IntervalMicros, r.Burst)
 }
 
-// more tells a person how to see the rest of a listing.
+// more prints how to get the next page of a listing, if there is one.
 func more(w io.Writer, next string) {
 	if next != "" {
 		fmt.Fprintf(w, "For the next page, add: --after %s\n", next)

@@ -49,7 +49,8 @@ Exits with code 3 if there are none.`,
 		if err != nil {
 			return err
 		}
-		if limit > 1 && (page.Next == "" || limit == maxPeek) { // a smaller count asks for a sample
+		// A count that stops short of the end asks only for a sample, which needs no note.
+		if limit > 1 && (page.Next == "" || limit == maxPeek) {
 			notePeekLeftOut(c, api, args[0], page.Next != "")
 		}
 		if len(found) == 0 {
@@ -94,7 +95,8 @@ func inParallel(n int, read func(i int) error) error {
 	return nil
 }
 
-// inspectAll reads messages of a listing, but for those that have gone since.
+// inspectAll reads the listed messages. It skips those whose handles have become stale since
+// the listing.
 func inspectAll(ctx context.Context, api *client.Client, listed []client.MessageInfo) ([]client.Inspected, error) {
 	found := make([]client.Inspected, len(listed))
 	err := inParallel(len(listed), func(i int) (err error) {

@@ -65,9 +65,9 @@ func queueGetCommand() *cobra.Command {
 	})
 }
 
-// countRows describes what a queue holds and who consumes it.
+// countRows returns the table rows for a queue's message counts and consumer activity.
 func countRows(s client.Counts) (rows [][]string) {
-	if !s.SampledAt.IsZero() { // the first release reports no counts
+	if !s.SampledAt.IsZero() { // The first release reports no counts.
 		rows = optional(rows, "Messages", fmt.Sprintf("%d: %d visible, %d pending, %d delayed, %d failed", s.Total, s.Visible, s.Pending, s.Delayed, s.Failed))
 	}
 	if s.Groups > 0 {
@@ -161,7 +161,7 @@ func queueListCommand() *cobra.Command {
 		rows := [][]string{{"NAME", "STATE", "LEASE", "RETRIES", "WINDOW", "RETENTION", "RATE LIMIT", "CREATED", "MESSAGES", "FAILED"}}
 		for _, q := range page.Items {
 			messages, failed := "-", "-"
-			if !q.Stats.SampledAt.IsZero() { // else the server is older
+			if !q.Stats.SampledAt.IsZero() { // An older server reports no counts.
 				messages, failed = count(q.Stats.Total), count(q.Stats.Failed)
 			}
 			rows = append(rows, []string{
@@ -204,7 +204,8 @@ func retries(s client.AppliedSettings) string {
 	return count(s.MaxRetries)
 }
 
-// queueState is one word, for those who split a table's lines.
+// queueState returns the state without spaces, so that scripts can split the table's lines into
+// fields.
 func queueState(q client.Queue) string {
 	switch {
 	case !q.Settings.Paused:
@@ -222,7 +223,7 @@ func effective(s client.AppliedSettings) string {
 	return fmt.Sprintf(" (the spool allows %s)", span(s.EffectiveRetentionSeconds))
 }
 
-// listFlags narrow a listing.
+// listFlags holds the filter and paging flags of a listing.
 type listFlags struct{ client.List }
 
 func (l *listFlags) add(f *pflag.FlagSet, match bool) {

@@ -43,10 +43,10 @@ type receiver struct {
 
 	queue          string
 	stdout, stderr io.Writer
-	first          *client.Client // for a receive; without --follow it reports a failure immediately
-	patient        *client.Client // retries, for requests that concern a message that may be leased
+	first          *client.Client // sends each receive; without --follow it reports a failure immediately
+	patient        *client.Client // a retrying client, for requests about a message that may be leased
 	printed        int
-	grouped        bool // a printed message belongs to an ordered group
+	grouped        bool // whether any printed message belongs to an ordered group
 }
 
 func recvCommand() *cobra.Command {
@@ -179,10 +179,10 @@ func (r *receiver) run(ctx context.Context) error {
 func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	key := cmp.Or(r.receiveKey, rand.Text())
 	deliveries, err := r.request(ctx, r.first, key)
-	var lost error // of an attempt that may have leased messages
+	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			if !r.answer.keyed.Load() { // a retry would lease another message
+			if !r.answer.keyed.Load() { // Without a receive key, a retry would lease another message.
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
 			notef(r.stderr, "retrying: %s", oneLine(err))
@@ -192,7 +192,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	switch {
 	case err == nil:
 		return deliveries, nil
-	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // its leases expired during the retries
+	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // The key's leases expired during the retries.
 		return r.next(ctx)
 	case errors.Is(err, client.ReceiveKeySpent):
 		return nil, err
@@ -210,7 +210,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	return nil, advise(lost, "No message was printed for this request, and none is lost.")
 }
 
-// request receives, and waits out a rate limit if that ends within --wait.
+// request makes a receive request. If it is rate limited, it retries as long as --wait allows.
 func (r *receiver) request(ctx context.Context, api *client.Client, key string) ([]*client.Delivery, error) {
 	wait := time.Duration(r.wait)
 	for end := time.Now().Add(wait); ; wait = max(time.Until(end), 0) {
@@ -227,7 +227,7 @@ func (r *receiver) request(ctx context.Context, api *client.Client, key string) 
 
 func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key string, wait time.Duration) ([]*client.Delivery, error) {
 	o := client.ReceiveOptions{Wait: wait, LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
-	size := 1 // the leases of a batch would run while its messages wait for a slow reader
+	size := 1 // Prefer single receives, because the leases of a batch would run down while its messages wait for a slow reader.
 	switch {
 	case r.follow:
 		size = r.perGroup

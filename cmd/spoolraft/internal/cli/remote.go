@@ -21,7 +21,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// remote is what the commands that speak to a server have in common.
+// remote holds the flags and state of a command that sends requests to a server.
 type remote struct {
 	api     string
 	key     string
@@ -30,7 +30,7 @@ type remote struct {
 	json    bool
 	timeout seconds
 
-	retryFor   time.Duration // 0: a request is repeated only at another node, and only if it had no effect
+	retryFor   time.Duration // If retryFor is 0, a request is repeated only at another node, and only if it had no effect.
 	onRetry    func(*client.Error)
 	repeatable bool // use receive keys and repeatable settlements even without retries
 	answer     answerRecorder
@@ -41,14 +41,14 @@ const (
 	spoolUsage = "spool (namespace) to use (env SPOOLER_SPOOL)"
 )
 
-// command makes run a command that speaks to a server about a spool.
+// command is like spoolless, but also adds the --spool flag.
 func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	c.Flags().StringVar(&r.spool, "spool", "default", spoolUsage)
 	return r.spoolless(c, run)
 }
 
-// spoolless makes run a command that speaks to a server. An argument that is
-// missing or too many is told with the command's use line.
+// spoolless adds the connection flags to c, and makes it call run with a client. A wrong number
+// of arguments is reported with the command's usage line.
 func (r *remote) spoolless(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&r.api, "api", "", "API address; separate several nodes with commas for failover (env SPOOLER_API, default "+defaultAPI+")")
@@ -86,10 +86,11 @@ func (r *remote) client(f *pflag.FlagSet) (*client.Client, error) {
 	return r.clientOf(r.addresses())
 }
 
-// retry makes the clients that are created from now on retry temporary failures, and say so.
+// retry makes clients that are created later retry temporary failures and print a note for each
+// retry.
 func (r *remote) retry(d time.Duration, stderr io.Writer) {
 	r.retryFor, r.onRetry = d, func(e *client.Error) {
-		if e.Kind != client.RateLimited { // that is no failure
+		if e.Kind != client.RateLimited { // A rate limit is not a failure.
 			notef(stderr, "retrying: %s", oneLine(e))
 		}
 	}
@@ -121,32 +122,32 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	return api, nil
 }
 
-// transport gives a machine that is off three seconds, since another node may do.
+// transport has a short dial timeout, because the client can try another node.
 var transport = func() *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DialContext = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // every slot of a worker keeps its connection
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // Every concurrent job of a worker keeps its connection.
 	t.IdleConnTimeout = time.Minute                   // shorter than the server's
 	return t
 }()
 
-// answerRecorder keeps the body of the last answer, since --json prints what the
-// server said, also what this version does not know. Payloads and backups it lets
-// pass.
+// answerRecorder is a transport that keeps the body of the last response. --json prints that
+// body, so it includes fields that this version does not know. Payloads and backups are not
+// recorded.
 type answerRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
-	keyed atomic.Bool // the last request had a receive key, which the client drops for older clusters
+	keyed atomic.Bool // whether the last request had a receive key, which the client drops for older clusters
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (a *answerRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodHead {
-		return transport.RoundTrip(r) // the client's background search for the leader
+		return transport.RoundTrip(r) // Do not record the client's background search for the leader.
 	}
 	a.keyed.Store(r.URL.Query().Has("receiveKey"))
 	res, err := transport.RoundTrip(r)
 	if err == nil && res.Header.Get("Content-Type") != "application/octet-stream" {
-		body := new(bytes.Buffer) // commands may have several calls under way
+		body := new(bytes.Buffer) // Each response gets its own buffer, because a command may have concurrent requests.
 		a.body.Store(body)
 		res.Body = struct {
 			io.Reader
@@ -156,7 +157,7 @@ func (a *answerRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// printAnswer prints the last answer, unless there was none.
+// printAnswer prints the last response as JSON. If err is not nil, it returns err instead.
 func (r *remote) printAnswer(c *cobra.Command, err error) error {
 	if err != nil {
 		return err
@@ -164,7 +165,7 @@ func (r *remote) printAnswer(c *cobra.Command, err error) error {
 	return printJSON(c.OutOrStdout(), json.RawMessage(r.answer.body.Load().Bytes()))
 }
 
-// seconds is a flag of whole seconds: 90, 90s, 15m, 2h, 7d.
+// seconds is a duration flag in whole seconds, such as 90, 90s, 15m, 2h or 7d.
 type seconds time.Duration
 
 var errSeconds = errors.New("must be whole seconds, like 90, 90s, 15m, 2h or 7d")
@@ -199,7 +200,7 @@ func cutSuffixNumber(text string, suffix byte) (uint64, bool) {
 	return n, err == nil
 }
 
-// String is the flag's default in a help text.
+// String formats the value, which help shows as the default.
 func (s *seconds) String() string {
 	if *s == 0 {
 		return "0"
@@ -207,5 +208,5 @@ func (s *seconds) String() string {
 	return time.Duration(*s).String()
 }
 
-// Type is the flag's placeholder in a help text.
+// Type returns the placeholder that help shows for the value.
 func (*seconds) Type() string { return "seconds" }

@@ -47,8 +47,8 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 	return c
 }
 
-// readBackup builds the machine that is in a file. It reads the file once, and lets relieve take
-// the payloads out of memory.
+// readBackup loads the state machine from a backup file in one pass. It calls spill along the
+// way to move payloads out of memory.
 func readBackup(c *cobra.Command, path string, relieve func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -152,7 +152,7 @@ Then start the others with empty directories.
 	return c
 }
 
-// notesOn says what is to be known before the node is started.
+// notesOn returns the warnings that the operator should read before starting the restored node.
 func notesOn(m *fsm.Machine, s snapshot.Summary, now time.Time) (notes string) {
 	if n := expiredBy(m, now); n > 0 {
 		notes = fmt.Sprintf("%d of the messages are past their retention and will expire when the node starts.\n", n)

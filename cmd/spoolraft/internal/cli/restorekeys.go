@@ -9,19 +9,19 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// keysIn returns the API keys that a cluster takes.
+// keysIn returns the valid API keys in a state machine.
 func keysIn(m *fsm.Machine) (keys []client.Key) {
 	for _, d := range m.Read(m.NowMs(), fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}).Documents {
 		k := client.Key{ID: d.Name}
 		_ = json.Unmarshal([]byte(d.Document), &k)
-		if len(k.Scopes) > 0 { // else it was revoked while a file had it, and has to stay so
+		if len(k.Scopes) > 0 { // A key without scopes records the revocation of a key from a file, and must stay in place.
 			keys = append(keys, k)
 		}
 	}
 	return keys
 }
 
-// leaveKeysOut takes the API keys out of a machine.
+// leaveKeysOut deletes the given API keys from a state machine.
 func leaveKeysOut(m *fsm.Machine, keys []client.Key) {
 	b := fsm.Batch{NowMs: m.NowMs()}
 	for _, k := range keys {

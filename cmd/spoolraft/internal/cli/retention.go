@@ -49,8 +49,8 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(answer)))
 }
 
-// warnOfPartialRestart follows a recovery that restarted retention. A cluster that is not fully
-// upgraded does that only for the recovered messages. Rejecting the request instead would
+// warnOfPartialRestart warns if the cluster is not fully upgraded, because such a cluster
+// restarts retention only for the recovered messages. Rejecting the request instead would
 // prevent a recovery that earlier releases accept.
 func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))

@@ -123,18 +123,17 @@ func setMetadata(m *client.Message, attributes []string) error {
 		}
 		m.Attributes[name] = value
 	}
-	text, _ := json.Marshal(item) // strings always encode
+	text, _ := json.Marshal(item) // Strings always encode.
 	if err := httpapi.CheckSendItem(text); err != nil {
 		return usagef("nothing was sent: %v", err)
 	}
 	return nil
 }
 
-// attemptTimeout bounds one of several attempts, so that a server that hangs
-// does not use up the time of all of them.
+// attemptTimeout limits one attempt, so that a hung server leaves time for retries.
 const attemptTimeout = seconds(5 * time.Second)
 
-// adviseSend adds to an error of unknown outcome what to do about it.
+// adviseSend tells the user whether it is safe to repeat a send whose outcome is unknown.
 func adviseSend(err error, keyed bool) error {
 	if keyed {
 		return advise(err, "The message may be stored. It is safe to send it again with the same key.")
@@ -142,7 +141,7 @@ func adviseSend(err error, keyed bool) error {
 	return advise(err, "The message may be stored. Sending it again may store it twice. Use --dedup-key to make retries safe.")
 }
 
-// sentJSON is a message that is stored.
+// sentJSON is the JSON output for a stored message.
 type sentJSON struct {
 	ID        string `json:"id"`
 	Duplicate bool   `json:"duplicate"`
@@ -170,7 +169,8 @@ var (
 	hash     = regexp.MustCompile(`^[0-9A-Fa-f]{32}$`)
 )
 
-// hashKey has a key that no header carries go as its hash, which means the same key.
+// hashKey replaces a key that does not fit in a header with its hash, which the server treats
+// as the same key.
 func hashKey(m *client.Message) {
 	if m.Key != "" && !fitsHeader(m.Key) {
 		m.Key, m.KeyHash = "", keyHash(m.Key)
@@ -195,8 +195,8 @@ func mistakenForDedupKey(key string) bool {
 	return key != usual && (usual != "" || numbered.MatchString(key))
 }
 
-// checkKey refuses an empty key too: a script whose variable is unset would
-// otherwise send without one.
+// checkKey validates --dedup-key and --dedup-hash. It rejects an empty key, because a script
+// with an unset variable would otherwise send without a key.
 func checkKey(c *cobra.Command, m *client.Message) error {
 	key, hashed := c.Flags().Changed("dedup-key"), c.Flags().Changed("dedup-hash")
 	switch {

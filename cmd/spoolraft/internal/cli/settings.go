@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// settingFlags are the settings of a queue.
+// settingFlags holds the flags for a queue's settings.
 type settingFlags struct {
 	lease, window, retention seconds
 	maxRetries               int
@@ -74,7 +74,7 @@ func ifChanged[T any](f *pflag.FlagSet, name string, value T) *T {
 	return &value
 }
 
-// rateFlag is a limit on deliveries.
+// rateFlag is the flag for a queue's delivery rate limit.
 type rateFlag client.RateLimit
 
 // perSecond is the console's notation for a rate limit.
@@ -103,13 +103,13 @@ func (r *rateFlag) Set(text string) error {
 	return nil
 }
 
-// String is the flag's default in a help text.
+// String returns "", so that help shows no default.
 func (*rateFlag) String() string { return "" }
 
-// Type is the flag's placeholder in a help text.
+// Type returns the placeholder that help shows for the value.
 func (*rateFlag) Type() string { return "limit" }
 
-// backoffFlag is a queue's retry backoff.
+// backoffFlag is the flag for a queue's retry backoff.
 type backoffFlag client.RetryBackoff
 
 // Set parses the flag.
@@ -127,7 +127,7 @@ func (b *backoffFlag) Set(text string) error {
 	return nil
 }
 
-// String is the backoff in the form that Set accepts, or "" if there is none.
+// String returns the backoff in the form that Set accepts, or "" if there is none.
 func (b *backoffFlag) String() string {
 	if *b == (backoffFlag{}) {
 		return ""
@@ -135,5 +135,5 @@ func (b *backoffFlag) String() string {
 	return span(b.InitialSeconds) + ":" + span(b.MaxSeconds)
 }
 
-// Type is the flag's placeholder in a help text.
+// Type returns the placeholder that help shows for the value.
 func (*backoffFlag) Type() string { return "range" }

@@ -8,21 +8,22 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// settleCommands are the commands that take a lease.
+// settleCommands returns the commands that take a lease.
 func settleCommands() []*cobra.Command {
 	return []*cobra.Command{ackCommand(), nackCommand(), releaseCommand(), failCommand(), discardCommand(), renewCommand()}
 }
 
-// settlement is what the commands that end a lease have in common.
+// settlement holds the flags and state of a command that ends a lease.
 type settlement struct {
 	remote
 	client.Settle
 
 	handle   string
-	byHandle func(*cobra.Command, *client.Client) error // nil: the command requires a lease
+	byHandle func(*cobra.Command, *client.Client) error // nil if the command requires a lease
 }
 
-// command completes c. prepare, if it is not nil, copies the command's own flags into the request.
+// command sets up c to perform op. If prepare is not nil, it copies the command's own flags
+// into the request.
 func (s *settlement) command(op client.Op, c *cobra.Command, prepare func()) *cobra.Command {
 	s.Op, c.GroupID, c.Args = op, groupMessages, cobra.ExactArgs(1)
 	if s.byHandle != nil {
@@ -135,7 +136,8 @@ func discardCommand() *cobra.Command {
 
 const flagLeaseFor = "lease"
 
-// checkLease rejects --lease 0 for one lease, because in a queue's settings 0 means forever.
+// checkLease rejects --lease 0. In a queue's settings 0 means forever, which a single lease
+// cannot request.
 func checkLease(c *cobra.Command, leaseFor seconds) error {
 	if c.Flags().Changed(flagLeaseFor) && leaseFor == 0 {
 		return usagef("--%s must be at least 1s", flagLeaseFor)

@@ -33,7 +33,7 @@ func (i interruption) ExitCode() int { return 128 + int(i.signal) }
 func (i interruption) raise() {
 	signal.Reset(i.signal)
 	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(i.signal) == nil {
-		time.Sleep(100 * time.Millisecond) // delivery is asynchronous
+		time.Sleep(100 * time.Millisecond) // The signal is delivered asynchronously.
 	}
 }
 
@@ -48,9 +48,9 @@ func untilSignal(parent context.Context) (ctx context.Context, stop context.Canc
 func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals, pipes := make(chan os.Signal, 2), make(chan os.Signal, 1)
-	signal.Notify(pipes, syscall.SIGPIPE) // unlike signal.Ignore, child processes do not inherit this
+	signal.Notify(pipes, syscall.SIGPIPE) // Child processes would inherit signal.Ignore, but they do not inherit a handler.
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+	if !signal.Ignored(syscall.SIGHUP) { // Under nohup, SIGHUP must stay ignored.
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go func() {

@@ -173,7 +173,7 @@ func retentionCap(s client.Spool) string {
 	return span(s.MaxRetentionSeconds)
 }
 
-// capFlags are what there is to say of a spool.
+// quotaFlags holds the flags for a spool's settings.
 type capFlags struct {
 	messages, dataBytes, dedupKeys, queues int64
 	retention                              seconds
@@ -198,7 +198,7 @@ func (s *capFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&s.suspend, flagSuspend, false, "reject every request for the spool's queues and messages; --suspend=false resumes")
 }
 
-// given returns what was given.
+// given returns the settings whose flags were given.
 func (s *capFlags) given(f *pflag.FlagSet) client.SpoolSettings {
 	whole := func(name string, v *int64) *int64 {
 		if !f.Changed(name) {

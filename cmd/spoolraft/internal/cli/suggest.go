@@ -13,11 +13,12 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-const wrongLetters = 2 // that a mistyped name may have
+const wrongLetters = 2 // the largest edit distance at which a name is suggested
 
-// suggest has a command and those below it say what may have been meant.
+// suggest makes a command and its subcommands suggest alternatives to a mistyped subcommand.
 func suggest(c *cobra.Command) {
-	if c.HasSubCommands() && !strings.Contains(c.Use, " ") { // else it takes arguments itself
+	// A space in the usage line means that the command takes arguments of its own.
+	if c.HasSubCommands() && !strings.Contains(c.Use, " ") {
 		c.SuggestionsMinimumDistance = wrongLetters
 		c.Args = noCommand
 	}
@@ -26,13 +27,13 @@ func suggest(c *cobra.Command) {
 	}
 }
 
-// noCommand refuses an argument where the name of a command is expected.
+// noCommand rejects an unknown subcommand and suggests similar ones.
 func noCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	meant := c.SuggestionsFor(args[0])
-	if len(meant) == 0 { // purge, say, is below queue
+	if len(meant) == 0 { // Look one level deeper, so that "purge" suggests "queue purge".
 		for _, sub := range c.Commands() {
 			for _, further := range sub.Commands() {
 				if further.Name() == args[0] {
@@ -44,7 +45,7 @@ func noCommand(c *cobra.Command, args []string) error {
 	return usagef("unknown command %q for %q%s", args[0], c.CommandPath(), didYouMean(meant))
 }
 
-// noFlag explains a flag that a command does not have.
+// noFlag adds suggestions to the error for an unknown flag.
 func noFlag(c *cobra.Command, err error) error {
 	name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --")
 	if !unknown {
@@ -59,8 +60,7 @@ func noFlag(c *cobra.Command, err error) error {
 	return usagef("%s%s", err, didYouMean(meant))
 }
 
-// noQueue adds to an error about a queue that is missing which ones have such a name, where
-// the key may list them.
+// noQueue adds similar queue names to a queue_not_found error, if the API key may list queues.
 func noQueue(ctx context.Context, api *client.Client, err error) error {
 	var e *client.Error
 	if !errors.As(err, &e) || e.Kind != client.QueueNotFound || e.Details.Queue == "" {
@@ -69,9 +69,10 @@ func noQueue(ctx context.Context, api *client.Client, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(completionTime))
 	defer cancel()
 	name := e.Details.Queue
-	third := len(name) / 3 // two wrong letters leave one of three parts as it is
+	third := len(name) / 3 // Two typos leave at least one third of the name intact, so match any third.
 	list := client.List{Match: fmt.Sprintf("(?i)%s|%s|%s", name[:third], name[third:2*third], name[2*third:]), Limit: 1000}
-	there := cobra.Command{SuggestionsMinimumDistance: wrongLetters} // cobra compares names of commands alone
+	// cobra can only suggest command names, so each queue is added as a command.
+	there := cobra.Command{SuggestionsMinimumDistance: wrongLetters}
 	for more := true; more; more = list.After != "" {
 		page, _ := api.Queues(ctx, list)
 		for _, q := range page.Items {

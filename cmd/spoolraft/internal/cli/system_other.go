@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connectionRefused is what a call gets where nobody listens.
+// connectionRefused is the error for connecting to a port without a listener.
 const connectionRefused = syscall.ECONNREFUSED
 
-// terminalWidth is how many characters a line has, 0 where the terminal does not tell.
+// terminalWidth returns the terminal's width in columns, or 0 if it is unknown.
 func terminalWidth(f *os.File) int {
 	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil {

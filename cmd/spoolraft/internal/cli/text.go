@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// visible is a text of somebody else's for a terminal, which would act on the control
-// characters in it.
+// visible escapes control characters and invalid UTF-8 in untrusted text, so that a terminal
+// does not interpret them.
 func visible(text string) string {
 	var b strings.Builder
 	for i, r := range text {
@@ -29,7 +29,7 @@ func visible(text string) string {
 	return b.String()
 }
 
-// shown is a text of somebody else's as w gets it: as it is, but for a terminal.
+// shown escapes untrusted text if w is a terminal, and otherwise returns it unchanged.
 func shown(w io.Writer, text string) string {
 	if isTerminalWriter(w) {
 		return visible(text)
@@ -42,7 +42,7 @@ var layout = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 // cell escapes a user's text so that it cannot add rows or columns to a table, even in a pipe.
 func cell(text string) string { return layout.Replace(visible(text)) }
 
-// decimal takes numbers as people write them: 010 is ten.
+// decimal wraps an integer flag so that a leading zero does not select octal: 010 is ten.
 type decimal struct{ pflag.Value }
 
 // Set parses the flag.
@@ -57,7 +57,7 @@ func (d decimal) Set(text string) error {
 	return nil
 }
 
-// boolean says what it takes.
+// boolean wraps a boolean flag so that its error names the accepted values.
 type boolean struct{ pflag.Value }
 
 // Set parses the flag.
@@ -68,8 +68,8 @@ func (b boolean) Set(text string) error {
 	return nil
 }
 
-// takeDecimals has all numbers of a command and those below it be decimal, and flags say
-// what they take.
+// takeDecimals wraps the integer and boolean flags of a command and its subcommands in
+// [decimal] and [boolean].
 func takeDecimals(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		switch f.Value.Type() {

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// buildInfo is what the binary knows of itself.
+// buildInfo describes how this binary was built.
 type buildInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit,omitempty"`
 	Go      string `json:"go"`
 }
 
-// Version is that of this binary.
+// Version returns the version of this binary.
 func Version() string { return readBuildInfo().Version }
 
 func readBuildInfo() buildInfo {

@@ -24,7 +24,7 @@ const (
 	stopJobWithin = time.Minute
 	// sharedSignalWait is how long a stop signal that ended a command may take to reach the worker too.
 	sharedSignalWait = 500 * time.Millisecond
-	// outageLogEvery limits the log lines about a cluster that cannot be used.
+	// outageLogEvery is the minimum interval between log lines about failed requests.
 	outageLogEvery = 10 * time.Second
 )
 
@@ -86,7 +86,8 @@ end of --drain-timeout, stops them and releases their messages without counting 
 		w.onRetry = func(e *client.Error) { w.noteOutage(e) }
 	}
 	w.command(c, w.run)
-	// Here a reader takes --timeout for the command's limit, so it must not mean a request's.
+	// Users expect --timeout to limit the command that work runs, so it replaces the usual
+	// request timeout flag.
 	timeout := f.Lookup("timeout")
 	timeout.Value, timeout.DefValue = &w.commandLimit, "0"
 	timeout.Usage = "stop a command that runs longer than this, and retry its message (default: no limit)"
@@ -137,7 +138,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	consumer := client.Consumer{
 		Client: api, Queue: args[0], Workers: w.concurrency,
 		Timeout: time.Duration(w.commandLimit), LeaseFor: time.Duration(w.lease),
-		DrainFor:     max(time.Duration(w.drain), time.Nanosecond), // zero would select the default
+		DrainFor:     max(time.Duration(w.drain), time.Nanosecond), // Zero would select the default.
 		AbandonAfter: stopJobWithin,
 		OnError:      w.noteOutage,
 		OnDeliveryError: func(d *client.Delivery, err error) {
@@ -153,7 +154,9 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 				return releaseDelivery(ctx, api, d)
 			}
 			started.Add(1)
-			if errors.Is(err, errStopSignal) { // some supervisors signal every process of a service
+			// Some supervisors signal every process of a service, so the worker may be about to
+			// stop too.
+			if errors.Is(err, errStopSignal) {
 				pause(signaled, sharedSignalWait)
 			}
 			if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {

@@ -30,7 +30,7 @@ const (
 	// stderrWait limits the wait for the end of standard error, which a daemon may keep open.
 	stderrWait = 500 * time.Millisecond
 
-	maxReasonBytes = 256 // that the server stores
+	maxReasonBytes = 256 // the longest failure reason that the server stores
 	// maxAttributesVariable is below every system's limit on one environment variable.
 	maxAttributesVariable = 30_000
 )
@@ -54,8 +54,8 @@ type workJob struct {
 	aborted        context.Context // ends at the second signal
 }
 
-// run runs the command for one message, and waits for the processes that it started.
-// The error is a [Failure] if no other message would fare better.
+// run runs the command for one message, and waits for the processes that it started. It returns
+// a [Failure] if the cause would affect every other message too.
 func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	// Linux sends the parent-death signal when the thread that started the command exits.
 	runtime.LockOSThread()
@@ -85,7 +85,7 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 			cause = errDrained
 		}
 		tree.Cancel(j.aborted, cause)
-		err = cmp.Or(err, cause) // a command that exits with 0 on SIGTERM has not done its work
+		err = cmp.Or(err, cause) // A command that exits with 0 on SIGTERM has not done its work.
 	}
 	tail.awaitEnd(func() bool { return ctx.Err() != nil })
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() != exitPermanent && readerIsGone(j.stdout) {
@@ -125,7 +125,7 @@ func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail, log *slog.L
 	}
 	go func() {
 		defer inWrite.Close()
-		_, _ = inWrite.Write(stdin) // a command need not read its input
+		_, _ = inWrite.Write(stdin) // A command need not read its input.
 	}()
 	go func() {
 		defer close(stderr.ended)
@@ -144,7 +144,7 @@ func commandError(err error, tail *stderrTail) error {
 		status, _ := exit.Sys().(syscall.WaitStatus)
 		if exit.ExitCode() == exitPermanent {
 			err = client.Permanent(err)
-		} else if isStopSignal(status.Signal()) || isStopSignal(syscall.Signal(exit.ExitCode()-128)) { // shells exit with 128+N
+		} else if isStopSignal(status.Signal()) || isStopSignal(syscall.Signal(exit.ExitCode()-128)) { // Shells report signal N as exit code 128+N.
 			err = fmt.Errorf("%w (%w)", errStopSignal, err)
 		}
 	}
@@ -156,17 +156,18 @@ func commandError(err error, tail *stderrTail) error {
 
 func isStopSignal(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
 
-// environment sets every variable, so that none is inherited from an outer worker.
+// environment returns the variables that describe a message. It sets even the empty ones, so
+// that none is inherited from an outer worker.
 func (j workJob) environment(d *client.Delivery) []string {
 	attributes, movedFrom, omitted := []byte("{}"), []byte(nil), ""
 	if len(d.Attributes) > 0 {
-		attributes, _ = json.Marshal(d.Attributes) // strings always encode
+		attributes, _ = json.Marshal(d.Attributes) // Strings always encode.
 	}
 	if d.AttributesOmitted || len(attributes) > maxAttributesVariable {
 		attributes, omitted = nil, "true"
 	}
 	if d.MovedFrom.Queue != "" {
-		movedFrom, _ = json.Marshal(d.MovedFrom) // it was decoded from JSON
+		movedFrom, _ = json.Marshal(d.MovedFrom) // The value was decoded from JSON, so it encodes.
 	}
 	return []string{
 		"SPOOLER_SPOOL=" + j.spool,
@@ -175,7 +176,7 @@ func (j workJob) environment(d *client.Delivery) []string {
 		"SPOOLER_MESSAGE_RETRIES=" + strconv.Itoa(d.Retries),
 		"SPOOLER_MESSAGE_CREATED_AT=" + instant(d.CreatedAt, ""),
 		"SPOOLER_GROUP=" + d.Group,
-		"SPOOLER_REASON=" + strings.ReplaceAll(d.Reason, "\x00", "\uFFFD"), // no variable can hold a NUL
+		"SPOOLER_REASON=" + strings.ReplaceAll(d.Reason, "\x00", "\uFFFD"), // An environment variable cannot hold a NUL.
 		"SPOOLER_ATTRIBUTES=" + string(attributes),
 		"SPOOLER_ATTRIBUTES_OMITTED=" + omitted,
 		"SPOOLER_MOVED_FROM=" + string(movedFrom),
@@ -183,7 +184,7 @@ func (j workJob) environment(d *client.Delivery) []string {
 	}
 }
 
-// stderrTail passes a command's standard error on and remembers its end.
+// stderrTail forwards a command's standard error and keeps its last bytes.
 type stderrTail struct {
 	copyTo  io.Writer
 	copying atomic.Bool
@@ -195,7 +196,7 @@ type stderrTail struct {
 
 // Write never fails, because a closed log must not fail the command.
 func (t *stderrTail) Write(p []byte) (int, error) {
-	const keep = 4 * maxReasonBytes // leaves room for trailing blank lines
+	const keep = 4 * maxReasonBytes // The extra space allows for trailing blank lines.
 	t.mu.Lock()
 	t.end = append(t.end, p[max(0, len(p)-keep):]...)
 	t.end = t.end[max(0, len(t.end)-keep):]
@@ -206,8 +207,8 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// awaitEnd waits for the rest of standard error, for up to stderrWait. Time spent on a slow
-// log does not count, unless the worker is in a hurry.
+// awaitEnd waits for the rest of standard error, for up to stderrWait. Time spent writing to a
+// slow log does not count, unless hurry reports true.
 func (t *stderrTail) awaitEnd(hurry func() bool) {
 	const step = stderrWait / 20
 	for left := stderrWait; left > 0; {
@@ -222,7 +223,7 @@ func (t *stderrTail) awaitEnd(hurry func() bool) {
 	}
 }
 
-// last returns valid UTF-8 of at most n bytes.
+// last returns the end of the output as valid UTF-8 of at most n bytes.
 func (t *stderrTail) last(n int) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,14 +9,14 @@ import (
 const (
 	// logBacklog is how many log lines may wait for a slow reader.
 	logBacklog = 1000
-	// logFlushWait limits the wait for those lines at exit.
+	// logFlushWait limits how long the exit waits for queued log lines.
 	logFlushWait = time.Second
 )
 
 // backgroundLog writes log lines without making the caller wait, and drops them if its backlog
 // is full. A stalled log must not hold up a renewal, a settlement or the shutdown.
 type backgroundLog struct {
-	lines chan []byte // nil ends the log
+	lines chan []byte // a nil line ends the log
 	ended chan struct{}
 }
 

@@ -19,7 +19,7 @@ func RunAsInit() error {
 		return nil
 	}
 	self, err := os.Executable()
-	if err != nil { // /proc is not mounted
+	if err != nil { // This happens if /proc is not mounted.
 		if self, err = exec.LookPath(os.Args[0]); err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func RunAsInit() error {
 	}
 	go func() {
 		for s := range signals {
-			_ = child.Signal(s) // it may have exited
+			_ = child.Signal(s) // The child may have exited already.
 		}
 	}()
 	for {

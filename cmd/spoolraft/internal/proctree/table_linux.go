@@ -21,14 +21,14 @@ type table struct {
 	input   fs.FileInfo // the command's standard input
 }
 
-// start also makes the kernel kill the command when the calling thread exits, and so when
-// this process is killed.
+// start starts the command. The kernel kills the command when the calling thread exits, which
+// includes this process being killed.
 func (t *table) start(cmd *exec.Cmd) error {
 	t.mark = "SPOOLER_RUN_ID=" + rand.Text()
 	cmd.Env = append(cmd.Environ(), t.mark)
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	if f, ok := cmd.Stdin.(*os.File); ok {
-		t.input, _ = f.Stat() // it is open
+		t.input, _ = f.Stat() // The file is open, so Stat cannot fail.
 	}
 	if err := cmd.Start(); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 			}
 			continue
 		}
-		// This is much cheaper than reading a file. Kernel threads have no session.
+		// Getsid is much cheaper than reading a file. Kernel threads have no session.
 		if id, _ := unix.Getsid(pid); id <= 0 || session != anySession && id != session {
 			continue
 		}
@@ -85,18 +85,18 @@ func procPath(pid int, name string) string { return "/proc/" + strconv.Itoa(pid)
 
 // readStat parses the file that proc_pid_stat(5) describes.
 func readStat(pid int) (p process, started int, running bool) {
-	text, _ := os.ReadFile(procPath(pid, "stat")) // the process may have exited
+	text, _ := os.ReadFile(procPath(pid, "stat")) // The process may have exited.
 	open, end := bytes.IndexByte(text, '('), bytes.LastIndexByte(text, ')')
 	fields := strings.Fields(string(text[end+1:]))
 	if open < 0 || end < open || len(fields) < 20 {
 		return p, 0, false
 	}
-	number := func(field int) int { // as the manual counts them
+	number := func(field int) int { // Fields are numbered as in proc_pid_stat(5).
 		n, _ := strconv.Atoi(fields[field-3])
 		return n
 	}
 	p = process{pid: pid, name: string(text[open+1 : end]), parent: number(4), group: number(5), session: number(6)}
-	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // other threads can outlive the first
+	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // The main thread can be a zombie while other threads still run.
 	return p, number(22), !exited
 }
 
@@ -113,7 +113,7 @@ func readFromOuterProc(outer int) (_ process, running bool) {
 		return process{}, false
 	}
 	p, _, running := readStat(outer)
-	status, _ := os.ReadFile(procPath(outer, "status")) // the process may have exited
+	status, _ := os.ReadFile(procPath(outer, "status")) // The process may have exited.
 	innermost := func(key string) int {
 		_, rest, _ := strings.Cut(string(status), "\n"+key+":")
 		ids, _, _ := strings.Cut(rest, "\n")
@@ -130,6 +130,6 @@ func (t *table) readsPipe(pid int) bool {
 }
 
 func (t *table) hasMark(pid int) bool {
-	environment, _ := os.ReadFile(procPath(pid, "environ")) // that of another user's process is not readable
+	environment, _ := os.ReadFile(procPath(pid, "environ")) // The environment of another user's process is not readable.
 	return bytes.Contains(environment, []byte(t.mark))
 }

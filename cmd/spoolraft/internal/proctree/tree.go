@@ -40,7 +40,8 @@ func Start(cmd *exec.Cmd, log *slog.Logger) (*Tree, error) {
 	return t, t.start(cmd)
 }
 
-// Cancel ends the command and all its descendants. If hurry ends, they get no time to clean up.
+// Cancel ends the command and all its descendants. If the context hurry ends, it kills them
+// without time to clean up.
 func (t *Tree) Cancel(hurry context.Context, cause error) {
 	t.stop(hurry, cause.Error(), t.descendants, t.signalAll)
 }
@@ -55,14 +56,15 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 	var (
 		background = without(func(p process) bool { return p.filter })
 		filters    = without(func(p process) bool { return !p.filter })
-		// Scripts leave a sleep behind whenever they kill a timer's subshell. It is not worth a wait.
+		// A script leaves a sleep process behind whenever it kills a timer's subshell. Do not
+		// wait for those.
 		working = without(func(p process) bool { return p.name == "sleep" && !p.filter })
 	)
 	for len(awaitFor(ctx, 0, t.members)) > 0 {
 		if awaitFor(ctx, linger, working); ctx.Err() != nil {
 			return false
 		}
-		// This comes first, because a background process may hold a filter's pipe open.
+		// Stop background processes first, because one of them may hold a filter's pipe open.
 		t.stop(ctx, "the command has exited without waiting for them; see --linger", background, t.signalEach)
 		left := filters()
 		if len(left) == 0 {
@@ -109,7 +111,7 @@ func await(ctx context.Context, list func() []process) []process {
 	for pause := firstPoll; ; pause = min(2*pause, slowestPoll) {
 		left := list()
 		if len(left) == 0 {
-			left = list() // a listing can miss both a process that exits and the child that it has just started
+			left = list() // List again, because one listing can miss both a process that exits and the child that it has just started.
 		}
 		if len(left) == 0 || ctx.Err() != nil {
 			return left

@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// system is a tree on Unix.
+// system is the Unix part of a [Tree].
 type system struct {
 	table
 	leader   int          // the command's pid, which is also its group and its session
-	sessions map[int]bool // that the command and its descendants are known to have started
-	filters  map[int]bool // by pid; a filter may close its input before it has finished
+	sessions map[int]bool // the sessions that the command and its descendants are known to have started
+	filters  map[int]bool // the pids of known output filters, remembered because a filter may close its input before it has finished
 }
 
 func (s *system) start(cmd *exec.Cmd) error {
@@ -70,7 +70,8 @@ func (s *system) descendants() []process {
 // anySession selects all processes in a listing.
 const anySession = 0
 
-// propagate adds processes until none is missing.
+// propagate calls add for each process for which missing reports true, and repeats until there
+// is none.
 func propagate(all []process, missing func(process) bool, add func(process)) {
 	for again := true; again; {
 		again = false
@@ -83,7 +84,8 @@ func propagate(all []process, missing func(process) bool, add func(process)) {
 	}
 }
 
-// group stands in for a listing on a system that has none. A negative pid names a process group.
+// group represents the command's process group as one entry, on systems that cannot list
+// processes. A negative pid names a process group.
 func (s *system) group() []process {
 	if syscall.Kill(-s.leader, 0) != nil {
 		return nil
@@ -91,8 +93,8 @@ func (s *system) group() []process {
 	return []process{{pid: -s.leader, name: "group", group: s.leader}}
 }
 
-// signalAll signals the command's group in one step, so that a script cannot continue after
-// its current step has ended, and then the other processes.
+// signalAll signals the command's process group first, in one step, so that a script cannot
+// continue when its current child dies. It then signals the other processes.
 func (s *system) signalAll(all []process, kill bool) {
 	s.signalEach([]process{{pid: -s.leader}}, kill)
 	s.signalEach(slices.DeleteFunc(slices.Clone(all), func(p process) bool { return p.group == s.leader }), kill)
@@ -104,6 +106,6 @@ func (*system) signalEach(all []process, kill bool) {
 		signal = syscall.SIGKILL
 	}
 	for _, p := range all {
-		_ = syscall.Kill(p.pid, signal) // the next listing shows whether it worked
+		_ = syscall.Kill(p.pid, signal) // The next listing shows whether the signal worked.
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// system is a tree on Windows: a job object, which no descendant can leave.
+// system is the Windows part of a [Tree]. It uses a job object, which no descendant can leave.
 type system struct{ job windows.Handle }
 
 func (s *system) start(cmd *exec.Cmd) (err error) {
@@ -21,7 +21,8 @@ func (s *system) start(cmd *exec.Cmd) (err error) {
 		s.Close()
 		return err
 	}
-	// This fails if the command has exited already. Otherwise it must not run outside the job.
+	// Adding fails if the command has exited already. After any other failure, the command must
+	// not keep running outside the job.
 	if err := s.add(cmd.Process.Pid); err != nil {
 		_ = cmd.Process.Kill()
 	}
@@ -39,17 +40,17 @@ func (s *system) add(pid int) error {
 
 // Close releases the tree's resources.
 func (s *system) Close() {
-	s.signalAll(nil, true) // in case the job could not be listed
+	s.signalAll(nil, true) // Kill any processes that a failed listing has missed.
 	_ = windows.CloseHandle(s.job)
 }
 
-// members lists the first processes of the job.
+// members lists up to 256 processes of the job.
 func (s *system) members() (all []process) {
 	list := new(struct { // JOBOBJECT_BASIC_PROCESS_ID_LIST
 		assigned, listed uint32
 		pids             [256]uintptr
 	})
-	// A longer list is an error, but still fills the buffer.
+	// If there are more processes, the call fails but still fills the buffer.
 	_, _, _ = queryJob.Call(uintptr(s.job), windows.JobObjectBasicProcessIdList, uintptr(unsafe.Pointer(list)), unsafe.Sizeof(*list), 0)
 	for _, pid := range list.pids[:min(int(list.listed), len(list.pids))] {
 		all = append(all, process{pid: int(pid), name: "process"})
@@ -57,7 +58,8 @@ func (s *system) members() (all []process) {
 	return all
 }
 
-// queryJob is called directly, because only Call keeps a buffer in place that is passed as a uintptr.
+// queryJob is called directly, because only Call keeps a buffer from moving while it is passed
+// as a uintptr.
 var queryJob = windows.NewLazySystemDLL("kernel32.dll").NewProc("QueryInformationJobObject")
 
 func (s *system) descendants() []process { return s.members() }

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// administration is a node as the API's calls about the cluster see it.
+// administration adapts a node to the interface that the API's cluster routes use.
 type administration struct{ *cluster.Node }
 
 // Overview implements httpapi.Cluster.
@@ -35,7 +35,8 @@ func (a administration) Transfer(ctx context.Context, to string) (string, error)
 	return leader, refused(err)
 }
 
-// refused turns a refusal into the API's.
+// refused converts a cluster.Refusal to the API's error type. It returns other errors
+// unchanged.
 func refused(err error) error {
 	var r *cluster.Refusal
 	if errors.As(err, &r) {

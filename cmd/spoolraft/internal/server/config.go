@@ -49,13 +49,13 @@ type Config struct {
 	Security
 
 	private   bool     // see [cluster.Config]
-	ignored   string   // the configuration file, where it has settings that don't count
-	ignoredAt string   // the first of those settings
+	ignored   string   // the path of the configuration file, if some of its settings are ignored
+	ignoredAt string   // the first ignored setting
 	emptied   []string // security settings that were given an empty value
-	misspelt  []string // variables of the environment that are no settings
+	misspelt  []string // environment variables that look like settings but match none
 }
 
-// Where the listeners are unless something else is asked for.
+// The default listen addresses and limits.
 const (
 	DefaultHTTP   = ":8080"
 	DefaultPeer   = ":7000"
@@ -65,12 +65,12 @@ const (
 	minMemory         = budget.Size(64 << 20)
 )
 
-// ConfigError is a configuration that cannot be run, in one line.
+// ConfigError describes an invalid configuration in one line.
 type ConfigError struct{ text string }
 
 func (e ConfigError) Error() string { return e.text }
 
-// ExitCode is that of wrong usage.
+// ExitCode returns the exit code for usage errors.
 func (ConfigError) ExitCode() int { return 2 }
 
 func configErrorf(format string, args ...any) error {
@@ -82,8 +82,8 @@ const (
 	flagConfig = "config"
 )
 
-// AddFlags adds the flags of serve. Each of them is also an environment
-// variable and, but for --config, a key of the file.
+// AddFlags adds the flags of serve. Each flag is also an environment variable and, except for
+// --config, a key in the configuration file.
 func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.NodeID, "node-id", "", "permanent name of this node, unique in the cluster (required)")
 	f.StringVar(&c.Data, "data", "", "data `directory` for the Raft log and snapshots (required)")
@@ -112,8 +112,8 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.String(flagConfig, "", "YAML configuration `file` whose keys are the names of these flags")
 }
 
-// Resolve fills in what no flag has set, from the environment, then from the
-// file, and checks the whole. The order is flag, environment, file, default.
+// Resolve completes and validates the configuration. The order of precedence is flag,
+// environment, file, default.
 func (c *Config) Resolve(f *pflag.FlagSet) error {
 	if err := fromEnv(f); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (c *Config) Resolve(f *pflag.FlagSet) error {
 	return c.checkSecurity(f.Changed("http"))
 }
 
-// logLevel is a level that may be called as other programs do.
+// logLevel is a slog.Level that also accepts the common spelling "warning".
 type logLevel slog.Level
 
 // MarshalText implements [encoding.TextMarshaler].
@@ -223,7 +223,7 @@ func fromSetting(f *pflag.FlagSet, s textfile.Setting) error {
 	return nil
 }
 
-// scalar is the text of a value; a list is that of its items with commas.
+// scalar returns a YAML value as flag text. It joins the items of a list with commas.
 func scalar(node *yaml.Node) (string, error) {
 	switch node.Kind {
 	case yaml.ScalarNode:
@@ -242,7 +242,7 @@ func scalar(node *yaml.Node) (string, error) {
 	}
 }
 
-// valueError drops what pflag puts in front of the reason.
+// valueError returns why a flag value is invalid, without the prefix that pflag adds.
 func valueError(err error) string {
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) && errors.Unwrap(bad) != nil {
@@ -305,8 +305,8 @@ func validListen(address string) bool {
 	return err == nil
 }
 
-// checkExpect demands the number of nodes where others are to be joined: a
-// node that took itself for the whole cluster would be a second one.
+// checkExpect requires --expect if --join is set. Otherwise a node could bootstrap a second
+// cluster on its own.
 func (c *Config) checkExpect() error {
 	switch {
 	case c.Expect == 0 && len(c.Join) == 0:

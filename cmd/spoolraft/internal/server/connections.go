@@ -2,23 +2,23 @@ package server
 
 import "github.com/spoolraft/spoolraft/budget"
 
-// Bounds on how many of the files that the process may have open are not for clients:
-// the log, snapshots and the other nodes need some, and a node without one ends.
+// These constants bound the file descriptors that are reserved for the log, snapshots and peer
+// connections. A node that runs out of descriptors for those exits.
 const (
 	minOwnFiles = 80
 	maxOwnFiles = 1000
 )
 
-// Clients may take a quarter of the memory by being connected. A waiting receive is what
-// takes most, and more over TLS.
+// Client connections may use a quarter of the memory budget. The estimates per connection are
+// those of a long poll, which is the most expensive kind and costs more over TLS.
 const (
 	connectionsPart = 4
 	waitingBytes    = 20 << 10
 	waitingTLSBytes = 60 << 10
 )
 
-// connectionsAllowed is how many clients may be connected at a time where asked are
-// asked for, 0 being any number.
+// connectionsAllowed lowers the requested connection limit to fit the memory budget and the
+// open file limit. A limit of 0 means unlimited.
 func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {
 	each := budget.Size(waitingBytes)
 	if encrypted {
@@ -35,7 +35,7 @@ func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {
 
 func connectionsWithin(asked int, files uint64) int {
 	own := min(max(files/4, minOwnFiles), maxOwnFiles)
-	most := max(files, own+files/4) - own // with next to no files, some are for clients all the same
+	most := max(files, own+files/4) - own // Even under a tiny file limit, clients get a quarter of the descriptors.
 	if asked != 0 && uint64(asked) < most {
 		return asked
 	}

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// maxDevNodes is as many as a cluster for trying out needs.
+	// maxDevNodes is the size of the largest development cluster.
 	maxDevNodes = 7
 	// readyTimeout bounds how long the nodes may take to find a leader.
 	readyTimeout = 15 * time.Second
@@ -88,7 +88,7 @@ func (c devConfig) check() error {
 }
 
 func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (err error) {
-	ctx, cancel := untilSignal(ctx, syscall.SIGHUP) // of a terminal that was closed
+	ctx, cancel := untilSignal(ctx, syscall.SIGHUP) // Closing the terminal sends SIGHUP.
 	defer cancel()
 	queues, err := readQueues(config.queues, false, slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
@@ -123,8 +123,8 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	return nil
 }
 
-// listenAll opens the ports of all nodes, so that one that is in use is found before anything
-// has started. Each node's first door is that of the native API.
+// listenAll opens the ports of all nodes, so that a port in use is detected before any node
+// starts. Each node's first listener serves the native API.
 func (c devConfig) listenAll() ([]doors, error) {
 	all := make([]doors, c.nodes)
 	err := listenInRow(all, c.listen, "listen", false)
@@ -138,8 +138,8 @@ func (c devConfig) listenAll() ([]doors, error) {
 	return all, nil
 }
 
-// listenInRow adds a door to each node, on consecutive ports. If the first is 0, the system
-// picks them all.
+// listenInRow adds a listener to each node, on consecutive ports. If the first port is 0, the
+// system picks all of them.
 func listenInRow(all []doors, address, flag string, sqs bool) error {
 	host, portText, _ := net.SplitHostPort(address)
 	first, _ := strconv.Atoi(portText)
@@ -166,7 +166,7 @@ func closeAll(all []doors) {
 	}
 }
 
-// directory returns where the data is, and what to do with it at the end.
+// directory returns the data directory, and a function that removes it if it is temporary.
 func (c devConfig) directory() (data string, remove func(), err error) {
 	if c.data != "" {
 		return c.data, func() {}, nil
@@ -178,8 +178,8 @@ func (c devConfig) directory() (data string, remove func(), err error) {
 	return data, func() { os.RemoveAll(data) }, nil
 }
 
-// start starts a node for each set of doors. Where one fails, those started are
-// returned all the same.
+// start starts a node for each set of listeners. If one fails, it returns the nodes that have
+// already started along with the error.
 func (c devConfig) start(ctx context.Context, listeners []doors, data string, queues []declaredQueue, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
@@ -208,7 +208,7 @@ func (c devConfig) start(ctx context.Context, listeners []doors, data string, qu
 	return nodes, nil
 }
 
-// awaitReady returns when every node is ready, or ctx is over.
+// awaitReady waits until every node is ready or ctx ends.
 func awaitReady(ctx context.Context, nodes []*node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, errNotReady)
 	defer cancel()
@@ -233,8 +233,8 @@ func awaitReady(ctx context.Context, nodes []*node) error {
 
 var errNotReady = errors.New("not ready")
 
-// waitAny returns when ctx is over, with nil, or when a node failed. One that
-// was removed from the cluster leaves the others alone.
+// waitAny waits until a node fails, or returns nil when ctx ends. If a node is removed from the
+// cluster, the others keep running.
 func waitAny(ctx context.Context, nodes []*node, stderr io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -271,7 +271,7 @@ func stopAll(nodes []*node) error {
 	return err
 }
 
-// welcome says where the nodes are and gives the lines to paste.
+// welcome returns the startup message, with the nodes' addresses and example commands.
 func (c devConfig) welcome(listeners []doors) string {
 	urls := make([]string, len(listeners))
 	for i, l := range listeners {
@@ -325,7 +325,7 @@ To list and remove the fault rules:
   spoolraft faults clear
 `
 
-// reachable is the address of a listener as a client on this machine dials it.
+// reachable returns the address at which a local client can dial a listener.
 func reachable(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {

@@ -1,6 +1,6 @@
-// Package server runs nodes: one for serve, one or three for dev.
+// Package server runs nodes: one for serve, and up to seven for dev.
 //
-// A node is a cluster.Node and an HTTP server in front of it. It is stopped in
-// the order in which nothing is lost: leadership is handed over, no new connections,
-// waiting calls end, calls under way finish, then the log is closed.
+// A node is a cluster.Node with HTTP servers in front of it. It shuts down in an order that
+// loses nothing: it transfers leadership, stops accepting connections, ends long polls, lets
+// requests in flight finish, and then closes the log.
 package server

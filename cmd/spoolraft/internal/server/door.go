@@ -10,16 +10,16 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// door is where the API is reached.
+// apiListener is a listener for one of the node's HTTP APIs.
 type door struct {
 	net.Listener
-	tls *tls.Config // nil: not encrypted
-	sqs bool        // it serves the SQS API instead of the native one
+	tls *tls.Config // nil for plain HTTP
+	sqs bool        // whether it serves the SQS API instead of the native one
 }
 
 type doors []door
 
-// listen opens the doors that the configuration asks for.
+// listen opens the configured listeners.
 func (c *Config) listen(secrets *secrets) (doors, error) {
 	var open doors
 	if secrets.api != nil {
@@ -58,7 +58,7 @@ func (ds doors) close() {
 	}
 }
 
-// urls returns those of the SQS API, or those of the native one.
+// urls returns the URLs of the SQS API if sqs is set, and otherwise those of the native API.
 func (ds doors) urls(sqs bool) (urls []string) {
 	for _, d := range ds {
 		if d.sqs != sqs {
@@ -73,7 +73,7 @@ func (ds doors) urls(sqs bool) (urls []string) {
 	return urls
 }
 
-// server returns what answers at the door with the handler.
+// server returns an HTTP server for this listener with the given handler.
 func (d door) server(api *httpapi.Server, handler http.Handler) *http.Server {
 	var s *http.Server
 	if d.tls == nil {
@@ -85,7 +85,7 @@ func (d door) server(api *httpapi.Server, handler http.Handler) *http.Server {
 	return s
 }
 
-// serve answers until the server is shut down.
+// serve handles requests until the server is shut down.
 func (d door) serve(s *http.Server, api *httpapi.Server) error {
 	l := api.Listener(d.Listener, s)
 	if d.tls == nil {
@@ -94,7 +94,7 @@ func (d door) serve(s *http.Server, api *httpapi.Server) error {
 	return s.ServeTLS(l, "", "")
 }
 
-// shutdown ends servers gently, all at once.
+// shutdown shuts the servers down gracefully and concurrently.
 func shutdown(ctx context.Context, servers []*http.Server) error {
 	ended := make(chan error, len(servers))
 	for _, s := range servers {

@@ -17,8 +17,8 @@ import (
 
 const healthcheckTimeout = 3 * time.Second
 
-// healthcheckCommand asks a node beside it whether it is ready: an image
-// without a shell has nothing else to ask with.
+// healthcheckCommand returns the command that checks whether the local node is ready. The
+// container image has no shell or other tool for that.
 func healthcheckCommand() *cobra.Command {
 	var plain, https string
 	c := &cobra.Command{
@@ -55,8 +55,9 @@ func healthcheckCommand() *cobra.Command {
 	return c
 }
 
-// askReady tells nobody a secret, and asks only this machine, so that it need not
-// know who answers: the certificate names those that clients call.
+// askReady requests the node's readiness endpoint. It skips certificate verification, because
+// the certificate names the hosts that clients use and not the local address. That is safe,
+// since the request stays on this machine and carries no secret.
 func askReady(url string) error {
 	client := http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	res, err := client.Get(url)

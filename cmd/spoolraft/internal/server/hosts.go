@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// localHosts has next answer only to those who call it by an address or a local name.
-// Nodes for trying out take any key, and a page of another site could have a browser call
-// them: under a name of its own that leads here, which makes the call one to that site.
+// localHosts rejects requests whose Host is neither an IP address nor a local name. This
+// prevents DNS rebinding: development nodes accept any key, so a website could otherwise point
+// its own name at this machine and send requests through a visitor's browser.
 func localHosts(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isLocalName(r.Host) {
@@ -22,8 +22,8 @@ func localHosts(next http.Handler) http.Handler {
 	})
 }
 
-// isLocalName reports whether no public name service can say where the host is. The
-// names of containers and of services in a cluster are such.
+// isLocalName reports whether host is an IP address or a name that public DNS cannot resolve,
+// such as that of a container or a Kubernetes service.
 func isLocalName(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

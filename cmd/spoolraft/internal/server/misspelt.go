@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// otherVariables begin as settings do: secrets of channels, what is set by tests and by
-// relaxTimers, and what Kubernetes sets for a service of this program's name.
+// otherVariables matches environment variables that have the settings' prefix but another
+// purpose: channel secrets, test hooks, the marker of relaxTimers, and the variables that
+// Kubernetes sets for a service named spoolraft.
 var otherVariables = regexp.MustCompile(`^` + envPrefix + `(SECRET_|TEST_|TIMERS$)|_(SERVICE|PORT)(_|$)`)
 
-// misspelt finds variables of the environment that look like settings and are none.
+// misspelt returns the environment variables that look like settings but match none.
 func misspelt(f *pflag.FlagSet) (names []string) {
 	known := map[string]bool{}
 	f.VisitAll(func(flag *pflag.Flag) { known[EnvName(flag.Name)] = true })

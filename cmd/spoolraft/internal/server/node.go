@@ -45,24 +45,25 @@ type node struct {
 	broker   *declaring
 	channels *host.Host
 	http     []*http.Server
-	traces   *sdktrace.TracerProvider // nil: none are exported
-	broken   chan error               // the HTTP server stopped by itself
+	traces   *sdktrace.TracerProvider // nil if tracing is off
+	broken   chan error               // receives the error of an HTTP server that stopped unexpectedly
 	logger   *slog.Logger
 }
 
-// nodeConfig is what a node is made of.
+// nodeConfig holds everything that startNode needs.
 type nodeConfig struct {
 	cluster  cluster.Config
 	api      httpapi.Config
-	injector *faults.Injector       // nil where no faults are asked for
-	further  []prometheus.Collector // metrics beside the node's own
-	egress   host.Egress            // of channels
-	dev      bool                   // for trying out
+	injector *faults.Injector       // nil if fault injection is off
+	further  []prometheus.Collector // metrics in addition to the node's own
+	egress   host.Egress            // the servers that channels may connect to
+	dev      bool                   // whether this is a development node
 	queues   []declaredQueue
-	trial    bool // the same, and of one node
+	trial    bool // whether this is the only node of a development cluster
 }
 
-// startNode starts a member that answers at these doors, which it owns.
+// startNode starts a cluster member that serves the given listeners. It takes ownership of
+// them.
 func startNode(ctx context.Context, all nodeConfig, at ...door) (*node, error) {
 	config, api := all.cluster, all.api
 	config.Version, config.API = api.Version, at[0].Addr().String()
@@ -129,7 +130,7 @@ func registry(ours []prometheus.Collector) (*prometheus.Registry, error) {
 	return r, nil
 }
 
-// wait returns when ctx ends, with nil, or when the node can't go on.
+// wait returns nil when ctx ends, or an error when the node can no longer run.
 func (n *node) wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -144,8 +145,8 @@ func (n *node) wait(ctx context.Context) error {
 	}
 }
 
-// stop ends the node gently: first somebody else leads, then the API ends, so that no call is
-// cut off.
+// stop shuts the node down gracefully. It transfers leadership before it closes the API, so
+// that no request is cut off.
 func (n *node) stop() error {
 	resigning, resigned := context.WithTimeout(context.Background(), resignTimeout)
 	n.cluster.Resign(resigning)
@@ -168,8 +169,8 @@ func (n *node) stop() error {
 	return n.leave(ctx)
 }
 
-// leave ends the channels while there is a cluster to settle their claims in, until draining
-// is over, and then the node.
+// leave closes the channels and then the cluster node. The channels go first because they need
+// the cluster to settle their claims, for which they have until draining ends.
 func (n *node) leave(draining context.Context) error {
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
@@ -182,7 +183,7 @@ func (n *node) leave(draining context.Context) error {
 	return nil
 }
 
-// ending is the end of a command over an error of its nodes.
+// ending wraps a node's error so that the command exits with the right code.
 func ending(err error) error {
 	if errors.Is(err, storage.ErrRemoved) {
 		return removal{err}
@@ -190,16 +191,16 @@ func ending(err error) error {
 	return cli.Failure{Err: err}
 }
 
-// removal ends a node that is no member of its cluster any more.
+// removal is the error of a node that is no longer a member of its cluster.
 type removal struct{ err error }
 
 func (r removal) Error() string { return r.err.Error() }
 func (r removal) Unwrap() error { return r.err }
 
-// ExitCode is one of its own, so that a supervisor need not start the node again.
+// ExitCode returns a dedicated code, so that a supervisor can avoid restarting the node.
 func (removal) ExitCode() int { return cli.ExitRemoved }
 
-// listen opens the address of an API.
+// listen opens a TCP listener. Its errors name the flag that sets the address.
 func listen(address, flag string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	switch {
@@ -212,7 +213,7 @@ func listen(address, flag string) (net.Listener, error) {
 	}
 }
 
-// reason is the innermost error of a failed listen.
+// reason returns the innermost error of a failed listen.
 func reason(err error) error {
 	var number syscall.Errno
 	var dns *net.DNSError

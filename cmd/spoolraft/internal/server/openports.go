@@ -5,7 +5,8 @@ import (
 	"net"
 )
 
-// openPorts says which ports for other nodes take the word of anyone who can reach them.
+// openPorts returns a warning for each peer or gossip port that other machines can reach
+// without authentication.
 func (c *Config) openPorts(peer, gossip string) (dangers []string) {
 	if c.PeerTLS == "" && !onLoopback(peer) {
 		dangers = append(dangers, fmt.Sprintf("anyone who can reach the peer port (%s) can read all messages and join the cluster: "+
@@ -18,7 +19,7 @@ func (c *Config) openPorts(peer, gossip string) (dangers []string) {
 	return dangers
 }
 
-// onLoopback reports whether only this machine reaches an address.
+// onLoopback reports whether an address is on the loopback interface.
 func onLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	return err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback())

@@ -50,7 +50,7 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declared
 	for _, file := range files {
 		extension := filepath.Ext(file.Name())
 		q := declaredQueue{name: strings.TrimSuffix(file.Name(), extension), path: filepath.Join(cmp.Or(directory, defaultQueues), file.Name())}
-		if strings.HasPrefix(file.Name(), ".") { // editors and Kubernetes keep hidden files here
+		if strings.HasPrefix(file.Name(), ".") { // Editors and Kubernetes keep hidden files here.
 			continue
 		}
 		if !strings.EqualFold(extension, ".yaml") && !strings.EqualFold(extension, ".yml") {
@@ -113,9 +113,9 @@ func (q *declaredQueue) jsonField(s textfile.Setting) (string, error) {
 		if s.Value.Value == q.name {
 			return "", errors.New("deadLetterQueue must name another queue")
 		}
-		s.Value.Tag = "!!str" // 007 and 2026-01-02 are valid queue names
+		s.Value.Tag = "!!str" // Values such as 007 and 2026-01-02 are valid queue names.
 	}
-	name, _ := json.Marshal(s.Name) // cannot fail for a string
+	name, _ := json.Marshal(s.Name) // A string always encodes.
 	value, err := s.JSON()
 	return fmt.Sprintf("%s:%s", name, value), err
 }

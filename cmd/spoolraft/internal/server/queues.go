@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	declareTimeout = 10 * time.Second // of one try
+	declareTimeout = 10 * time.Second // the timeout of one attempt
 	declarePause   = 100 * time.Millisecond
-	declareWait    = 5 * time.Second // between attempts at a queue that waits for an operator
+	declareWait    = 5 * time.Second // the pause between attempts at a queue that needs an operator
 )
 
-// declaring is a node that is not ready before the queues of its files are there: who
-// waits for it means to use them.
+// declaring wraps a node so that it reports ready only once the queues in its files exist. A
+// client that waits for readiness expects to use them.
 type declaring struct {
 	*cluster.Node
 	declared atomic.Bool
@@ -44,14 +44,14 @@ func (d *declaring) declare(ctx context.Context, queues []declaredQueue, logger 
 		for _, q := range queues {
 			err := d.declareOne(ctx, q, logger)
 			for err != nil && err != errNoTarget && !awaitsUpgrade(err) && sleep(ctx, declarePause) {
-				err = d.declareOne(ctx, q, logger) // there was no leader, or the outcome is unknown
+				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
 				waiting, behind = append(waiting, q), behind || awaitsUpgrade(err)
 			}
 		}
-		// Only an operator can provide what the rest are waiting for. Staying unready would stall
-		// the rolling upgrade that they may need.
+		// No queue made progress, so the remaining ones need an operator. Report ready anyway,
+		// because staying unready would stall the rolling upgrade that they may need.
 		if len(waiting) == len(queues) && ctx.Err() == nil && !d.declared.Swap(true) {
 			for _, q := range waiting {
 				logger.Error("a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings",
@@ -74,7 +74,7 @@ func awaitsUpgrade(err error) bool {
 	return ok && len(behind.Nodes) > 0
 }
 
-// sleep reports false if ctx ended first.
+// sleep waits for d. It reports false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -84,7 +84,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// declareOne returns an error if the queue has to be tried again.
+// declareOne creates a queue if it is missing. It returns an error if the attempt must be
+// repeated.
 func (d *declaring) declareOne(ctx context.Context, q declaredQueue, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()

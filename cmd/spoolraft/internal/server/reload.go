@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// reloadEvery is how often files of keys and certificates are looked at. Their
-// content is compared, since what renews them may move, link or rewrite them.
+// reloadEvery is how often key and certificate files are checked for changes. The check
+// compares their contents, because renewal tools may rename, relink or rewrite them.
 const reloadEvery = 2 * time.Second
 
-// watch reads files again that have changed, now and then and when told to, until ctx is over. Where a new one is
-// no good, or its counterpart has yet to come, the old one stays in use.
+// watch reloads changed files periodically and on each signal, until ctx ends. If a new file is
+// invalid or its counterpart has not been updated yet, the previous version stays in use.
 func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.Logger) {
 	tick := time.NewTicker(reloadEvery)
 	defer tick.Stop()
@@ -31,8 +31,8 @@ func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.
 	}
 }
 
-// look reads the files again where they have changed. Those that can't be used are tried
-// again: a certificate may be good only from a moment on, by this machine's clock.
+// look reloads the files if they have changed. It also retries after a failed reload, because a
+// certificate may not have been valid yet by this machine's clock.
 func (f *secretFile) look(logger *slog.Logger) {
 	now := f.digest()
 	changed := now != f.seen
@@ -54,7 +54,7 @@ func (f *secretFile) look(logger *slog.Logger) {
 
 type digest [sha256.Size]byte
 
-// digest is that of the contents. A file that cannot be read counts as empty.
+// digest returns a hash of the files' contents. An unreadable file counts as empty.
 func (f *secretFile) digest() (sum digest) {
 	h := sha256.New()
 	for _, path := range f.paths {

@@ -17,8 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// Security is the part of [Config] that says who this node is, and who may call
-// it.
+// Security is the part of [Config] that covers TLS, authentication and the connection limit.
 type Security struct {
 	Keys           string
 	InsecureAnyKey bool
@@ -31,7 +30,7 @@ type Security struct {
 }
 
 const (
-	// DefaultHTTPS is where the API is encrypted unless something else is asked for.
+	// DefaultHTTPS is the default listen address of the HTTPS API.
 	DefaultHTTPS = ":8443"
 
 	defaultMaxConnections = 20_000
@@ -48,7 +47,8 @@ func (c *Security) addFlags(f *pflag.FlagSet) {
 	f.IntVar(&c.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections (0: unlimited)")
 }
 
-// checkSecurity completes the addresses of the API. httpGiven says whether --http was.
+// checkSecurity validates the security settings and completes the API's listen addresses.
+// httpGiven says whether --http was set explicitly.
 func (c *Config) checkSecurity(httpGiven bool) error {
 	switch {
 	case c.Keys == "" && !c.InsecureAnyKey:
@@ -74,33 +74,34 @@ func (c *Config) checkSecurity(httpGiven bool) error {
 	return nil
 }
 
-// secrets are what the files of [Security] hold. They are read again when they
-// change.
+// secrets holds the contents of the files in [Security]. They are reloaded when they change.
 type secrets struct {
-	keys   *httpapi.Keys    // nil: any key is taken
-	api    *certs.Identity  // nil: not encrypted
-	peers  *certs.Identity  // nil: not encrypted
-	gossip *gossipKeys      // nil: not encrypted
-	sqs    *httpapi.SQSKeys // nil: API keys have no AWS credentials
+	keys   *httpapi.Keys    // nil if any API key is accepted
+	api    *certs.Identity  // nil if the API does not use TLS
+	peers  *certs.Identity  // nil if peers do not use TLS
+	gossip *gossipKeys      // nil if gossip is not encrypted
+	sqs    *httpapi.SQSKeys // nil if API keys have no AWS credentials
 	files  []*secretFile
 
-	lenient bool     // about what is read at the start, see [storage.MadeLenient]
-	doubts  []string // about that, for the log
+	lenient bool     // whether the initial load tolerates what earlier versions did; see [storage.MadeLenient]
+	doubts  []string // problems that the initial load tolerated, to be logged
 }
 
-// secretFile is a file, or several that belong together.
+// secretFile is one file, or several files that are reloaded together.
 type secretFile struct {
 	paths  []string
 	reload reloader
-	seen   digest // of what was read last
-	failed bool   // so that it is tried again
+	seen   digest // the digest of the contents that were read last
+	failed bool   // whether the last reload failed and must be retried
 }
 
-// reloader takes up what is in files now. What it takes with a doubt is for the log. If it
-// is lenient, it takes what earlier versions took, with a doubt.
+// reloader loads the current contents of its files. It returns a warning for the log if it
+// accepts them in spite of a problem. If lenient is set, it accepts everything that earlier
+// versions did.
 type reloader func(lenient bool) (doubt string, err error)
 
-// add reads files, and has them read again. What changes from here on is seen.
+// add loads files and registers them for reloading. It takes their digest first, so that a
+// change during the load is not missed.
 func (s *secrets) add(reload reloader, paths ...string) error {
 	f := &secretFile{paths: paths, reload: reload}
 	f.seen = f.digest()
@@ -112,7 +113,7 @@ func (s *secrets) add(reload reloader, paths ...string) error {
 	return err
 }
 
-// open reads all files.
+// open loads all configured key and certificate files.
 func (c *Security) open(node string, lenient bool) (*secrets, error) {
 	s := &secrets{lenient: lenient}
 	if c.Keys != "" {
@@ -148,7 +149,7 @@ func (c *Security) open(node string, lenient bool) (*secrets, error) {
 	return s, nil
 }
 
-// keyFile has the keys replaced by those of a file.
+// keyFile returns a reloader that replaces the API keys with those in a file.
 func keyFile(keys *httpapi.Keys, path string) reloader {
 	return func(lenient bool) (doubt string, err error) {
 		text, err := textfile.ReadASCII(path)
@@ -165,7 +166,7 @@ func keyFile(keys *httpapi.Keys, path string) reloader {
 	}
 }
 
-// collectors tell when certificates expire.
+// collectors returns the metrics for certificate expiry times.
 func (s *secrets) collectors() (all []prometheus.Collector) {
 	for name, identity := range map[string]*certs.Identity{"api": s.api, "peer": s.peers} {
 		if identity != nil {
@@ -178,14 +179,14 @@ func (s *secrets) collectors() (all []prometheus.Collector) {
 	return all
 }
 
-// gossipKeys are those of a file.
+// gossipKeys holds the current keys from the gossip key file.
 type gossipKeys struct{ now atomic.Pointer[[][]byte] }
 
 func (g *gossipKeys) keys() [][]byte { return *g.now.Load() }
 
 func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 
-// masterKeyFile passes the keys of a file to replace.
+// masterKeyFile returns a reloader that passes the keys in a file to replace.
 func masterKeyFile(path string, replace func([][]byte)) reloader {
 	return func(bool) (doubt string, err error) {
 		data, err := textfile.ReadASCII(path)
@@ -201,7 +202,7 @@ func masterKeyFile(path string, replace func([][]byte)) reloader {
 	}
 }
 
-// parseMasterKeys reads keys, one a line. Errors never quote one.
+// parseMasterKeys parses one base64 key per line. Its errors never quote a key.
 func parseMasterKeys(data []byte) (keys [][]byte, err error) {
 	lines := bufio.NewScanner(bytes.NewReader(data))
 	for number := 1; lines.Scan(); number++ {

@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// Commands are those that run servers.
+// Commands returns the dev, serve and healthcheck commands.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand()}
 }
@@ -62,8 +62,7 @@ OTEL_TRACES_SAMPLER configures sampling.`,
 	return c
 }
 
-// gcPercent is by how much a node's memory may grow beyond what it keeps before it is
-// collected. Go's 100 takes more memory and was no faster.
+// gcPercent is the default for GOGC. Go's default of 100 uses more memory and was no faster.
 const gcPercent = 75
 
 func serve(ctx context.Context, config Config, stderr io.Writer) error {

@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// untilSignal returns a context that the first signal to stop ends. After it,
-// signals have their usual effect again. Nobody who no longer reads the log, or
-// what is printed, ends a node.
+// untilSignal returns a context that the first stop signal cancels. Later signals have their
+// default effect. It also ignores SIGPIPE, so that closed output does not stop the node.
 func untilSignal(parent context.Context, more ...os.Signal) (context.Context, context.CancelFunc) {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := signal.NotifyContext(parent, append(more, syscall.SIGINT, syscall.SIGTERM)...)
@@ -17,7 +16,8 @@ func untilSignal(parent context.Context, more ...os.Signal) (context.Context, co
 	return ctx, cancel
 }
 
-// hangups returns the signals to read files again. They end nothing from then on.
+// hangups returns a channel of SIGHUP signals, which request a reload. From then on, SIGHUP
+// does not end the process.
 func hangups() <-chan os.Signal {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)

@@ -12,7 +12,7 @@ import (
 
 // SQS is the configuration of the Amazon SQS API, which serve and dev share.
 type SQS struct {
-	Listen     string // "": the API is off
+	Listen     string // empty if the SQS API is off
 	URL        string
 	RetryDedup bool
 }
@@ -40,7 +40,7 @@ func (c *SQS) check() error {
 	return nil
 }
 
-// api returns nil if the API is off.
+// api returns the configuration for httpapi, or nil if the SQS API is off.
 func (c *SQS) api() *httpapi.SQSConfig {
 	if c.Listen == "" {
 		return nil
@@ -48,7 +48,7 @@ func (c *SQS) api() *httpapi.SQSConfig {
 	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), NoRetryDedup: !c.RetryDedup}
 }
 
-// sqsWelcome is the part of dev's greeting that is about the SQS API.
+// sqsWelcome returns the SQS part of dev's startup message.
 func sqsWelcome(nodes []doors) string {
 	urlOf := func(ds doors) string { return "http://" + reachable(ds[len(ds)-1].Addr().String()) }
 	var b strings.Builder

@@ -4,10 +4,10 @@ package server
 
 import "syscall"
 
-// addressInUse is how the system refuses to listen where somebody else does.
+// addressInUse is the error for listening on an address that is taken.
 const addressInUse = syscall.EADDRINUSE
 
-// openFiles is how many files the process may have open.
+// openFiles returns the process's limit on open files.
 func openFiles() (most uint64, limited bool) {
 	var files syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)

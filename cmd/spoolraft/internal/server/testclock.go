@@ -7,21 +7,19 @@ import (
 	"time"
 )
 
-// clockOffsetFile names a file that holds by how many milliseconds this node's
-// clock is to be wrong. It is for tests of clocks that jump, and only the
-// environment can set it.
+// clockOffsetFile is an environment variable for tests of clock jumps. It names a file that
+// holds this node's clock offset in milliseconds.
 const clockOffsetFile = "SPOOLRAFT_TEST_CLOCK_OFFSET_FILE"
 
-// snapshotBytes says after how many bytes of log a snapshot is taken. It is for
-// tests that cannot write as much as a node usually lets the log grow, and only
-// the environment can set it.
+// snapshotBytes is an environment variable that sets how many bytes of log trigger a snapshot.
+// It lets tests cause snapshots with little data.
 const snapshotBytes = "SPOOLRAFT_TEST_SNAPSHOT_BYTES"
 
-// segmentBytes says how large the files of the log are, for tests that cannot write
-// as much as fills one. Only the environment can set it.
+// segmentBytes is an environment variable that sets the size of log segments. It lets tests
+// fill a segment with little data.
 const segmentBytes = "SPOOLRAFT_TEST_SEGMENT_BYTES"
 
-// testBytes returns what the environment asks for, 0 for the default.
+// testBytes returns the size in an environment variable, or 0 to select the default.
 func testBytes(variable string) int64 {
 	n, err := strconv.ParseInt(os.Getenv(variable), 10, 64)
 	if err != nil || n < 0 {
@@ -30,15 +28,15 @@ func testBytes(variable string) int64 {
 	return n
 }
 
-// testClock returns the clock that the environment asks for, nil for the true
-// one. The file is read at every look, so that a test can move the clock.
+// testClock returns a clock with the offset in clockOffsetFile, or nil if that variable is not
+// set. The clock reads the file on every call, so that a test can move it.
 func testClock() func() time.Time {
 	path := os.Getenv(clockOffsetFile)
 	if path == "" {
 		return nil
 	}
 	return func() time.Time {
-		text, _ := os.ReadFile(path) // missing: not wrong
+		text, _ := os.ReadFile(path) // A missing file means no offset.
 		ms, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 		return time.Now().Add(time.Duration(ms) * time.Millisecond)
 	}

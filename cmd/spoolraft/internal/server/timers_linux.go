@@ -8,24 +8,23 @@ import (
 )
 
 const (
-	// timerSlackNs is by how much the kernel may delay a timer of the process, to
-	// serve it with others.
+	// timerSlackNs is how long the kernel may delay the process's timers in order to coalesce
+	// them.
 	timerSlackNs = 1_000_000
-	// timersVariable says that the program was started for this slack.
+	// timersVariable is set in the environment once relaxTimers has re-executed the program.
 	timersVariable = "SPOOLRAFT_TIMERS"
 )
 
-// relaxTimers gives the process a larger timer slack. Go's monitor thread asks
-// under load to be woken every 20 µs, which takes a seventh of a node's processor
-// time. A thread has the slack of the one that started it, and the monitor is
-// there before main, so that the program starts anew: the process stays the same.
-// Where that is not allowed, it goes on as it is.
+// relaxTimers increases the process's timer slack. Under load, Go's monitor thread wakes every
+// 20 µs, which takes a seventh of a node's CPU time. A thread inherits its slack from its
+// creator, and the monitor starts before main. The program therefore sets the slack and
+// re-executes itself in the same process. If that is not permitted, it continues unchanged.
 func relaxTimers() {
 	self, err := os.Executable()
 	if err != nil || os.Getenv(timersVariable) != "" {
 		return
 	}
-	runtime.LockOSThread() // the slack is the thread's until then
+	runtime.LockOSThread() // The slack belongs to this thread, so exec must run on it too.
 	defer runtime.UnlockOSThread()
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlackNs, 0, 0, 0) == nil {
 		_ = unix.Exec(self, os.Args, append(os.Environ(), timersVariable+"=relaxed"))

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// flushTimeout bounds how long the last spans of a node hold up its end.
+	// flushTimeout limits how long the shutdown waits to export the last spans.
 	flushTimeout = 3 * time.Second
-	// complainEvery is how often lost spans are logged, at most.
+	// lostSpansLogEvery is the minimum interval between log lines about lost spans.
 	complainEvery = time.Minute
 )
 
@@ -61,8 +61,8 @@ func otelValues(logger *slog.Logger, variable string, supported ...string) (valu
 	return values
 }
 
-// startTraces exports the spans of a node, where the environment asks for it; nil
-// where not. A node runs without its traces rather than not at all.
+// startTraces starts exporting spans if the environment enables tracing, and otherwise returns
+// nil. An invalid configuration turns tracing off rather than stopping the node.
 func startTraces(ctx context.Context, nodeID, version string, logger *slog.Logger) *sdktrace.TracerProvider {
 	wanted, err := tracesWanted(logger)
 	if err == nil && !wanted {
@@ -94,7 +94,7 @@ func newProvider(ctx context.Context, nodeID, version string) (*sdktrace.TracerP
 	return sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(about)), nil
 }
 
-// lostSpans logs what the exporter could not do, now and then.
+// lostSpans returns an error handler that logs export failures at a limited rate.
 func lostSpans(logger *slog.Logger) otel.ErrorHandlerFunc {
 	var last atomic.Int64
 	return func(err error) {
@@ -105,7 +105,8 @@ func lostSpans(logger *slog.Logger) otel.ErrorHandlerFunc {
 	}
 }
 
-// tracerOf is nil without a provider, which is what costs nothing.
+// tracerOf returns the provider's tracer. Without a provider it returns nil, so that callers
+// skip all tracing work.
 func tracerOf(p *sdktrace.TracerProvider) trace.Tracer {
 	if p == nil {
 		return nil

@@ -25,7 +25,7 @@ func (t Text) JSONAt(offset int, v any) error {
 	return err
 }
 
-// A Markdown code fence comes along when a file is pasted from a page or a chat.
+// A file that was pasted from a web page or a chat often includes a Markdown code fence.
 const (
 	fence       = "```"
 	fenceAdvice = "remove the Markdown code fence (" + fence + ")"
@@ -40,7 +40,7 @@ func likelyMistake(before, rest []byte) string {
 		return "comments are not allowed"
 	case bytes.HasPrefix(rest, []byte(fence)):
 		return fenceAdvice
-	case size > 1: // encoding/json would show only the first byte
+	case size > 1: // encoding/json would show only the first byte of the character.
 		return fmt.Sprintf("unexpected character %#U; use plain spaces and straight double quotes", r)
 	}
 	return ""

@@ -56,7 +56,7 @@ func (t Text) settingsOf(root *yaml.Node) (settings []Setting, err error) {
 		return nil, &Error{File: t.File, Line: root.Line, Cause: `expected settings in the form "name: value", with a space after the colon`}
 	}
 	var values map[string]yaml.Node
-	if err := root.Decode(&values); err != nil { // resolves merge keys and rejects repeated names
+	if err := root.Decode(&values); err != nil { // Decode resolves merge keys and rejects repeated names.
 		return nil, t.yamlError(err)
 	}
 	for name, value := range values {
@@ -74,8 +74,8 @@ func (t Text) settingsOf(root *yaml.Node) (settings []Setting, err error) {
 
 var yamlPosition = regexp.MustCompile(`line (\d+): (.*)`)
 
-// pasted matches a code fence, or a no-break space in an indentation or after a name. The parser
-// names neither, and reports a no-break space on a later line.
+// pasted matches a code fence, or a no-break space in an indentation or after a name. The
+// parser's errors mention neither, and give the wrong line for a no-break space.
 var pasted = regexp.MustCompile("(?m)^(?:" + fence + `|[ \w:-]*\x{a0})`)
 
 // yamlError extracts the line from a parser error. The parser omits it for the first line.

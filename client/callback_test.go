@@ -18,7 +18,7 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestFailingCallbacks: however a callback fails, the only worker settles its message and continues.
+// No matter how a callback fails, the only worker settles its message and continues.
 func TestFailingCallbacks(t *testing.T) {
 	t.Parallel()
 	for how, fail := range map[string]func(*testing.T){
@@ -37,7 +37,8 @@ func TestFailingCallbacks(t *testing.T) {
 					c.Spool, c.OnRetry = s.name, func(*client.Error) { fail(t) }
 					c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
 						res, err := http.DefaultTransport.RoundTrip(r)
-						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 { // the first message is leased by now
+						// The first message is leased by now.
+						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 {
 							res.Body.Close()
 							if how != "block" {
 								fail(t)
@@ -56,7 +57,7 @@ func TestFailingCallbacks(t *testing.T) {
 					return nil
 				},
 			}
-			if how == "goexit" { // it replaces OnError
+			if how == "goexit" { // OnDeliveryError is called instead of OnError.
 				consumer.OnDeliveryError = func(*client.Delivery, error) { fail(t) }
 			}
 			consume(t, consumer, func(s client.Stats) bool { return s.AckedTotal == 1 })
@@ -67,7 +68,7 @@ func TestFailingCallbacks(t *testing.T) {
 	}
 }
 
-// TestErrorThatPanics: a nil pointer in the handler's error panics when the error is unwrapped.
+// The handler returns an error with a nil pointer, which panics when the error is unwrapped.
 func TestErrorThatPanics(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})

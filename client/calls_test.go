@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestQueueCalls is the life of a queue.
+// TestQueueCalls follows a queue from creation to deletion.
 func TestQueueCalls(t *testing.T) {
 	t.Parallel()
 	c, ctx := newClient(t), t.Context()
@@ -51,7 +51,7 @@ func TestQueueCalls(t *testing.T) {
 	}
 }
 
-// TestMessageCalls takes one message through everything that can be done to it.
+// TestMessageCalls applies every message operation to one message.
 func TestMessageCalls(t *testing.T) {
 	t.Parallel()
 	c, ctx := newClient(t), t.Context()
@@ -118,7 +118,7 @@ func TestMessageCalls(t *testing.T) {
 	}
 }
 
-// TestBatchItems: a mistake in one item is that item's alone.
+// An invalid batch item does not affect the other items.
 func TestBatchItems(t *testing.T) {
 	t.Parallel()
 	c, ctx := newClient(t), t.Context()
@@ -148,7 +148,7 @@ func TestBatchItems(t *testing.T) {
 	}
 }
 
-// TestTraceparents: the context of a sender's trace comes with its message.
+// The sender's trace context is delivered with the message.
 func TestTraceparents(t *testing.T) {
 	t.Parallel()
 	c, ctx := newClient(t), t.Context()

@@ -22,7 +22,7 @@ func sendOne(t *testing.T, c *client.Client, queue string) {
 	}
 }
 
-// TestConsumerRenews: a handler may take longer than a lease.
+// The consumer renews the lease, so a handler may run longer than the lease timeout.
 func TestConsumerRenews(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -39,8 +39,7 @@ func TestConsumerRenews(t *testing.T) {
 	}}, func(s client.Stats) bool { return s.AckedTotal == 1 })
 }
 
-// TestConsumerLosesLease: the handler is told when somebody else may have its
-// message.
+// The handler's context is cancelled when another consumer may have its message.
 func TestConsumerLosesLease(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -60,8 +59,7 @@ func TestConsumerLosesLease(t *testing.T) {
 	}
 }
 
-// TestConsumerSettles: what the handler returns decides what becomes of the
-// message.
+// The handler's result determines how the message is settled.
 func TestConsumerSettles(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -79,8 +77,8 @@ func TestConsumerSettles(t *testing.T) {
 	}}, func(s client.Stats) bool { return s.Failed == 2 && s.NackedTotal == 2 })
 }
 
-// TestConsumerDrains: at the end a handler finishes its work. One that takes too
-// long is cut, and its message goes back uncounted.
+// At shutdown, a handler may finish its work. A handler that takes too long is cancelled, and
+// its message is released without counting a retry.
 func TestConsumerDrains(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -110,7 +108,7 @@ func TestConsumerDrains(t *testing.T) {
 	}
 }
 
-// TestConsumerIsRefused: a queue that is not there ends the consumer.
+// The consumer stops with an error if its queue does not exist.
 func TestConsumerIsRefused(t *testing.T) {
 	t.Parallel()
 	err := (&client.Consumer{Client: newClient(t), Queue: "nowhere", Workers: 3, Handle: succeed}).Run(t.Context())
@@ -119,8 +117,8 @@ func TestConsumerIsRefused(t *testing.T) {
 	}
 }
 
-// delivering is a server that has one message, leased for so long, and answers every
-// call with that lease by settle.
+// delivering returns a client of a fake server that delivers one message with the given lease
+// length. The function settle handles every request that uses the lease.
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
 	var given atomic.Bool
 	node, _ := answers(t, func(w http.ResponseWriter, r *http.Request) {
@@ -137,8 +135,7 @@ func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *cli
 	return newClient(t, func(c *client.Config) { c.Nodes = []string{node} })
 }
 
-// TestLeaseEndsUnreachable: a handler is told of the end of its lease also where no
-// server can say so.
+// The handler is cancelled when its lease expires, even if no server is reachable.
 func TestLeaseEndsUnreachable(t *testing.T) {
 	for name, renew := range map[string]http.HandlerFunc{
 		"unavailable": busy, "lost": hangUp, "hangs": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
@@ -162,8 +159,8 @@ func TestLeaseEndsUnreachable(t *testing.T) {
 	}
 }
 
-// TestSettleMeetsRenewal: a handler's own settle is not ended by a renewal that finds the
-// lease used up by it.
+// A handler settles its own message, and a concurrent renewal finds the lease used up. That
+// must not cancel the settlement.
 func TestSettleMeetsRenewal(t *testing.T) {
 	var renewals atomic.Int32
 	c := delivering(t, 300*time.Millisecond, func(w http.ResponseWriter, r *http.Request) {
@@ -173,7 +170,7 @@ func TestSettleMeetsRenewal(t *testing.T) {
 			return
 		}
 		select {
-		case <-time.After(200 * time.Millisecond): // a renewal is due by now
+		case <-time.After(200 * time.Millisecond): // A renewal is due by now.
 		case <-r.Context().Done():
 		}
 		stored(w, r)
@@ -189,7 +186,7 @@ func TestSettleMeetsRenewal(t *testing.T) {
 	}}).Run(ctx)
 }
 
-// TestConsumerOutlastsPages: the page of a proxy is no refusal of the queue.
+// The consumer treats a proxy's page as a temporary failure, not as a rejection by the cluster.
 func TestConsumerOutlastsPages(t *testing.T) {
 	for _, status := range []int{200, 302, 404, 408} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
@@ -209,8 +206,8 @@ func TestConsumerOutlastsPages(t *testing.T) {
 	}
 }
 
-// TestLeaseIsGone: every response that means the lease is gone cancels the handler, whether the
-// consumer's renewal or the handler's own request gets it.
+// Every response that means the lease is gone cancels the handler, whether it answers the
+// consumer's renewal or the handler's own request.
 func TestLeaseIsGone(t *testing.T) {
 	t.Parallel()
 	for kind, status := range map[string]int{"stale_token": 410, "invalid_token": 400, "spool_not_found": 404} {
@@ -243,8 +240,8 @@ func TestLeaseIsGone(t *testing.T) {
 	}
 }
 
-// TestIdleWorkersCostNothing: at a rate limit, the number of receives follows the messages and not
-// the workers, also if the server does not let a receive wait for the limit.
+// Under a rate limit, the number of receives depends on the number of messages and not of
+// workers. This holds even if the server does not let a receive wait for the limit.
 func TestIdleWorkersCostNothing(t *testing.T) {
 	t.Parallel()
 	const messages, workers = 30, 100
@@ -274,7 +271,7 @@ func TestIdleWorkersCostNothing(t *testing.T) {
 	}
 }
 
-// TestEveryWorkerGetsAMessage: a backlog occupies all workers, although only one polls at first.
+// A backlog occupies all workers, although only one polls at first.
 func TestEveryWorkerGetsAMessage(t *testing.T) {
 	t.Parallel()
 	const workers = 20

@@ -107,8 +107,8 @@ func (s spool) postJSON(path string, request, response any) {
 	must(s.t, json.NewDecoder(res.Body).Decode(&struct{ Items []any }{[]any{response}}))
 }
 
-// TestMetadataInEveryFormat: whichever way a message is sent and nacked, every way of reading
-// it gives the same metadata.
+// Every way of reading a message returns the same metadata, no matter how it was sent and
+// nacked.
 func TestMetadataInEveryFormat(t *testing.T) {
 	t.Parallel()
 	const group, reason = "customer/7+%", "100% é+\n\"done\""
@@ -222,7 +222,8 @@ func TestLeaseLengthsAndNackDelays(t *testing.T) {
 	}
 }
 
-// TestGroupsFormAPrefix: nothing of a group is stored after its first failure, also in a later request.
+// After a message of a group fails, no later message of the group is stored, even in a later
+// request.
 func TestGroupsFormAPrefix(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
@@ -240,7 +241,7 @@ func TestGroupsFormAPrefix(t *testing.T) {
 	}
 }
 
-// TestLostResponses: the first response of every receive and settlement is lost, and the caller does not notice.
+// The first response to every receive and settlement is lost, and the caller does not notice.
 func TestLostResponses(t *testing.T) {
 	t.Parallel()
 	s, ctx := newSpool(t, address, client.Settings{}), t.Context()

@@ -21,7 +21,7 @@ func connect() *client.Client {
 func Example() {
 	ctx := context.Background()
 	c, err := client.New(client.Config{
-		Nodes: []string{address}, // all nodes of the cluster, like http://10.0.0.1:8080
+		Nodes: []string{address}, // List all nodes of the cluster, such as http://10.0.0.1:8080.
 		Key:   "dev",
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func ExampleClient_SendBatch() {
 		{Key: "parcel-1", Payload: []byte("a lamp")},
 	})
 	if err != nil {
-		log.Fatal(err) // results says which of them
+		log.Fatal(err) // results shows which messages failed.
 	}
 	fmt.Println("the third is the first:", results[2].Duplicate && results[2].ID == results[0].ID)
 	// Output: the third is the first: true
@@ -86,7 +86,7 @@ func ExampleClient_SendBatch() {
 
 func ExampleConsumer() {
 	c := connect()
-	ctx, stop := context.WithCancel(context.Background()) // signal.NotifyContext in a program
+	ctx, stop := context.WithCancel(context.Background()) // A real program would use signal.NotifyContext.
 	defer stop()
 	if _, err := c.CreateQueue(ctx, "mails", client.Settings{}); err != nil {
 		log.Fatal(err)
@@ -100,7 +100,7 @@ func ExampleConsumer() {
 		Handle: func(ctx context.Context, d *client.Delivery) error {
 			fmt.Printf("%s\n", d.Payload)
 			stop()
-			return nil // the message is done; an error would bring it back
+			return nil // Returning nil acks the message. An error would cause a retry.
 		},
 		OnError: func(err error) { log.Print(err) },
 	}
@@ -124,7 +124,7 @@ func ExampleClient_AckAndSend() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// The basket is gone and the bill is there, or neither.
+	// The ack of the basket and the send of the bill either both happen or both fail.
 	if _, err := c.AckAndSend(ctx, d.Lease, "bills", client.Message{Payload: []byte("two lamps: 60.00")}); err != nil {
 		log.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func TestReleasedServer(t *testing.T) {
 
 	t.Run("optional-features-are-left-out", func(t *testing.T) {
 		s, ctx := newSpool(t, node, client.Settings{}), t.Context()
-		// Each request is the first of its client, so each finds out by itself what the server supports.
+		// Each request uses a new client, which has to discover what the server supports.
 		fresh := func() *client.Client {
 			return newClient(t, func(c *client.Config) { c.Nodes, c.Spool = []string{node}, s.name })
 		}
@@ -93,8 +93,8 @@ func TestReleasedServer(t *testing.T) {
 	})
 }
 
-// TestUpgradeIsNoticed: a half-upgraded cluster is slow to reject a feature, so the client uses
-// it again only after the cluster has listed it.
+// A half-upgraded cluster is slow to reject a feature, so the client uses the feature again
+// only after the cluster has listed it.
 func TestUpgradeIsNoticed(t *testing.T) {
 	t.Parallel()
 	var listed, used atomic.Bool

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// faultySends makes the sends to a queue fail in every way, before the commit and
-// after it.
+// faultySends injects every kind of fault into a queue's sends, both before and after the
+// commit.
 func faultySends(t *testing.T, c *client.Client, queue, operation string) {
 	t.Helper()
 	for _, rule := range []client.FaultRule{
@@ -21,14 +21,14 @@ func faultySends(t *testing.T, c *client.Client, queue, operation string) {
 		{Fault: "500", When: "before", Probability: 0.05},
 		{Fault: "502", Probability: 0.05},
 		{Fault: "504", When: "before", Probability: 0.05},
-		{Fault: "503", Probability: 0.1, Count: 2}, // it asks for a second's pause
+		{Fault: "503", Probability: 0.1, Count: 2}, // Each 503 makes the client pause for a second.
 	} {
 		rule.Queue, rule.Operation = queue, operation
 		fault(t, c, rule)
 	}
 }
 
-// TestProducer: each message is stored once, whatever fails.
+// Each message is stored once, regardless of the faults.
 func TestProducer(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -50,8 +50,8 @@ func TestProducer(t *testing.T) {
 	wantOnce(t, c, queue, senders*each)
 }
 
-// TestBatchProducer is the same with batches, some of which hold a message that
-// was sent before.
+// TestBatchProducer repeats TestProducer with batches, some of which contain a message that was
+// sent before.
 func TestBatchProducer(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -71,8 +71,8 @@ func TestBatchProducer(t *testing.T) {
 	wantOnce(t, c, queue, count)
 }
 
-// wantOnce fails the test unless the queue holds so many different payloads, each
-// once. It settles them.
+// wantOnce checks that the queue holds count distinct payloads, each exactly once. It settles
+// the messages.
 func wantOnce(t *testing.T, c *client.Client, queue string, count int) {
 	t.Helper()
 	times := map[string]int{}
@@ -103,8 +103,8 @@ func wantOnce(t *testing.T, c *client.Client, queue string, count int) {
 	}
 }
 
-// TestPlainSend: a message without a key whose answer is lost is stored, and not
-// sent again.
+// If the response to a send without a key is lost, the message is stored and the client does
+// not send it again.
 func TestPlainSend(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -116,7 +116,7 @@ func TestPlainSend(t *testing.T) {
 	wantOnce(t, c, queue, 1)
 }
 
-// TestFaultyConsumer: every message is handled, and none is left.
+// Under faults, the consumer handles every message and leaves none in the queue.
 func TestFaultyConsumer(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -127,7 +127,8 @@ func TestFaultyConsumer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A settle names no queue, so these strike those of other tests too. They bear it.
+	// A settlement names no queue, so the ack rules also affect other tests. Those tests
+	// tolerate it.
 	for _, rule := range []client.FaultRule{
 		{Fault: "drop", Operation: "receive", Queue: queue, Probability: 0.1},
 		{Fault: "500", Operation: "receive", Queue: queue, Probability: 0.1},
@@ -155,7 +156,7 @@ func TestFaultyConsumer(t *testing.T) {
 	}
 }
 
-// consume runs the consumer until its queue is as wanted.
+// consume runs the consumer until done accepts the queue's statistics.
 func consume(t *testing.T, consumer client.Consumer, done func(client.Stats) bool) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -169,7 +170,7 @@ func consume(t *testing.T, consumer client.Consumer, done func(client.Stats) boo
 	}
 }
 
-// await returns when the queue is as wanted.
+// await waits until done accepts the queue's statistics.
 func await(t *testing.T, c *client.Client, queue string, done func(client.Stats) bool) {
 	t.Helper()
 	err := eventually(t.Context(), func() error {
@@ -187,8 +188,7 @@ func await(t *testing.T, c *client.Client, queue string, done func(client.Stats)
 	}
 }
 
-// TestFailover: a node goes away in the middle, for good. Each message is stored
-// once.
+// A node stops permanently in the middle of the sends. Each message is still stored once.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	nodes, err := startCluster(t.TempDir(), 3)

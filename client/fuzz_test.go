@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-// FuzzReadBatch: whatever a server answers is read or refused, and takes no more
-// memory than it bears.
+// FuzzReadBatch checks that any response is either decoded or rejected, and that the memory
+// used is proportional to its size.
 func FuzzReadBatch(f *testing.F) {
-	f.Add([]byte{1, 3, 2, 7, 0xc9, 1, 1, 1, 5, 0, 0, 2, 0xcc, 1})                               // stored, and a status cut short
+	f.Add([]byte{1, 3, 2, 7, 0xc9, 1, 1, 1, 5, 0, 0, 2, 0xcc, 1})                               // a stored item and a truncated status
 	f.Add([]byte{1, 3, 1, 9, 0x90, 3, 8, 0, 1, 'k', 1, 'm', '{', '}'})                          // an error with details
 	f.Add([]byte{1, 3, 1, 9, 0x90, 2, 8, 0, 1, 'k', 1, 'm', '{', '}'})                          // a success with an error
 	f.Add([]byte{1, 4, 1, 8, 1, 1, 0, 0, 1, 'l', 'x', 'y'})                                     // a delivery
-	f.Add([]byte{1, 4, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})                // far too many
+	f.Add([]byte{1, 4, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})                // an impossibly large item count
 	f.Add(appendBatch(nil, batchOutcomes, []int{0}, func(b []byte, _ int) []byte { return b })) // an empty item
-	f.Add([]byte{1, 7, 1, 12, 1, 1, 0, 0, 0, 0, 2, 0xff, 0xff, 0xff, 0xff, 0x7f})               // far too many attributes
+	f.Add([]byte{1, 7, 1, 12, 1, 1, 0, 0, 0, 0, 2, 0xff, 0xff, 0xff, 0xff, 0x7f})               // an impossibly large attribute count
 	f.Fuzz(func(t *testing.T, body []byte) {
 		kept := slices.Clone(body)
 		outcomes, ok := readBatch(body, batchOutcomes, readOutcome)

@@ -35,7 +35,7 @@ func (s spool) consumeOne(consumer client.Consumer) error {
 	return all
 }
 
-// TestHandlerFailures: however a handler fails, its message gets the right state and reason.
+// For each way in which a handler can fail, its message gets the right state and reason.
 func TestHandlerFailures(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -60,7 +60,7 @@ func TestHandlerFailures(t *testing.T) {
 	}
 }
 
-// TestAbandonAfter: the message of a cancelled handler stays leased while the handler cleans up.
+// The message of a cancelled handler stays leased while the handler cleans up.
 func TestAbandonAfter(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})
@@ -86,7 +86,8 @@ func TestAbandonAfter(t *testing.T) {
 	}
 }
 
-// TestWhoseBackoff: the consumer's own backoff comes before the queue's, and that before the default.
+// The consumer's Backoff function takes precedence over the queue's backoff, which takes
+// precedence over the default.
 func TestWhoseBackoff(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -107,12 +108,12 @@ func TestWhoseBackoff(t *testing.T) {
 	}
 }
 
-// TestPanicAfterLostLease: the lost lease does not hide the panic.
+// A handler's panic is reported even if the lease was lost.
 func TestPanicAfterLostLease(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
 	reported := s.consumeOne(client.Consumer{LeaseFor: 2 * time.Second, Handle: func(ctx context.Context, d *client.Delivery) error {
-		_ = s.Discard(t.Context(), d.Lease) // if this fails, the lease has expired
+		_ = s.Discard(t.Context(), d.Lease) // If this fails, the lease has expired, which has the same effect.
 		<-ctx.Done()
 		panic("oops")
 	}})
@@ -121,7 +122,7 @@ func TestPanicAfterLostLease(t *testing.T) {
 	}
 }
 
-// TestShutdownDuringLostReceive: a message whose response never arrives is not stranded.
+// A shutdown releases a message that was leased by a receive whose response never arrived.
 func TestShutdownDuringLostReceive(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
@@ -133,7 +134,7 @@ func TestShutdownDuringLostReceive(t *testing.T) {
 	}
 }
 
-// TestBlockedCallback: an error callback that blocks does not keep the message from being settled.
+// An error callback that blocks does not keep the message from being settled.
 func TestBlockedCallback(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})

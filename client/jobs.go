@@ -23,8 +23,8 @@ type Job struct {
 	// failed messages and the other actions select all three.
 	State string `json:"state"`
 	To    string `json:"to"` // for MoveAll: the target queue
-	// AsOf is taken from [Counts], and makes the job skip messages that arrived later. If it is
-	// empty, the job skips those that arrive after it opens.
+	// AsOf is taken from [Counts], and makes the job skip messages that arrived or entered the
+	// state later. The default is the time at which the job opens.
 	AsOf string `json:"asOf"`
 
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: redrive each message to the queue it failed in

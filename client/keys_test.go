@@ -14,7 +14,7 @@ func TestKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := client.KeyID(client.NewKey())
-	for _, scopes := range [][]string{{"send", "receive"}, {"read"}} { // made, then changed
+	for _, scopes := range [][]string{{"send", "receive"}, {"read"}} { // The first round creates the key and the second updates it.
 		made, err := c.PutKey(t.Context(), client.Key{ID: id, Name: "shop", Scopes: scopes, Spools: []string{"default"}})
 		if err != nil || made.ID != id || made.CreatedAt.IsZero() || !slices.Equal(made.Scopes, scopes) {
 			t.Fatalf("%+v, %v", made, err)

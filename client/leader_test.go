@@ -21,7 +21,7 @@ func TestClientFollowsTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	var proxies []string
-	var last atomic.Pointer[node] // that got a write
+	var last atomic.Pointer[node] // the node that got the latest write
 	for _, n := range nodes {
 		t.Cleanup(n.stop)
 		target, _ := url.Parse(n.URL)
@@ -51,7 +51,7 @@ func TestClientFollowsTheLeader(t *testing.T) {
 
 	next := (slices.Index(nodes, last.Load()) + 2) % len(nodes)
 	wait.Until(t, "leadership moves", func() bool {
-		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // Leads shows the outcome
+		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // The result is checked through Leads instead.
 		return nodes[next].member.Leads()
 	})
 	reachLeader("the client follows a transfer")

@@ -9,15 +9,15 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestSettleOptions combines every operation with every option, alone and in a batch. The option
-// takes effect, or the call fails and the lease stays.
+// TestSettleOptions combines every operation with every option, alone and in a batch. Either
+// the option takes effect, or the request fails and the lease is kept.
 func TestSettleOptions(t *testing.T) {
 	t.Parallel()
 	delayed := func(m client.MessageInfo) bool { return m.VisibleAt.Sub(m.CreatedAt) >= time.Hour }
 	options := map[string]struct {
 		client.Settle
 		applied func(client.MessageInfo) bool
-		accepts int // operations
+		accepts int // how many operations accept the option
 	}{
 		"delay":          {client.Settle{Delay: time.Hour}, delayed, 2},
 		"past":           {client.Settle{Delay: -time.Hour}, func(m client.MessageInfo) bool { return m.State == "visible" }, 2},
@@ -59,7 +59,7 @@ func TestSettleOptions(t *testing.T) {
 	}
 }
 
-// TestUnusableOptionsAreRejected: none of these may pass for its default.
+// An invalid option must cause an error instead of being replaced by its default.
 func TestUnusableOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	s, ctx := newSpool(t, address, client.Settings{}), t.Context()

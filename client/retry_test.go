@@ -35,7 +35,7 @@ func refusal(status int, kind string) http.HandlerFunc {
 	}
 }
 
-// busy is a node that takes no calls for an hour.
+// busy responds like a node that is unavailable for an hour.
 func busy(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "3600")
 	w.WriteHeader(503)
@@ -46,7 +46,7 @@ func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 var stored = answer(201, "Spooler-Message-Id", "1-1")
 
-// TestRetries is which calls are made again after what.
+// TestRetries checks which requests are retried after which failures.
 func TestRetries(t *testing.T) {
 	keyed, plain := client.Message{Key: "k"}, client.Message{}
 	send := func(m client.Message) func(*client.Client) error {
@@ -79,7 +79,7 @@ func TestRetries(t *testing.T) {
 		call    func(*client.Client) error
 		answers []http.HandlerFunc
 		calls   int
-		want    error // nil: success
+		want    error // nil for success
 	}{
 		{"stored", send(plain), []http.HandlerFunc{stored}, 1, nil},
 		{"keyed, lost", send(keyed), []http.HandlerFunc{hangUp, stored}, 2, nil},
@@ -127,7 +127,7 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// TestRetryAfter: the server is left alone for as long as it asks, or given up.
+// The client gives up if Retry-After is longer than its time for retries.
 func TestRetryAfter(t *testing.T) {
 	node, calls := answers(t, busy)
 	_, err := newClient(t, func(c *client.Config) { c.Nodes = []string{node} }).Send(t.Context(), "q", client.Message{Key: "k"})
@@ -137,8 +137,8 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
-// TestOtherNodes: what fails at one node is tried at the others at once, and the
-// next call begins where the last one did well.
+// After a failure at one node, the client tries the others immediately. The next request starts
+// at the node that succeeded.
 func TestOtherNodes(t *testing.T) {
 	sick, refused := answers(t, busy)
 	well, taken := answers(t, stored)
@@ -155,15 +155,15 @@ func TestOtherNodes(t *testing.T) {
 	}
 }
 
-// TestOneRound: without time for retries, the other nodes are asked in their order as
-// long as surely nothing happened.
+// With retries off, the client tries each other node once, in order, as long as the request
+// certainly had no effect.
 func TestOneRound(t *testing.T) {
 	keyed := client.Message{Key: "k"}
 	for _, tt := range []struct {
 		name   string
 		second http.HandlerFunc
 		calls  [3]int32
-		want   error // nil: success
+		want   error // nil for success
 	}{
 		{"refused for now", busy, [3]int32{1, 1, 1}, nil},
 		{"lost", hangUp, [3]int32{1, 1, 0}, client.Unknown},
@@ -191,8 +191,8 @@ type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestOwnTransport: where a transport does not tell how far a request came, one that is
-// lost may have arrived.
+// A custom transport does not report whether it connected, so a failed request has an unknown
+// outcome.
 func TestOwnTransport(t *testing.T) {
 	node, calls := answers(t, hangUp, stored)
 	own := roundTrip(func(r *http.Request) (*http.Response, error) {
@@ -204,8 +204,7 @@ func TestOwnTransport(t *testing.T) {
 	}
 }
 
-// TestBatchWithoutCluster: a large batch waits with the first call that is refused, and
-// gives up with it.
+// If the client gives up on the first request of a large batch, it does not send the rest.
 func TestBatchWithoutCluster(t *testing.T) {
 	messages := make([]client.Message, 5000)
 	for i := range messages {
@@ -218,7 +217,7 @@ func TestBatchWithoutCluster(t *testing.T) {
 		t.Errorf("%d calls, then %v; the last message: %v", calls.Load(), err, results[4999].Err)
 	}
 
-	// All but the third call go well at once: that one is made again.
+	// Only the third request fails, and only that one is retried.
 	all := func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(slices.Concat([]byte{1, 3, 0xe8, 0x07}, bytes.Repeat([]byte{5, 0xc9, 1, 1, 1, 1}, 1000)))
 	}
@@ -229,7 +228,8 @@ func TestBatchWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestCancelled: the end of the caller's context ends the retries, and is told.
+// Cancelling the context stops the retries. The error still says whether the request may have
+// taken effect.
 func TestCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	node, calls := answers(t, func(http.ResponseWriter, *http.Request) { cancel(); panic(http.ErrAbortHandler) })
@@ -242,7 +242,7 @@ func TestCancelled(t *testing.T) {
 	}
 }
 
-// TestCutAnswer: a payload that breaks off is no payload.
+// A truncated response is an error, not a shorter payload.
 func TestCutAnswer(t *testing.T) {
 	node, _ := answers(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "100")
@@ -256,7 +256,7 @@ func TestCutAnswer(t *testing.T) {
 	}
 }
 
-// TestOddValues: what no request can carry is refused at once, without telling it.
+// A value that a header cannot carry is rejected immediately, and the error does not reveal it.
 func TestOddValues(t *testing.T) {
 	c := newClient(t, func(c *client.Config) { c.Key = "a\nb" })
 	for name, err := range map[string]error{

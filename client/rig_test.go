@@ -20,8 +20,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// address is where a node of one takes calls and fault rules. All tests and
-// examples share it; each has queues of its own.
+// address is the API address of a single-node cluster with fault injection. All tests and
+// examples share the node, and each uses its own queues.
 var address string
 
 func TestMain(m *testing.M) {
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// node is a node in this process, with its API behind an injector of faults.
+// node is an in-process node whose API is behind a fault injector.
 type node struct {
 	*httptest.Server
 	member *cluster.Node
@@ -74,8 +74,7 @@ func startCluster(dir string, size int) (nodes []*node, err error) {
 	return nodes, nil
 }
 
-// eventually repeats try until it succeeds, or returns its error when it has not
-// for long.
+// eventually repeats try until it succeeds. After a minute it returns the error.
 func eventually(ctx context.Context, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -95,7 +94,7 @@ func eventually(ctx context.Context, try func() error) error {
 func (n *node) stop() {
 	n.CloseClientConnections()
 	n.Close()
-	_ = n.member.Shutdown(context.Background()) // its data is temporary
+	_ = n.member.Shutdown(context.Background()) // The node's data is temporary, so an error does not matter.
 }
 
 // newClient returns a client of the shared node.
@@ -112,7 +111,7 @@ func newClient(t testing.TB, change ...func(*client.Config)) *client.Client {
 	return c
 }
 
-// newQueue makes the test's own queue, which remembers keys.
+// newQueue creates a queue for this test, with deduplication enabled.
 func newQueue(t testing.TB, c *client.Client, settings client.Settings) string {
 	t.Helper()
 	name := strings.ReplaceAll(t.Name(), "/", ":")
@@ -125,7 +124,7 @@ func newQueue(t testing.TB, c *client.Client, settings client.Settings) string {
 	return name
 }
 
-// fault makes calls of the shared node fail. The rules of a test name its queue.
+// fault adds a fault rule to the shared node. A test's rules should name its own queue.
 func fault(t testing.TB, c *client.Client, rule client.FaultRule) string {
 	t.Helper()
 	added, err := c.AddFault(t.Context(), rule)
@@ -135,8 +134,8 @@ func fault(t testing.TB, c *client.Client, rule client.FaultRule) string {
 	return added.ID
 }
 
-// answers is a server that gives the same few answers in turn, the last for ever,
-// and counts the calls.
+// answers starts a server that uses the handlers in order and then repeats the last one. It
+// also counts the requests.
 func answers(t testing.TB, all ...http.HandlerFunc) (address string, calls *atomic.Int32) {
 	t.Helper()
 	calls = new(atomic.Int32)

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// scriptedNodes is a transport to the nodes a, b and c. Each is "true" (the leader), "false" (a
-// follower), "" (an older version), "hung", "stuck" (a leader that responds only to probes) or
-// "unavailable".
+// scriptedNodes is a transport that simulates the nodes a, b and c. The state of each is "true"
+// (the leader), "false" (a follower), "" (an older version), "hung", "stuck" (a leader that
+// responds only to probes) or "unavailable".
 type scriptedNodes struct {
 	mu     sync.Mutex
 	states [3]string
 	probes int
-	writes string // the node of each
+	writes string // one letter per write, naming the node that got it
 }
 
 func (s *scriptedNodes) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -54,7 +54,7 @@ func (s *scriptedNodes) client(t *testing.T, config Config) *Client {
 	return c
 }
 
-// write makes a request and lets a search that it starts come to rest.
+// write sends a request and waits for any leader search that it starts to settle.
 func write(t *testing.T, c *Client, of effect, wait time.Duration) error {
 	_, err := c.do(t.Context(), call{effect: of, wait: wait, method: http.MethodPost, path: c.inSpool("/ack"), read: noBody(http.StatusOK)})
 	synctest.Wait()
@@ -68,7 +68,7 @@ func TestLeaderSearch(t *testing.T) {
 		states  [3]string
 		config  Config
 		prepare func(*Client)
-		every   time.Duration // between writes
+		every   time.Duration // the interval between writes
 		writes  string
 		probes  int
 	}{
@@ -97,7 +97,7 @@ func TestLeaderSearch(t *testing.T) {
 					}
 					time.Sleep(tt.every)
 				}
-				time.Sleep(shortcutTimeout) // ends the probes of hung nodes
+				time.Sleep(shortcutTimeout) // Let the probes of hung nodes time out.
 				synctest.Wait()
 				if nodes.writes != tt.writes || nodes.probes != tt.probes {
 					t.Errorf("writes went to %s with %d probes, want %s with %d", nodes.writes, nodes.probes, tt.writes, tt.probes)
@@ -107,7 +107,8 @@ func TestLeaderSearch(t *testing.T) {
 	}
 }
 
-// The client is at a and has a shortcut to b when the states change. The clock is synctest's.
+// The client's current node is a, and it has a shortcut to b, when the nodes' states change.
+// The test runs on synctest's clock.
 func TestShortcutKeepsFailover(t *testing.T) {
 	hung := [3]string{"false", "hung", "true"}
 	for _, tt := range []struct {
@@ -116,7 +117,7 @@ func TestShortcutKeepsFailover(t *testing.T) {
 		retryFor time.Duration
 		effect   effect
 		wait     time.Duration
-		silence  time.Duration // since the leader's last response
+		silence  time.Duration // the time since the leader's last response
 		writes   string
 		takes    time.Duration
 		fails    bool
@@ -146,7 +147,7 @@ func TestShortcutKeepsFailover(t *testing.T) {
 				if took := time.Since(start); nodes.writes != tt.writes || took != tt.takes || (err != nil) != tt.fails {
 					t.Errorf("writes went to %s in %v with the error %v", nodes.writes, took, err)
 				}
-				time.Sleep(shortcutTimeout) // ends the probes of hung nodes
+				time.Sleep(shortcutTimeout) // Let the probes of hung nodes time out.
 				synctest.Wait()
 			})
 		})
@@ -173,7 +174,7 @@ func TestUnsafeWritesNeedAFreshShortcut(t *testing.T) {
 		expect(freshFor/2, "aaabbbbbb", 2)
 		time.Sleep(2 * freshFor)
 		expect(freshFor/2, "aaabbb", 2)
-		expect(2*freshFor, strings.Repeat("a", 64), 2*7) // rare writes cause ever rarer searches
+		expect(2*freshFor, strings.Repeat("a", 64), 2*7) // With rare writes, searches become less and less frequent.
 	})
 }
 

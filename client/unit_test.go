@@ -16,7 +16,7 @@ import (
 )
 
 func TestParseNode(t *testing.T) {
-	tests := []struct{ address, want string }{ // want "": refused
+	tests := []struct{ address, want string }{ // An empty want means that the address is rejected.
 		{"http://127.0.0.1:8080", "http://127.0.0.1:8080"},
 		{"http://127.0.0.1:8080/", "http://127.0.0.1:8080"},
 		{"http://127.0.0.1:8080/v1", "http://127.0.0.1:8080"},
@@ -37,7 +37,7 @@ func TestParseNode(t *testing.T) {
 	}
 }
 
-// TestOutcomes is the split of the contract.
+// TestOutcomes checks which outcome each HTTP status implies.
 func TestOutcomes(t *testing.T) {
 	for status, want := range map[int]Outcome{
 		307: Unknown, 400: Refused, 404: Refused, 409: Refused, 410: Refused, 429: Refused,
@@ -52,8 +52,8 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// TestKinds: every error kind in the manual has a constant, except those of channel
-// deliveries, which this package does not make.
+// Every error kind in the manual has a constant, except those of channel deliveries, which this
+// package does not make.
 func TestKinds(t *testing.T) {
 	page, err := os.ReadFile("../docs/reference/errors.md")
 	if err != nil {
@@ -75,8 +75,7 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-// TestUnknownAuthority: who meets a server of a company's own authority is told how
-// to trust it.
+// If the server's certificate comes from a private CA, the error explains how to trust that CA.
 func TestUnknownAuthority(t *testing.T) {
 	server := httptest.NewUnstartedServer(nil)
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -91,8 +90,7 @@ func TestUnknownAuthority(t *testing.T) {
 	}
 }
 
-// TestPauses: clients that failed together don't come back together, and none sooner
-// than it was asked to.
+// Retry pauses have jitter, and are never shorter than the server asked for.
 func TestPauses(t *testing.T) {
 	c, err := New(Config{Nodes: []string{"http://127.0.0.1:1"}})
 	if err != nil {
@@ -112,8 +110,8 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// TestLeaseLeft: how long a lease lasts is what the server says, whatever the clock of
-// the node that answers shows. Without its word no lease is shorter than one can be.
+// The remaining lease time comes from the server's header, regardless of the responding node's
+// clock. Without the header, the estimate is at least the shortest possible lease.
 func TestLeaseLeft(t *testing.T) {
 	ends := time.Now().Add(5 * time.Second)
 	for _, clock := range []time.Duration{-time.Hour, time.Hour} {
@@ -128,7 +126,7 @@ func TestLeaseLeft(t *testing.T) {
 	}
 }
 
-// TestKeySpaces: a key is the same key alone and in a batch.
+// A key with surrounding spaces is the same key in a single send and in a batch.
 func TestKeySpaces(t *testing.T) {
 	m, trimmed := Message{Key: " order 42 "}, Message{Key: "order 42"}
 	if got, want := m.append(nil), trimmed.append(nil); !slices.Equal(got, want) {

@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// onFullDisk runs the program with a file system of half a megabyte at dir, and
-// returns what is left there by name.
+// onFullDisk runs the program with a file system of half a megabyte at dir. It also returns the
+// names of the files left there.
 func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, left string) {
 	t.Helper()
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -40,8 +40,8 @@ func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, 
 	return ran{code: cmd.ProcessState.ExitCode(), stderr: stderr.String()}, string(data)
 }
 
-// savedCluster starts one node with a key remembered and a megabyte stored, and
-// saves it.
+// savedCluster starts a node, stores a deduplication key and a megabyte of payload, and backs
+// the node up.
 func savedCluster(t *testing.T) (env []string, file string) {
 	t.Helper()
 	env = exports(devStarted(t, nil))
@@ -159,12 +159,12 @@ func TestBackupsInADirectory(t *testing.T) {
 	if r := runCLI(t, env, "backup", dir); err != nil || r.code != 1 || !strings.Contains(r.stderr, "another backup is being written") {
 		t.Errorf("beside another backup: %v, %+v", err, r)
 	}
-	part.Close() // as a command does that is killed: the next ones replace what it left
+	part.Close() // This is what a killed command leaves behind. Later backups replace the file.
 	for _, want := range []int{1, 2, 2} {
 		if r := runCLI(t, env, "backup", dir, "--keep", "2"); r.code != 0 || count() != want {
 			t.Fatalf("%d backups, want %d: %+v", count(), want, r)
 		}
-		made, _ := filepath.Glob(filepath.Join(dir, "spoolraft-*.backup")) // the pattern is good
+		made, _ := filepath.Glob(filepath.Join(dir, "spoolraft-*.backup")) // The pattern is valid.
 		if r := runCLI(t, nil, "backup", "verify", made[0]); r.code != 0 {
 			t.Errorf("verify: %+v", r)
 		}

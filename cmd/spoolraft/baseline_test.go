@@ -12,7 +12,7 @@ import (
 // release is a released version that today's build must work with.
 type release struct {
 	name    string
-	version fsm.Version // the last log version that it knows
+	version fsm.Version // the latest log version that the release supports
 	build   func() (program string, err error)
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestBench measures real nodes in every mode, closed and open, and leaves
-// nothing behind.
+// TestBench runs every mode against real nodes, in closed and open loops, and checks that no
+// queue is left behind.
 func TestBench(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestAChannelCallsItsOwnCluster only where a node names itself: else who may send could
-// have a channel do what its steps have a key for.
+// A channel may call its own cluster only if --channel-allow lists it. Otherwise a client that
+// may only send could act with the API key in the channel's steps.
 func TestAChannelCallsItsOwnCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestDevRemove: the nodes of dev can be removed, the leader and the one that is
-// asked too, and the others go on.
+// Any node of dev can be removed, including the leader and the node that gets the request. The
+// others keep running.
 func TestDevRemove(t *testing.T) {
 	needsProcesses(t)
 	p := devStarted(t, nil, "--nodes", "3")

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestBadConfiguration: one clear line on standard error, code 2.
+// An invalid configuration gives one clear line on standard error and exit code 2.
 func TestBadConfiguration(t *testing.T) {
 	needsProcesses(t)
 	dir := t.TempDir()
@@ -80,7 +80,7 @@ func TestBadConfiguration(t *testing.T) {
 	}
 }
 
-// TestServePortInUse: the configuration is fine, the machine is not, code 1.
+// A port that is in use is not a configuration error, so the exit code is 1.
 func TestServePortInUse(t *testing.T) {
 	needsProcesses(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -102,7 +102,7 @@ func TestServePortInUse(t *testing.T) {
 	}
 }
 
-// TestHealthcheck asks a node that is not ready, and then one that has stopped.
+// TestHealthcheck checks a node that is not ready, and then one that has stopped.
 func TestHealthcheck(t *testing.T) {
 	needsProcesses(t)
 	address := parts.FreeAddress(t)

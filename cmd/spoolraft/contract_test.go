@@ -15,8 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestContractAtEveryNode has each node of a cluster answer what only the leader knows:
-// nothing of it may get lost between the two.
+// TestContractAtEveryNode sends requests that need the leader to every node, and checks that
+// forwarding loses no part of a response.
 func TestContractAtEveryNode(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)
@@ -32,13 +32,13 @@ func TestContractAtEveryNode(t *testing.T) {
 	}
 }
 
-// caller calls a node, also where the lead moves meanwhile.
+// caller sends requests to one node and tolerates leader changes.
 type caller struct {
 	t *testing.T
 	m *member
 }
 
-// want makes a call until it is answered for sure, and expects one of these statuses.
+// want repeats a request until its outcome is known, and expects one of the given statuses.
 func (c caller) want(method, path, body string, statuses []int, headers ...string) answer {
 	c.t.Helper()
 	var a answer
@@ -66,7 +66,7 @@ func (c caller) queue(a answer) (q api.QueueCounts) {
 
 func (c caller) queueLife(path string) {
 	c.t.Helper()
-	c.want("PUT", path, "", []int{201, 409}) // the latter after an unknown outcome
+	c.want("PUT", path, "", []int{201, 409}) // A retry after an unknown outcome can get 409.
 	made := c.queue(c.want("GET", path, "", []int{200}))
 	if s := made.Settings; s.LeaseTimeoutSeconds != 300 || s.MaxRetries != 10 {
 		c.t.Errorf("defaults: %+v", s)
@@ -82,7 +82,7 @@ func (c caller) queueLife(path string) {
 
 func (c caller) messageTimes(path string) {
 	c.t.Helper()
-	const delay = "604800" // far beyond the retention
+	const delay = "604800" // much longer than the retention
 	sent := c.want("POST", path+"/send?handle=true", "later", []int{201}, "Spooler-Delay-Seconds", delay)
 	seen := c.want("POST", "/v1/spools/default/inspect", "", []int{200}, "Spooler-Handle", sent.header.Get("Spooler-Handle"))
 	if visible, expires := c.time(seen, "Spooler-Message-Visible-At"), c.time(seen, "Spooler-Message-Expires-At"); expires.Sub(visible) != time.Minute {
@@ -96,7 +96,7 @@ func (c caller) messageTimes(path string) {
 		if err != nil || sent.status != 201 {
 			return false, fmt.Sprint(err, sent.body)
 		}
-		got = c.want("POST", path+"/recv?waitSeconds=0", "", []int{200, 204}) // the latter after a lost answer
+		got = c.want("POST", path+"/recv?waitSeconds=0", "", []int{200, 204}) // A retry after a lost response can get 204.
 		return got.status == 200, "leased by a call whose answer was lost"
 	})
 	if got.body != "no length" || c.time(got, "Spooler-Message-Created-At").IsZero() || got.header.Get("Spooler-Lease-Remaining-Ms") == "" {
@@ -114,7 +114,8 @@ func (c caller) time(a answer, header string) time.Time {
 	return at
 }
 
-// drain repeats a send that landed while its queue takes no others.
+// drain checks that a draining queue reports a repeated send as a duplicate, although it
+// rejects new sends.
 func (c caller) drain(path string) {
 	c.t.Helper()
 	kept := c.want("POST", path+"/send", "kept", []int{200, 201}, "Spooler-Dedup-String", "kept")
@@ -139,7 +140,7 @@ func (c caller) deadLetter(path string) {
 	await.UntilState(c.t, "a long poll is counted", func() (bool, string) {
 		a := c.want("GET", path, "", []int{200})
 		waiting := c.queue(a).Stats.WaitingReceives > 0
-		if !waiting { // they all share one grant, and their responses are ignored
+		if !waiting { // The polls share a receive key and so get the same lease. Their responses are ignored.
 			poll.Go(func() { _, _ = c.m.call("POST", path+receive, "") })
 		}
 		return waiting, a.body

@@ -14,10 +14,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// devStarted launches dev and returns once it has said what there is.
+// devStarted launches dev and waits for its startup message.
 func devStarted(t *testing.T, env []string, args ...string) *process {
 	t.Helper()
-	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // where it leaves its data when it is killed
+	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // A killed dev leaves its data in TMPDIR.
 	p := launch(t, env, append([]string{"dev", "--listen", "127.0.0.1:0"}, args...)...)
 	await.UntilState(t, "dev is ready", func() (bool, string) {
 		if !p.running() {
@@ -34,7 +34,8 @@ var (
 	nodeLine   = regexp.MustCompile(`(?m)^  (http://\S+)$`)
 )
 
-// TestDev pastes what dev prints, and uses its exports with the commands.
+// TestDev runs the example commands that dev prints, and uses the printed environment variables
+// with the CLI.
 func TestDev(t *testing.T) {
 	needsProcesses(t)
 	for _, nodes := range []string{"1", "3"} {
@@ -104,8 +105,7 @@ func pasteCurl(t *testing.T, printed string, env []string) {
 	}
 }
 
-// TestDevKeepsData: with a directory, a second run goes on where the first
-// ended.
+// With --data, a second run sees the state that the first run left.
 func TestDevKeepsData(t *testing.T) {
 	needsProcesses(t)
 	data := filepath.Join(t.TempDir(), "data")
@@ -142,7 +142,8 @@ func TestDevPortInUse(t *testing.T) {
 	}
 }
 
-// TestDevMakesQueuesOfFiles before it says that it is ready, and leaves alone what exists.
+// dev creates the queues in its queue files before it reports ready, and does not change
+// existing queues.
 func TestDevMakesQueuesOfFiles(t *testing.T) {
 	needsProcesses(t)
 	dir, data := t.TempDir(), t.TempDir()

@@ -23,7 +23,7 @@ func TestDevOffersSQSAtEveryNode(t *testing.T) {
 		{"Action=SendMessage&QueueUrl=q&MessageBody=hello", "<MessageId>"},
 		{"Action=ReceiveMessage&QueueUrl=q&WaitTimeSeconds=20&VisibilityTimeout=0", "<Body>hello</Body>"},
 	} {
-		await.UntilState(t, step[0], func() (bool, string) { // an election can fail an attempt
+		await.UntilState(t, step[0], func() (bool, string) { // An election can make an attempt fail.
 			response, err := http.Post(addresses[i][1], "application/x-www-form-urlencoded", strings.NewReader(step[0]))
 			if err != nil {
 				t.Fatal(err)

@@ -11,13 +11,13 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestCluster is the life of a cluster of three real processes. Each part goes
-// on with what the last one left.
+// TestCluster runs a series of scenarios on one cluster of three real processes. Each scenario
+// starts from the state that the previous one left.
 func TestCluster(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
-	ids := map[string]string{} // by key
+	ids := map[string]string{} // message ids by deduplication key
 	checkAll := func() {
 		t.Helper()
 		for key, id := range ids {
@@ -84,7 +84,7 @@ func TestCluster(t *testing.T) {
 	checkAll()
 }
 
-// leader finds the leader by what each node tells of itself.
+// leader finds the leader from each node's own metrics.
 func leader(t *testing.T, members []*member) *member {
 	t.Helper()
 	var found *member
@@ -109,8 +109,8 @@ func leader(t *testing.T, members []*member) *member {
 	return found
 }
 
-// TestGentleStop: a waiting receive is answered, not cut off, and the next
-// node has the message.
+// During a graceful shutdown, the leader responds to a waiting receive instead of dropping it.
+// The other nodes accept sends immediately afterwards.
 func TestGentleStop(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)
@@ -127,7 +127,7 @@ func TestGentleStop(t *testing.T) {
 	}()
 	await.UntilState(t, "the receive waits", func() (bool, string) {
 		a, err := m.call(http.MethodGet, "/metrics", "")
-		// One is the receive, one the page itself.
+		// The two requests in flight are the receive and this request for the metrics.
 		return err == nil && strings.Contains(a.body, "\nspoolraft_http_requests_in_flight 2\n"), a.body
 	})
 	if code := m.proc.signal(syscall.SIGTERM); code != 0 {

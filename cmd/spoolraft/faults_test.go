@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// exports are what dev prints for the commands.
+// exports returns the environment variables that dev prints for the CLI.
 func exports(p *process) (env []string) {
 	for _, m := range exportLine.FindAllStringSubmatch(p.stdout.String(), -1) {
 		env = append(env, m[1])
@@ -17,8 +17,7 @@ func exports(p *process) (env []string) {
 	return env
 }
 
-// TestDevFaults: the nodes share the rules, and a keyed send survives a lost
-// answer.
+// The nodes of dev share their fault rules, and a send with a key survives a lost response.
 func TestDevFaults(t *testing.T) {
 	needsProcesses(t)
 	p := devStarted(t, nil, "--nodes", "3", "--faults")
@@ -68,7 +67,7 @@ func TestDevFaults(t *testing.T) {
 	}
 }
 
-// TestFaultsAtEveryNode: nodes with rules of their own all get one, whichever is called.
+// If each node has its own fault injector, the CLI adds the rule to all of them.
 func TestFaultsAtEveryNode(t *testing.T) {
 	needsProcesses(t)
 	a, b := devStarted(t, nil, "--faults"), devStarted(t, nil, "--faults")
@@ -90,7 +89,7 @@ func TestFaultsAtEveryNode(t *testing.T) {
 	}
 }
 
-// TestNoFaultsUnlessAskedFor covers dev and serve.
+// Fault injection is off by default in both dev and serve.
 func TestNoFaultsUnlessAskedFor(t *testing.T) {
 	needsProcesses(t)
 	p := devStarted(t, nil)

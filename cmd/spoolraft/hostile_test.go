@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// rounds of garbage for each port.
+// rounds is how many times the test sends garbage to each port.
 const rounds = 50
 
-// TestGarbage: bytes that mean nothing, at every port of every node, harm
-// nobody.
+// Random bytes sent to every port of every node do not disturb the cluster.
 func TestGarbage(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)
@@ -39,10 +38,11 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// openings are how a sender may get past the first look.
+// openings are valid protocol prefixes, which get the garbage past a server's first check.
 var openings = []string{"", "GET / HTTP/1.1\r\n", "POST " + queuePath + "/send HTTP/1.1\r\nHost: x\r\n", "SPLR\x01\x01", "SPLR\x01\x02", "\x00", "\x16\x03\x01"}
 
-// throw sends garbage and hangs up, or waits for the other side to.
+// throw sends garbage, and then either closes the connection or waits for the server to close
+// it.
 func throw(t *testing.T, r *rand.Rand, network, address string) {
 	t.Helper()
 	c, err := net.Dial(network, address)
@@ -55,11 +55,11 @@ func throw(t *testing.T, r *rand.Rand, network, address string) {
 		b = append(b, byte(r.Uint32()))
 	}
 	if _, err := c.Write(b); err != nil {
-		return // it has hung up first
+		return // The server closed the connection first.
 	}
 	if tcp, ok := c.(*net.TCPConn); ok && r.IntN(2) == 0 {
 		_ = tcp.CloseWrite()
 		_ = tcp.SetReadDeadline(time.Now().Add(patience))
-		_, _ = io.Copy(io.Discard, tcp) // whatever it says
+		_, _ = io.Copy(io.Discard, tcp) // The response does not matter.
 	}
 }

@@ -34,7 +34,7 @@ func testKafkaPositions(t *testing.T) {
 	}
 	r.kafka.PurgeTopicsFromClient(b.topic)
 	r.create(b.topic, 1)
-	await.UntilState(t, "an empty topic", func() (bool, error) { // until then, the broker accepts records for the old one
+	await.UntilState(t, "an empty topic", func() (bool, error) { // Until then, the broker accepts records for the old topic.
 		ends, err := r.admin.ListEndOffsets(t.Context(), b.topic)
 		end, listed := ends.Lookup(b.topic, 0)
 		return listed && end.Err == nil && end.Offset == 0, err
@@ -100,8 +100,8 @@ func (r *kafkaRig) restore(t *testing.T, backup string) {
 	}
 }
 
-// backlog is a topic that two rate-limited channels read: one exactly once, and one through two steps.
-// Each channel has a queue and a consumer group of its name.
+// backlog is a topic that two rate-limited channels read: one exactly once, and one through two
+// steps. Each channel has a queue and a consumer group with the channel's name.
 type backlog struct {
 	*kafkaRig
 	topic, once, steps string
@@ -121,7 +121,8 @@ func (r *kafkaRig) newBacklog(topic string, partitions int32) *backlog {
 	return b
 }
 
-// produce uses a new client, which has no producer state from before a truncation.
+// produce writes count records. It uses a new client, which has no producer state from before a
+// truncation.
 func (b *backlog) produce(prefix string, count int) (values []string) {
 	b.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.brokers[0].Plain), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
@@ -148,7 +149,7 @@ func (b *backlog) awaitStored(least int64) {
 	b.kafkaRig.awaitStored(b.steps, least)
 }
 
-// awaitMembers waits until so many nodes have partitions, in both groups.
+// awaitMembers waits until want nodes have partitions in each of the two groups.
 func (b *backlog) awaitMembers(want int) {
 	b.Helper()
 	await.UntilState(b, fmt.Sprint(want, " members in each group"), func() (bool, any) {
@@ -196,7 +197,7 @@ func (b *backlog) check(want []string, healthy bool) {
 type peerNetwork struct {
 	mu       sync.Mutex
 	isolated string
-	cut      map[string][]net.Conn // by the id of either end
+	cut      map[string][]net.Conn // open connections, indexed by the node id of either end
 }
 
 func (n *peerNetwork) start(t testing.TB, members []*member, _ ...string) {
@@ -241,7 +242,7 @@ func (n *peerNetwork) relay(caller net.Conn, to *member) {
 func callerOf(r io.Reader) string {
 	read := func(n byte) []byte {
 		b := make([]byte, n)
-		_, _ = io.ReadFull(r, b) // a broken connection fails again when it is relayed
+		_, _ = io.ReadFull(r, b) // A broken connection fails again when it is relayed.
 		return b
 	}
 	read(6)

@@ -21,8 +21,7 @@ import (
 
 var soak = flag.Duration("soak", 0, "for how long TestKafka has nodes and three brokers fail, rather than one broker twice")
 
-// kafkaRig is a cluster of three nodes that reads topics of a Kafka into queues of the
-// same names.
+// kafkaRig is a three-node cluster that reads Kafka topics into queues of the same names.
 type kafkaRig struct {
 	testing.TB
 	brokers []*kafkatest.Broker
@@ -70,7 +69,8 @@ func (r *kafkaRig) create(topic string, partitions int32) {
 	}
 }
 
-// plain and secured are how a channel reaches the brokers: as it is, or over TLS and signed in.
+// plain returns the broker settings for a plaintext connection. Its counterpart secured uses
+// TLS and SASL.
 func (r *kafkaRig) plain() string {
 	return r.list(func(b *kafkatest.Broker) string { return b.Plain })
 }
@@ -84,7 +84,7 @@ func (r *kafkaRig) list(of func(*kafkatest.Broker) string) string {
 	return `"brokers": ["` + strings.Join(r.addresses(of), `", "`) + `"]`
 }
 
-// read has a channel read the topic into a queue of its name.
+// read creates a channel that reads the topic into a queue of the same name.
 func (r *kafkaRig) read(topic, reach string) {
 	r.Helper()
 	r.nodes[0].put("/v1/spools/default/queues/"+topic, `{"maxRetries": 0, "leaseTimeoutSeconds": 0}`)
@@ -94,7 +94,7 @@ func (r *kafkaRig) read(topic, reach string) {
 		"ingress": {"kafka": {"topic": %q, "group": %q, %s}}}`, topic, topic, topic, reach))
 }
 
-// stored is how many messages a queue has.
+// stored returns the number of messages in a queue.
 func (r *kafkaRig) stored(queue string) (int64, error) {
 	s, err := r.queues.Stats(r.Context(), api.List{}, queue)
 	if err != nil || len(s.Queues.Items) == 0 {
@@ -111,13 +111,13 @@ func (r *kafkaRig) awaitStored(queue string, least int64) {
 	})
 }
 
-// events are told by the records of a topic.
+// events produces numbered events as the records of a topic.
 type events struct {
 	*kafkaRig
 	topic  string
-	repeat int          // each so many-th record tells one again; 0: none does, and none has a key
-	next   []int        // by partition
-	n      atomic.Int64 // that Kafka has
+	repeat int          // About one in repeat records duplicates an earlier event. If repeat is 0, there are no duplicates and no keys.
+	next   []int        // the next sequence number in each partition
+	n      atomic.Int64 // the number of distinct events in Kafka
 }
 
 func (r *kafkaRig) newEvents(topic string, partitions int32, repeat int) *events {
@@ -127,7 +127,7 @@ func (r *kafkaRig) newEvents(topic string, partitions int32, repeat int) *events
 	return &events{kafkaRig: r, topic: topic, repeat: repeat, next: make([]int, partitions)}
 }
 
-// produce appends records to all partitions, again and again until it is to stop.
+// produce keeps appending records to all partitions until stop is closed.
 func (e *events) produce(stop <-chan struct{}) {
 	for tick := time.NewTicker(50 * time.Millisecond); ; {
 		var all []*kgo.Record
@@ -164,7 +164,7 @@ func (e *events) produce(stop <-chan struct{}) {
 	}
 }
 
-// check waits until all is read, and wants each event once, in the order of its partition.
+// check waits until the topic is consumed, and expects each event once, in partition order.
 func (e *events) check() {
 	e.Helper()
 	await.UntilState(e, "each partition of "+e.topic+" read to its end", func() (bool, string) {
@@ -220,7 +220,8 @@ func (e *events) check() {
 	}
 }
 
-// fail has a node and a broker be away until the others have read what came meanwhile.
+// fail takes down a node and a broker until the other nodes have consumed the records produced
+// in the meantime.
 func (r *kafkaRig) fail(n int, topics []*events) {
 	r.Helper()
 	broker, node := r.brokers[n%len(r.brokers)], r.nodes[n%len(r.nodes)]
@@ -255,7 +256,7 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 func TestKafka(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	if *soak > 0 { // package channel/kafka has quick tests of the same faults
+	if *soak > 0 { // Package channel/kafka has quick tests of the same faults.
 		t.Run("positions", testKafkaPositions)
 	}
 	t.Run("failures", testKafkaFailures)
@@ -272,7 +273,7 @@ func testKafkaFailures(t *testing.T) {
 	topics := []*events{r.newEvents("keyed", 8, 5), r.newEvents("unkeyed", 8, 0)}
 	stop := make(chan struct{})
 	var producing sync.WaitGroup
-	t.Cleanup(producing.Wait) // should it fail
+	t.Cleanup(producing.Wait) // Wait for the producers even if the test fails.
 	for _, e := range topics {
 		producing.Go(func() { e.produce(stop) })
 	}
@@ -289,7 +290,7 @@ func testKafkaFailures(t *testing.T) {
 	}
 }
 
-// BenchmarkKafka has records wait in a topic and brings them into a queue, over three nodes.
+// BenchmarkKafka measures how fast three nodes move a topic's backlog into a queue.
 func BenchmarkKafka(b *testing.B) {
 	needsProcesses(b)
 	rig := newKafkaRig(b, 1, startAll)

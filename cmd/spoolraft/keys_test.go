@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestKeys goes from the first key, in a file, to keys that the cluster keeps, each
-// used at another node than it was made at.
+// TestKeys starts with one key in a file and uses it to create keys in the cluster. Each key is
+// used at a different node from the one that created it.
 func TestKeys(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

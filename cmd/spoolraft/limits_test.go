@@ -26,8 +26,8 @@ import (
 // statedLimit is a line of the table in docs/reference/limits.md.
 type statedLimit struct {
 	input  string
-	most   int // 0: the limit is a setting
-	status int // of what is beyond it, 0: the connection ends
+	most   int // 0 if the limit is configurable
+	status int // the status for exceeding the limit; 0 if the server closes the connection
 	kind   string
 }
 
@@ -64,7 +64,7 @@ func (l statedLimit) refuses(a answer) bool {
 	return a.status == l.status && (l.kind == "" || strings.Contains(a.body, `"kind":"`+l.kind+`"`))
 }
 
-// request is a call with something in it that has a limit.
+// request is an HTTP request that tests a limit.
 type request struct {
 	method, path string
 	body         io.Reader
@@ -87,7 +87,7 @@ func (m *member) make(r request) (answer, error) {
 
 const sendPath = queuePath + "/send"
 
-// sized are requests whose input has the size n.
+// sized maps each size limit to a function that builds a request with an input of size n.
 var sized = map[string]func(n int) request{
 	"Message payload":      func(n int) request { return post(sendPath, strings.Repeat("x", n)) },
 	"Batch request body":   longBatch,
@@ -178,7 +178,8 @@ var sized = map[string]func(n int) request{
 	},
 }
 
-// longBatch has one message, which is too large by itself, in the binary form.
+// longBatch returns a binary batch of about n bytes. Its single message is itself over the
+// payload limit.
 func longBatch(n int) request {
 	head := leb128.AppendUvarint([]byte{1, 1, 1}, uint64(n))
 	head = leb128.AppendUvarint([]byte{1, 1, 1}, uint64(n-len(head)))
@@ -186,7 +187,7 @@ func longBatch(n int) request {
 	return request{http.MethodPost, queuePath + "/send-batch", body, []string{"Content-Type", "application/vnd.spoolraft.batch"}}
 }
 
-// zeros never end.
+// zeros is an endless stream of zero bytes.
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) {
@@ -202,7 +203,7 @@ func setting(name string) func(n int) request {
 	return func(n int) request { return patch(fmt.Sprintf(`{%q:%d}`, name, n)) }
 }
 
-// patch changes a queue that nobody else uses.
+// patch returns a request that updates a queue which no other part of the test uses.
 func patch(body string) request {
 	r := put("/v1/spools/default/queues/settings", body)
 	r.method = http.MethodPatch
@@ -213,25 +214,27 @@ const (
 	enqueue        = `{"enqueue":{"queue":"orders"}}`
 	channelWithout = `{"steps":[` + enqueue + `],"timeout_ms":}`
 	broker         = `"127.0.0.1:9"`
-	deepest        = 10*8 + 1 // channels that call each other, for ten times the limit
+	deepest        = 10*8 + 1 // the length of a chain of channel calls that reaches ten times the depth limit
 )
 
-// channelWith puts a channel with another member.
+// channelWith returns a request that creates a channel with one additional JSON member.
 func channelWith(member string) request {
 	return put("/v1/channels/sized", `{"steps":[`+enqueue+`],`+member+`}`)
 }
 
-// consuming puts one that would read from Kafka, and for want of a secret calls nobody.
+// consuming returns a request that creates a Kafka channel. The channel's secret is missing, so
+// it never connects.
 func consuming(members string) request {
 	return channelWith(`"ingress":{"kafka":{"group":"g","sasl":{"mechanism":"PLAIN","username":"u","password":"${SPOOLRAFT_SECRET_MISSING}"},` + members + `}}`)
 }
 
 func keyPath(n int) string { return fmt.Sprintf("/v1/keys/%064x", n) }
 
-// capped is what settings allow of each input whose limit they are.
+// capped is the value to which the test sets each configurable limit.
 const capped = 3
 
-// counted are requests of which so many are within the limit, beside those made before.
+// counted maps each count limit to a function that builds the nth request, and to the number of
+// items that already exist.
 var counted = map[string]struct {
 	before int
 	nth    func(n int) request
@@ -253,7 +256,8 @@ var counted = map[string]struct {
 	}},
 }
 
-// started are settings of a node.
+// started maps each limit on a node's configuration to a function that returns flags with a
+// value of size n.
 var started = map[string]func(t *testing.T, n int) []string{
 	"API key in a `--keys` file": func(t *testing.T, n int) []string {
 		file := filepath.Join(t.TempDir(), "keys")
@@ -267,17 +271,17 @@ var started = map[string]func(t *testing.T, n int) []string{
 	},
 }
 
-// begun are the beginnings of requests that never end.
+// begun maps each timeout to the start of a request that is never completed.
 var begun = map[string]string{
 	"Time to send the request headers": "GET /healthz HTTP/1.1\r\nHost: x\r\n",
 	"Time to send the request body":    "POST " + sendPath + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\nContent-Length: 2\r\n\r\nx",
 }
 
-// maxClients is how many the node of the test lets in.
+// maxClients is the connection limit of the test's node.
 const maxClients = 50
 
-// TestLimits walks the table of docs/reference/limits.md, on a node with little memory. Meanwhile
-// somebody else sends messages, and none is refused.
+// TestLimits checks each row of the table in docs/reference/limits.md, on a node with little
+// memory. Meanwhile another client sends messages, none of which may be rejected.
 func TestLimits(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -328,7 +332,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// sendUntil sends one message after the other.
+// sendUntil sends messages one at a time until stop is closed. Every send must succeed.
 func (m *member) sendUntil(stop <-chan struct{}) {
 	var took []time.Duration
 	for {
@@ -348,7 +352,7 @@ func (m *member) sendUntil(stop <-chan struct{}) {
 	}
 }
 
-// size tries an input at its limit, beyond it, and at ten times of it.
+// size tries an input at its limit, just above it, and at ten times the limit.
 func (m *member) size(l statedLimit, of func(n int) request) {
 	m.t.Helper()
 	if l.most == 0 {
@@ -359,7 +363,7 @@ func (m *member) size(l statedLimit, of func(n int) request) {
 	}
 	beyond := l.most + 1
 	if l.status == http.StatusRequestHeaderFieldsTooLarge {
-		beyond += 8 << 10 // net/http is generous
+		beyond += 8 << 10 // net/http allows some slack above the header limit.
 	}
 	if a, err := m.make(of(beyond)); err != nil || !l.refuses(a) {
 		m.t.Errorf("%s of %d: %d %.300s %v", l.input, beyond, a.status, a.body, err)
@@ -372,7 +376,7 @@ func (m *member) size(l statedLimit, of func(n int) request) {
 	m.t.Logf("%s, ten times: %d after %v", l.input, a.status, time.Since(start))
 }
 
-// count makes requests until they are refused.
+// count sends requests until one is rejected.
 func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 	m.t.Helper()
 	most := l.most
@@ -400,7 +404,7 @@ func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 	m.t.Logf("%s: %d in %v", l.input, most, time.Since(start))
 }
 
-// starts runs nodes at a limit, and beyond it.
+// starts runs a node with a setting at its limit, and another with the setting above it.
 func starts(t *testing.T, l statedLimit, with func(t *testing.T, n int) []string) {
 	t.Helper()
 	node := func(n int) (*process, string) {
@@ -421,7 +425,7 @@ func starts(t *testing.T, l statedLimit, with func(t *testing.T, n int) []string
 	}
 }
 
-// dial opens a connection, sends text on it, and returns what is answered.
+// dial opens a connection, writes text to it, and returns the response.
 func (m *member) dial(text string) (net.Conn, *http.Response, error) {
 	c, err := net.Dial("tcp", m.http)
 	if err != nil {
@@ -434,7 +438,7 @@ func (m *member) dial(text string) (net.Conn, *http.Response, error) {
 	return c, answer, err
 }
 
-// awaitNobody returns when the node has noticed that all clients have left.
+// awaitNoClients waits until the node has noticed that all clients have disconnected.
 func (m *member) awaitNobody() {
 	m.t.Helper()
 	await.UntilState(m.t, "nobody else is connected", func() (bool, string) {
@@ -443,7 +447,7 @@ func (m *member) awaitNobody() {
 	})
 }
 
-// crowd connects clients that stay until one is refused.
+// crowd opens connections and keeps them open until one is rejected.
 func (m *member) crowd(l statedLimit) {
 	m.t.Helper()
 	m.awaitNobody()
@@ -460,7 +464,7 @@ func (m *member) crowd(l statedLimit) {
 	}
 }
 
-// begin sends the beginning of a request, and waits for what becomes of it.
+// begin sends an incomplete request and waits for the server to end it.
 func (m *member) begin(l statedLimit, text string) {
 	_, answer, err := m.dial(text)
 	if err == nil && answer.StatusCode != l.status || err != nil && (l.status != 0 || errors.Is(err, os.ErrDeadlineExceeded)) {

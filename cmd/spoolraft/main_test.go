@@ -49,8 +49,7 @@ type ran struct {
 	stdout, stderr string
 }
 
-// runCLI runs the program to its end, with nothing of it in the environment but
-// env.
+// runCLI runs the program to completion. Only the variables in env configure it.
 func runCLI(t *testing.T, env []string, args ...string) ran {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), binary, args...)
@@ -62,8 +61,8 @@ func runCLI(t *testing.T, env []string, args ...string) ran {
 	return ran{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
-// cleanEnv is the environment without what configures the program. A data race
-// in the program ends it.
+// cleanEnv returns the environment without the variables that configure the program. It also
+// makes a data race in the program fatal.
 func cleanEnv() []string {
 	env := []string{"GORACE=halt_on_error=1"}
 	for _, e := range os.Environ() {

@@ -12,14 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestNoDeathByMemory sends to nodes with as little memory as they take until they refuse.
-// What landed is still known then, also after all were started again, and can be received.
+// TestNoDeathByMemory fills nodes that have the minimum memory budget until they reject sends.
+// The stored messages must still be deduplicated and receivable, even after all nodes restart.
 func TestNoDeathByMemory(t *testing.T) {
 	needsProcesses(t)
 	const (
 		limit   = "--memory=64MiB"
 		senders = 6
-		most    = 1_000_000 // messages, which would take several times as much
+		most    = 1_000_000 // This many messages would need several times the budget.
 	)
 	members := newCluster(t, limit)
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
@@ -58,7 +58,7 @@ func TestNoDeathByMemory(t *testing.T) {
 	}
 }
 
-// itemAnswers is the answer to a batch.
+// itemAnswers is the response to a batch request.
 type itemAnswers struct {
 	Items []struct {
 		Status  int
@@ -68,7 +68,7 @@ type itemAnswers struct {
 	}
 }
 
-// batch makes a call until it is answered. Without messages to receive there are no items.
+// batch repeats a batch request until it gets a response. An empty receive returns no items.
 func (m *member) batch(path, body string) (got itemAnswers) {
 	m.t.Helper()
 	await.UntilState(m.t, path+" at "+m.id, func() (bool, string) {
@@ -82,8 +82,8 @@ func (m *member) batch(path, body string) (got itemAnswers) {
 	return got
 }
 
-// fill sends until there is no room for more. A message that is delayed takes the most
-// memory, and so does a key.
+// fill sends until the cluster is full. It uses delays and keys, because they take the most
+// memory per message.
 func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 	for n := 0; stored.Load() < most; n++ {
 		items := make([]string, 1000)

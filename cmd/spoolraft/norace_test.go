@@ -2,5 +2,5 @@
 
 package main
 
-// buildFlags build the program as the tests are built.
+// buildFlags makes the program's build match that of the tests.
 var buildFlags []string

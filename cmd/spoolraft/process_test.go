@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// patience is how long anything that is bound to happen may take. The test
-	// fails after it; it never decides what is right.
+	// waitLimit bounds the wait for anything that must eventually happen. It only keeps a
+	// broken test from hanging.
 	patience = 3 * time.Minute
 	poll     = 20 * time.Millisecond
 )
@@ -32,7 +32,7 @@ type process struct {
 	cmd    *exec.Cmd
 	stdout *lines
 	stderr *lines
-	ended  chan struct{} // closed once it is no more
+	ended  chan struct{} // closed when the process has exited
 }
 
 // lines collects output and can be read while it grows.
@@ -53,14 +53,14 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-// launch starts the program. It is killed when the test ends, and its output
-// shown if that has failed.
+// launch starts the program. When the test ends, the process is killed, and its output is
+// logged if the test failed.
 func launch(t testing.TB, env []string, args ...string) *process {
 	t.Helper()
 	return launchFrom(t, binary, env, args...)
 }
 
-// launchFrom is launch of another version of the program.
+// launchFrom is like launch, but runs the given binary.
 func launchFrom(t testing.TB, program string, env []string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: exec.Command(program, args...), stdout: &lines{}, stderr: &lines{}, ended: make(chan struct{})}
@@ -69,7 +69,7 @@ func launchFrom(t testing.TB, program string, env []string, args ...string) *pro
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // the code is in ProcessState
+		_ = p.cmd.Wait() // The exit code is in ProcessState.
 		close(p.ended)
 	}()
 	t.Cleanup(func() {
@@ -92,18 +92,18 @@ func (p *process) running() bool {
 	}
 }
 
-// kill ends it as a power cut would.
+// kill ends the process with SIGKILL, which simulates a crash.
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended by itself
+	_ = p.cmd.Process.Kill() // The process may have exited already.
 	<-p.ended
 }
 
-// pause has it stand still until it resumes. Its connections stay, and wait.
+// pause freezes the process until resume is called. Its connections stay open.
 func (p *process) pause() { _ = p.cmd.Process.Signal(syscall.SIGSTOP) }
 
 func (p *process) resume() { _ = p.cmd.Process.Signal(syscall.SIGCONT) }
 
-// signal asks it to stop and returns its exit code.
+// signal sends a signal, waits for the process to exit, and returns its exit code.
 func (p *process) signal(s syscall.Signal) int {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
@@ -118,13 +118,14 @@ func (p *process) signal(s syscall.Signal) int {
 	}
 }
 
-// member is a node of the cluster under test, through all its processes.
+// member is a node of the cluster under test. It persists across restarts of the node's
+// process.
 type member struct {
 	t                  testing.TB
 	id, data           string
 	http, peer, gossip string
 	join               []string
-	program            string // "": the binary as it is
+	program            string // the binary to run; empty for the current build
 	env                []string
 	proc               *process
 }
@@ -135,7 +136,7 @@ func newCluster(t testing.TB, args ...string) []*member {
 	return newClusterFrom(t, binary, args...)
 }
 
-// newClusterFrom is newCluster of another version of the program.
+// newClusterFrom is like newCluster, but runs the given binary.
 func newClusterFrom(t testing.TB, program string, args ...string) []*member {
 	t.Helper()
 	members := newMembers(t)
@@ -159,8 +160,8 @@ func newMembers(t testing.TB) []*member {
 	return members
 }
 
-// newAddresses gives each node new addresses for its peers, and tells it all
-// gossip addresses.
+// newAddresses gives each node new peer and gossip addresses, and updates every node's join
+// list.
 func newAddresses(t testing.TB, members []*member) {
 	t.Helper()
 	var join []string
@@ -208,10 +209,11 @@ type answer struct {
 	body   string
 }
 
-// client dials anew for each call, since the process behind an address changes.
+// client opens a new connection for each request, because the process behind an address can
+// change.
 var client = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// call makes one attempt; headers are name and value in turn.
+// call sends one request without retries. The headers alternate between names and values.
 func (m *member) call(method, path, body string, headers ...string) (answer, error) {
 	return callURL(m.t.Context(), "http://"+m.http, method, path, body, headers...)
 }
@@ -240,12 +242,13 @@ func upload(ctx context.Context, method, url string, body io.Reader, headers ...
 
 const queuePath = "/v1/spools/default/queues/orders"
 
-// send sends a key once.
+// send makes one attempt to send a message with the given key.
 func (m *member) send(key string) (answer, error) {
 	return m.call(http.MethodPost, queuePath+"/send", "payload of "+key, "Spooler-Dedup-String", key)
 }
 
-// sendUntilStored repeats a key until it is answered, and returns its id.
+// sendUntilStored repeats a send with the given key until it succeeds, and returns the
+// message's id.
 func (m *member) sendUntilStored(key string) string {
 	m.t.Helper()
 	var id string
@@ -257,7 +260,7 @@ func (m *member) sendUntilStored(key string) string {
 	return id
 }
 
-// put configures something, also where the lead moves meanwhile.
+// put sends a PUT request, and retries it across leader changes.
 func (m *member) put(path, body string) {
 	m.t.Helper()
 	unsure := false
@@ -271,8 +274,8 @@ func (m *member) put(path, body string) {
 	})
 }
 
-// remembers fails the test unless this node answers the key with its id, as soon as
-// there is a leader.
+// remembers checks that this node reports the key as a duplicate of the given id, once there is
+// a leader.
 func (m *member) remembers(key, id string) {
 	m.t.Helper()
 	var a answer

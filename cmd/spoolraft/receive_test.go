@@ -25,12 +25,12 @@ func TestRecvStrandsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	payload := make([]byte, 500_000) // more than a pipe holds
+	payload := make([]byte, 500_000) // more than a pipe's buffer holds
 	signals := func(all ...syscall.Signal) func(*exec.Cmd, io.ReadCloser) {
 		return func(cmd *exec.Cmd, _ io.ReadCloser) {
-			_ = cmd.Process.Signal(all[0]) // it may have ended
+			_ = cmd.Process.Signal(all[0]) // The process may have exited.
 			for _, s := range all[1:] {
-				go func() { // signals that arrive together count as one
+				go func() { // Keep signaling, because signals that arrive together count as one.
 					for cmd.Process.Signal(s) == nil {
 						time.Sleep(100 * time.Millisecond)
 					}

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestReleasedPrograms: what was written for a release works with today's
-// servers, which are its commands and the examples of its Go client.
+// Programs written for a release work with the current server. The test uses each release's CLI
+// and the examples of its Go client.
 func TestReleasedPrograms(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, runReleasedPrograms)
@@ -41,7 +41,8 @@ func runReleasedPrograms(t *testing.T, from release) {
 	run(old, "stats", "jobs")
 	run(old, "queue", "delete", "jobs", "--force")
 
-	// Its tests bring a server of their own. The examples call ours.
+	// The release's tests start their own server. Here, the examples must use the current one
+	// instead.
 	client := filepath.Join(filepath.Dir(old), "client")
 	tests, err := filepath.Glob(filepath.Join(client, "*_test.go"))
 	if err != nil {

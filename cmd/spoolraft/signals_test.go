@@ -16,8 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestSignalsThatEndNoNode: neither somebody who stops reading its log nor a terminal or
-// supervisor that hangs up does.
+// A node keeps running if the reader of its log closes the pipe, or if it receives SIGHUP.
 func TestSignalsThatEndNoNode(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -58,8 +57,8 @@ func TestSignalsThatEndNoNode(t *testing.T) {
 	}
 }
 
-// TestStopWithACallThatHangs: another node leads before anything is waited for, since a
-// supervisor may lose its patience.
+// A stopping node transfers leadership before it waits for requests, because a supervisor may
+// kill it during that wait.
 func TestStopWithACallThatHangs(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -72,7 +71,7 @@ func TestStopWithACallThatHangs(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST %s/send HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer any\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n", queuePath)
-	if _, err := conn.Read(make([]byte, 100)); err != nil { // it waits for the body
+	if _, err := conn.Read(make([]byte, 100)); err != nil { // After this response, the server waits for the request body.
 		t.Fatal(err)
 	}
 	if err := m.proc.cmd.Process.Signal(syscall.SIGTERM); err != nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestServeRelaxesTimers: a node starts itself anew with another timer slack, in
-// the same process.
+// A node re-executes itself with a larger timer slack, and keeps its process id.
 func TestServeRelaxesTimers(t *testing.T) {
 	needsProcesses(t)
 	if runtime.GOOS != "linux" {

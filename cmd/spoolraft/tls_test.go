@@ -14,8 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// encrypted is what the processes of a test need of the certificates in a
-// directory.
+// encrypted is a directory of certificates for the nodes and clients of a test.
 type encrypted struct {
 	t   *testing.T
 	dir string
@@ -42,8 +41,8 @@ func (e *encrypted) args(m *member, gossipKeys string) []string {
 
 func (e *encrypted) gossipKeys() string { return filepath.Join(e.dir, "gossip.keys") }
 
-// client speaks HTTP/2 with those whom the authority certifies, each time over a
-// new connection.
+// client returns an HTTP/2 client that trusts the test's CA and opens a new connection for each
+// request.
 func (e *encrypted) client() *http.Client {
 	e.t.Helper()
 	pem, err := os.ReadFile(filepath.Join(e.dir, "ca.crt"))
@@ -57,7 +56,7 @@ func (e *encrypted) client() *http.Client {
 	return &http.Client{Timeout: patience, Transport: transport}
 }
 
-// serial is the number of the certificate that a node shows a new client.
+// serial returns the serial number of the certificate that a node presents to a new client.
 func (e *encrypted) serial(m *member) string {
 	res, err := e.client().Get("https://" + m.http + "/readyz")
 	if err != nil {
@@ -67,8 +66,9 @@ func (e *encrypted) serial(m *member) string {
 	return fmt.Sprintf("HTTP/%d %v", res.ProtoMajor, res.TLS.PeerCertificates[0].SerialNumber)
 }
 
-// TestEncryptedCluster: three nodes with TLS everywhere, whose certificates and
-// gossip keys are replaced while they run, and a fourth that a stranger certified.
+// TestEncryptedCluster runs three nodes with encryption on all ports, and replaces their
+// certificates and gossip keys while they run. A fourth node has a certificate from an
+// untrusted CA.
 func TestEncryptedCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -130,13 +130,13 @@ func TestEncryptedCluster(t *testing.T) {
 	e.make("n1", "n2", "n3")
 	for _, m := range members {
 		await.UntilState(t, m.id+" has read the new certificate", func() (bool, string) {
-			return strings.Count(m.proc.stderr.String(), "reloaded a changed file") >= 2, "" // as server and as peer
+			return strings.Count(m.proc.stderr.String(), "reloaded a changed file") >= 2, "" // once for the API and once for peers
 		})
 	}
 	if now := e.serial(members[0]); now == before {
 		t.Errorf("the client still gets %s", now)
 	}
-	members[1].proc.kill() // so that connections between peers are made anew
+	members[1].proc.kill() // The restart forces new connections between peers.
 	members[1].start(e.args(members[1], e.gossipKeys())...)
 	if r := runCLI(t, cli(members[0]), "cluster", "status", "--wait", "1m"); r.code != 0 {
 		t.Fatalf("status: %+v", r)

@@ -26,11 +26,11 @@ import (
 
 var traceFile = flag.String("trace-file", "", "write the trace of a forwarded keyed send to this file, as JSON")
 
-// span is one of a trace, as the file has it.
+// span is a span in the format of the trace file that the test writes.
 type span struct {
 	Name       string         `json:"name"`
 	Node       string         `json:"node"`
-	StartMs    float64        `json:"startMs"` // since the first of the trace
+	StartMs    float64        `json:"startMs"` // relative to the first span of the trace
 	DurationMs float64        `json:"durationMs"`
 	Attributes map[string]any `json:"attributes,omitempty"`
 	Events     []event        `json:"events,omitempty"`
@@ -40,16 +40,16 @@ type span struct {
 	state             string
 	start             uint64
 	kind              otlp.Span_SpanKind
-	links             []string // ids of spans
+	links             []string // the ids of linked spans
 }
 
 type event struct {
 	Name string  `json:"name"`
-	AtMs float64 `json:"atMs"` // since the first span of the trace
+	AtMs float64 `json:"atMs"` // relative to the first span of the trace
 	at   uint64
 }
 
-// receiver is where OTLP goes.
+// receiver is an OTLP collector that stores the spans it gets.
 type receiver struct {
 	url   string
 	mu    sync.Mutex
@@ -112,7 +112,7 @@ func newSpan(node string, s *otlp.Span) *span {
 
 func ms(ns uint64) float64 { return float64(ns/1000) / 1000 }
 
-// tree puts the spans below the one with this id together, the first one first.
+// tree returns the spans below the given parent as a tree, earliest first.
 func (r *receiver) tree(parent string, since uint64) (spans []*span) {
 	for _, s := range r.spans {
 		if s.parent != parent {
@@ -148,7 +148,7 @@ func TestTraceOfAForwardedSend(t *testing.T) {
 	members := newCluster(t)
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 
-	// Any node may lead, and another a moment later: one of the sends is forwarded.
+	// Leadership can change at any time, so send through the nodes until one send is forwarded.
 	var send *span
 	clients, sends := 0, "4bf92f3577b34da6a3ce929d0e0e%04x"
 	await.UntilState(t, "a trace of a forwarded send", func() (bool, string) {
@@ -213,8 +213,8 @@ func TestTraceOfAForwardedSend(t *testing.T) {
 	}
 }
 
-// TestTraceThroughTheQueue follows a delivery from its sender's span through the steps of a channel
-// and the queue to whoever receives the message.
+// TestTraceThroughTheQueue follows a delivery from its sender's span, through a channel's steps
+// and a queue, to the consumer.
 func TestTraceThroughTheQueue(t *testing.T) {
 	needsProcesses(t)
 	r := newReceiver(t)
@@ -272,8 +272,8 @@ func TestTraceThroughTheQueue(t *testing.T) {
 	}
 }
 
-// TestTracesOutlastNodes: a message keeps its sender's trace in another queue, after a crash and in a
-// backup.
+// A message keeps its sender's trace context after a move to another queue, a crash and a
+// restore from a backup.
 func TestTracesOutlastNodes(t *testing.T) {
 	needsProcesses(t)
 	const bills = "/v1/spools/default/queues/bills"
@@ -330,7 +330,7 @@ func writeTrace(t *testing.T, path string, s *span) {
 	}
 }
 
-// TestLastSpans: a node that ends exports what it still has.
+// A node exports its remaining spans at shutdown.
 func TestLastSpans(t *testing.T) {
 	needsProcesses(t)
 	r := newReceiver(t)
@@ -346,7 +346,7 @@ func TestLastSpans(t *testing.T) {
 	}
 }
 
-// TestDeadCollector: who takes no spans disturbs nobody.
+// A hung collector blocks neither requests nor the shutdown, and the node logs the lost spans.
 func TestDeadCollector(t *testing.T) {
 	needsProcesses(t)
 	over := make(chan struct{})

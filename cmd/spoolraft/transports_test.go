@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestRedis: a channel whose keys are in Redis follows its server, on each node.
+// A channel with keys in Redis deduplicates across nodes, rejects deliveries while Redis is
+// down, and recovers when Redis restarts.
 func TestRedis(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

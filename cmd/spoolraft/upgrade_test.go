@@ -49,22 +49,22 @@ func upgradeFrom(t *testing.T, from release) {
 type rollout struct {
 	t       *testing.T
 	members []*member
-	any     *api.Client // of all nodes
+	any     *api.Client // a client for all nodes
 	leases  []*api.Delivery
 
 	mu      sync.Mutex
-	ids     map[string]string // of messages in orders, by key
-	sending sync.RWMutex      // held by producers for each send, and by who wants silence
-	stop    func()            // ends the load
+	ids     map[string]string // the ids of the messages in the queue "orders", by key
+	sending sync.RWMutex      // Producers hold the read lock for each send. The write lock pauses them.
+	stop    func()            // stops the producers
 }
 
-// newRollout stores messages, takes leases, and has producers go on through all nodes.
+// newRollout stores messages, takes leases, and starts producers that send through all nodes.
 func newRollout(t *testing.T, members []*member) *rollout {
 	r := &rollout{t: t, members: members, any: clientOf(t, members...), ids: map[string]string{}}
 	for _, queue := range []string{"orders", "steps", "leased", "features", "dead"} {
 		lease := 3600
 		if queue == "steps" {
-			lease = 5 // a delivery whose answer is lost comes again
+			lease = 5 // If a receive's response is lost, the message is redelivered after this lease.
 		}
 		if _, err := r.any.CreateQueue(t.Context(), queue, api.Settings{DedupWindowSeconds: new(3600), LeaseTimeoutSeconds: &lease}); err != nil {
 			t.Fatal(err)
@@ -74,7 +74,8 @@ func newRollout(t *testing.T, members []*member) *rollout {
 		if _, err := r.any.Send(t.Context(), "leased", api.Message{Key: fmt.Sprint(n)}); err != nil {
 			t.Fatal(err)
 		}
-		if d, _ := r.any.Receive(t.Context(), "leased", 0); d != nil { // a lost answer costs a message
+		// If the response is lost, the message stays leased and the loop sends another.
+		if d, _ := r.any.Receive(t.Context(), "leased", 0); d != nil {
 			r.leases = append(r.leases, d)
 		}
 	}
@@ -95,7 +96,7 @@ func clientOf(t *testing.T, members ...*member) *api.Client {
 	return c
 }
 
-// load has a producer for each node, which goes to the others when that one fails.
+// load starts a producer for each node, which fails over to the other nodes.
 func (r *rollout) load() {
 	done := make(chan struct{})
 	var producers sync.WaitGroup
@@ -113,7 +114,7 @@ func (r *rollout) load() {
 				sent, err := c.Send(r.t.Context(), "orders", api.Message{Key: key, Payload: []byte(key)})
 				r.sending.RUnlock()
 				switch {
-				case r.t.Context().Err() != nil: // the test has failed already
+				case r.t.Context().Err() != nil: // The test has already failed.
 					return
 				case err != nil:
 					r.t.Errorf("send %s: %v", key, err)
@@ -132,7 +133,7 @@ func (r *rollout) load() {
 	r.t.Cleanup(r.stop)
 }
 
-// mix says which nodes run today's version.
+// mix describes which nodes run the current build.
 func (r *rollout) mix() string {
 	var upgraded []string
 	for _, m := range r.members {
@@ -154,7 +155,8 @@ func (r *rollout) replace(m *member, program string) {
 	m.awaitReady()
 }
 
-// works has a node of each version that is there lead, and every node take calls.
+// works makes a node of each running version the leader in turn, and checks that every node
+// serves requests.
 func (r *rollout) works(state string) {
 	r.t.Helper()
 	leaders := map[string]*member{}
@@ -176,12 +178,12 @@ func (r *rollout) works(state string) {
 	r.t.Log(state)
 }
 
-// ack settles a delivery from the start.
+// ack acks one of the messages that were leased before the upgrade began.
 func (r *rollout) ack(state string) {
 	r.t.Helper()
 	d := r.leases[0]
 	r.leases = r.leases[1:]
-	if err := r.any.Ack(r.t.Context(), d.Lease); err != nil && !errors.Is(err, api.StaleToken) { // which a repeat gets
+	if err := r.any.Ack(r.t.Context(), d.Lease); err != nil && !errors.Is(err, api.StaleToken) { // A repeated ack gets StaleToken.
 		r.t.Errorf("%s: ack of a lease from the start: %v", state, err)
 	}
 	left, err := r.any.Messages(r.t.Context(), "leased", api.MessageList{})
@@ -190,7 +192,8 @@ func (r *rollout) ack(state string) {
 	}
 }
 
-// cycle sends, receives and acks at one node, and sends again what is remembered.
+// cycle sends, receives and acks at one node, and checks that an earlier key is still
+// deduplicated.
 func (r *rollout) cycle(m *member, state string) {
 	r.t.Helper()
 	ctx, c := r.t.Context(), clientOf(r.t, m)
@@ -202,7 +205,7 @@ func (r *rollout) cycle(m *member, state string) {
 		d, err := c.Receive(ctx, "steps", 0)
 		if err == nil && d != nil {
 			received = true
-			err = c.Ack(ctx, d.Lease) // where that is lost, the message is gone or comes again
+			err = c.Ack(ctx, d.Lease) // If this response is lost, the message is either gone or redelivered.
 		}
 		left, bad := c.Messages(ctx, "steps", api.MessageList{})
 		return received && bad == nil && len(left.Items) == 0, fmt.Sprintf("%v, %v, left: %+v", err, bad, left.Items)
@@ -210,7 +213,7 @@ func (r *rollout) cycle(m *member, state string) {
 	r.mu.Lock()
 	known := maps.Clone(r.ids)
 	r.mu.Unlock()
-	for key, id := range known { // any one
+	for key, id := range known { // Pick any one key.
 		again, err := c.Send(ctx, "orders", api.Message{Key: key, Payload: []byte(key)})
 		if err != nil || again.ID != id || !again.Duplicate {
 			r.t.Errorf("%s: %s again: %+v, %v; want %s", state, key, again, err, id)
@@ -219,8 +222,7 @@ func (r *rollout) cycle(m *member, state string) {
 	}
 }
 
-// agree waits until all nodes have told the hash of their state after the same entry,
-// and compares.
+// agree waits until all nodes report a state hash for the same entry, and compares the hashes.
 func (r *rollout) agree(state string) {
 	r.t.Helper()
 	r.sending.Lock()
@@ -249,13 +251,13 @@ func (r *rollout) agree(state string) {
 	})
 }
 
-// features are requests that need some log version, by name.
+// features maps names to requests that need a particular log version.
 type features map[string]func(*testing.T, *api.Client) error
 
-// newFeatures has what each log version added.
+// newFeatures lists the features that each log version added.
 var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28}
 
-// featuresAfter returns what a release that knows only this version lacks.
+// featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {
 	added := features{}
 	for version, some := range newFeatures {
@@ -291,7 +293,7 @@ var featuresOf26 = features{
 		_, err := c.UpdateQueue(t.Context(), "leased", api.Settings{LeaseTimeoutSeconds: new(86_400)})
 		return err
 	},
-	"channel that signs in to Kafka": func(t *testing.T, c *api.Client) error { // for want of the secret it calls nobody
+	"channel that signs in to Kafka": func(t *testing.T, c *api.Client) error { // The secret is missing, so the channel never connects.
 		_, err := c.PutChannel(t.Context(), "signed-in", []byte(`{"steps": [{"enqueue": {"queue": "steps"}}], "ingress": {"kafka": {"brokers": ["127.0.0.1:9092"], "topic": "t", "group": "g",
 			"sasl": {"mechanism": "PLAIN", "username": "u", "password": "${SPOOLRAFT_SECRET_MISSING}"}}}}`))
 		return err
@@ -374,8 +376,8 @@ func (r *rollout) keepsReceipts() {
 	}
 }
 
-// lacksFeatures expects of the new nodes that they refuse what the others do not
-// know, and name those.
+// lacksFeatures checks that upgraded nodes reject features that the old nodes lack, and that
+// the error names the old nodes.
 func (r *rollout) lacksFeatures(old string, added features) {
 	r.t.Helper()
 	var want []string
@@ -416,7 +418,7 @@ func (r *rollout) lacksFeatures(old string, added features) {
 	})
 }
 
-// hasFeatures uses what is new as soon as all nodes have told that they know it.
+// hasFeatures checks that the new features work once all nodes have announced support for them.
 func (r *rollout) hasFeatures(added features) {
 	r.t.Helper()
 	for feature, use := range added {
@@ -430,7 +432,8 @@ func (r *rollout) hasFeatures(added features) {
 	r.works("with new features")
 }
 
-// someTrace comes with every send of an upgrade, and is kept from its end on.
+// someTrace is the trace context of the test's sends. The cluster stores it once the upgrade is
+// complete.
 const someTrace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 func (r *rollout) keepsTraces() {
@@ -449,7 +452,8 @@ func (r *rollout) keepsTraces() {
 	}
 }
 
-// refusesToGoBack starts the older version on a directory whose log it cannot read.
+// refusesToGoBack checks that the older version refuses to start on a directory whose log it
+// cannot read.
 func (r *rollout) refusesToGoBack(old string) {
 	r.t.Helper()
 	m := r.members[0]
@@ -474,7 +478,7 @@ func (r *rollout) refusesToGoBack(old string) {
 	r.works("after an attempt to go back")
 }
 
-// nothingLost ends the load and compares what is stored with what was answered.
+// nothingLost stops the producers and compares the stored messages with the acknowledged sends.
 func (r *rollout) nothingLost() {
 	r.t.Helper()
 	r.stop()

@@ -14,11 +14,11 @@ import (
 
 const root = "../.."
 
-// world is a dev server with faults, and the programs beside it.
+// world is a dev server with fault injection, and the programs that run against it.
 type world struct {
 	t   *testing.T
 	api string
-	bin string // has spoolraft and the producers
+	bin string // the directory with spoolraft and the producers
 	env []string
 }
 
@@ -40,7 +40,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// in is the same world for a subtest.
+// in returns a copy of the world for a subtest.
 func (w *world) in(t *testing.T) *world {
 	same := *w
 	same.t = t
@@ -76,7 +76,7 @@ func (w *world) startDev(address string) {
 	w.t.Fatal("dev ended before it was ready")
 }
 
-// run runs a program of the world to its end and returns what it printed.
+// run runs one of the programs to completion and returns its output.
 func (w *world) run(stdin, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program), args...)
 	cmd.Env, cmd.Stdin = w.env, strings.NewReader(stdin)

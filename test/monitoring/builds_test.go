@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// rollBackAfter upgrades a cluster to a binary, and then puts one machine back as it was
-// before, with its program and its directory.
+// rollBackAfter upgrades a cluster to the given binary, and then rolls one node back to its old
+// binary and data directory.
 func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
 		c := clientOf(t, nodes...)
@@ -41,7 +41,7 @@ func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
 	}
 }
 
-// buildWithBug returns a binary whose queues number their messages from 2 on.
+// buildWithBug returns a binary with a planted bug: message numbers start at 2.
 func buildWithBug(t *testing.T) string {
 	t.Helper()
 	path, err := filepath.Abs("../../fsm/queue.go")
@@ -59,8 +59,9 @@ func buildWithBug(t *testing.T) string {
 	return parts.Build(t, "-overlay", overlay)
 }
 
-// runOnOneNode has one node of two apply the making of a queue with another binary. Of three
-// it would end as the odd one, in rare cases before another has seen its state.
+// runOnOneNode makes one of two nodes apply a queue's creation with a different binary. In a
+// cluster of three, the diverged node would exit, sometimes before another node had seen its
+// state.
 func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
 		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})

@@ -33,19 +33,19 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// passing are awaited as their incidents go on.
+// transientAlerts fire only for part of an incident, so the incident itself waits for them.
 var passing = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
 
-// incident is what a group of alerts is for.
+// incident is a failure that a group of alerts must detect.
 type incident struct {
 	job    string
 	nodes  []*parts.Node
 	begin  func(*testing.T, []*parts.Node, server)
-	alerts []string // but for those that begin awaits itself, since they pass
+	alerts []string // excludes the transient alerts, which begin waits for itself
 }
 
-// TestEveryAlertFires: a real Prometheus fires each alert over a real incident, and none over
-// a leader whose scrape fails.
+// A real Prometheus fires each alert during a real incident. It fires none if only the scrape
+// of the leader fails.
 func TestEveryAlertFires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
@@ -57,14 +57,14 @@ func TestEveryAlertFires(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// For how long each one waits is held by alerts_test.yml.
+	// Shorten each alert's waiting period. alerts_test.yml tests the real periods.
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(impatient, regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAll(rules, []byte("$1 1s")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	binary := parts.Build(t)
 	parts.NeedRelease(t)
-	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // it cannot read a log with a paused queue
+	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // This release cannot read a log with a paused queue.
 	must(t, err)
 	buggy := buildWithBug(t)
 	incidents := []incident{
@@ -107,7 +107,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	for _, n := range well {
 		if n.Name == now.Leader {
-			jobs[quiet] = append(jobs[quiet], parts.FreeAddress(t)) // nobody answers there
+			jobs[quiet] = append(jobs[quiet], parts.FreeAddress(t)) // Nothing listens at this address.
 		} else {
 			jobs[quiet] = append(jobs[quiet], n.URL)
 		}
@@ -148,8 +148,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// loseNodes starts one on an older copy of its directory, which ends it, and kills another
-// under load.
+// loseNodes starts one node on a stale copy of its directory, which makes it exit, and kills
+// another under load.
 func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
@@ -184,7 +184,7 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	now, err := c.Cluster(t.Context())
 	must(t, err)
 	leader := nodes[slices.IndexFunc(nodes, func(n *parts.Node) bool { return n.Name == now.Leader })]
-	lamps := slices.Repeat([]client.Message{{Payload: []byte("a lamp")}}, 100) // of which all are under way, or none
+	lamps := slices.Repeat([]client.Message{{Payload: []byte("a lamp")}}, 100) // The messages of a batch are in flight together.
 	for range 10 {
 		go func() {
 			for c := clientOf(t, leader); t.Context().Err() == nil; {
@@ -200,14 +200,14 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	}
 }
 
-// joinClusters has a node of one cluster told of another.
+// joinClusters makes a node of one cluster gossip with a node of another.
 func joinClusters(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[1].Kill()
 	nodes[1].Flags = []string{"--join", nodes[0].Gossip}
 	nodes[1].Start(t)
 }
 
-// moveClocks has one node of three show another time, and then another one a third.
+// moveClocks sets one node's clock an hour ahead, and then another node's an hour behind.
 func moveClocks(t *testing.T, nodes []*parts.Node, s server) {
 	move := func(n *parts.Node, offset string) {
 		n.Kill()
@@ -219,14 +219,14 @@ func moveClocks(t *testing.T, nodes []*parts.Node, s server) {
 	move(nodes[1], "-3600000")
 }
 
-// setClock has the clock of a node's next start wrong by so many milliseconds.
+// setClock offsets a node's clock by the given milliseconds from its next start.
 func setClock(t *testing.T, n *parts.Node, offset string) {
 	path := filepath.Join(t.TempDir(), "offset")
 	must(t, os.WriteFile(path, []byte(offset), 0o600))
 	n.Env = []string{"SPOOLRAFT_TEST_CLOCK_OFFSET_FILE=" + path}
 }
 
-// fillDisk gives a node a disk that is smaller than what it reserves.
+// fillDisk gives a node a disk that is smaller than the node's reserve.
 func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Kill()
 	if out, err := testtool.Command(t, testtool.Mount, "-t", "tmpfs", "-o", "size=128m", "tmpfs", nodes[0].Data).CombinedOutput(); err != nil {
@@ -242,7 +242,7 @@ func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Start(t)
 }
 
-// stallFollower sends more than the log of one node has space for. That is only a few entries.
+// stallFollower sends more than one node's log has space for, which takes only a few entries.
 func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
 	fillDisk(t, nodes[2:], s)
 	c := clientOf(t, nodes[:2]...)
@@ -287,7 +287,7 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	}
 	flip := func(path string, data []byte, at int) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if errors.Is(err, os.ErrNotExist) { // The node has cut its log.
+		if errors.Is(err, os.ErrNotExist) { // The node has truncated its log.
 			return
 		}
 		must(t, err)
@@ -318,8 +318,8 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	})
 }
 
-// neglectQueues leaves a failed message and others that wait for two hours, in a spool that
-// can hold no more.
+// neglectQueues fills a spool to its quota with a failed message and messages that have waited
+// for two hours.
 func neglectQueues(t *testing.T, nodes []*parts.Node, s server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{MaxRetries: new(0)})
@@ -389,7 +389,7 @@ func deleteUnreadRecords(t *testing.T, brokers []string, topic, group string) {
 	must(t, deleted.Error())
 }
 
-// breakChannels takes away what seven channels need.
+// breakChannels breaks a dependency of each of seven channels.
 func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	redis := redistest.Start(t)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "payments"))
@@ -428,7 +428,7 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	redis.Kill()
 }
 
-// expiringCertificate returns a directory with one that is good for a week.
+// expiringCertificate returns a directory with a certificate that expires in a week.
 func expiringCertificate(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()

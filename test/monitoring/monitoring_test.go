@@ -62,7 +62,7 @@ func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Where no leader is known just now, any node will do.
+	// If no leader is known at the moment, kill any node.
 	nodes[max(0, slices.IndexFunc(nodes, func(n *parts.Node) bool { return n.Name == now.Leader }))].Kill()
 	prometheus.awaitData(t, "another node leads for a while, and misses the first",
 		"spoolraft_member_reachable == 0 and on (instance) min_over_time(spoolraft_raft_is_leader[10s]) == 1")
@@ -70,7 +70,7 @@ func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
 	draw(t, prometheus, all, since)
 }
 
-// load has everything happen that the dashboard shows, until the test ends.
+// load generates every kind of activity that the dashboard shows, until the test ends.
 func load(ctx context.Context, c *client.Client, nodes []string) {
 	const queue, channel = "orders", "payments"
 	_, _ = c.CreateQueue(ctx, queue, client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0)})
@@ -90,7 +90,7 @@ func load(ctx context.Context, c *client.Client, nodes []string) {
 	defer pace.Stop()
 	for i := 0; ctx.Err() == nil; i++ {
 		key := fmt.Sprint("order-", i)
-		for range 2 { // as a producer does that never saw the first answer
+		for range 2 { // Send twice, like a producer that lost the first response.
 			_, _ = c.Send(ctx, queue, client.Message{Payload: []byte("two lamps"), Key: key})
 			deliver(nodes[i%len(nodes)], key)
 		}
@@ -109,7 +109,7 @@ func load(ctx context.Context, c *client.Client, nodes []string) {
 	}
 }
 
-// panels are those of the dashboard, with its variables filled in as Grafana does.
+// panels returns the dashboard's panels, with variables substituted as Grafana does.
 func panels(t *testing.T) []panel {
 	t.Helper()
 	data, err := os.ReadFile(files + "dashboard.json")

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// panel is one of the dashboard's, with its variables filled in as Grafana does.
+// panel is a dashboard panel, with variables substituted as Grafana does.
 type panel struct {
 	Title, Description string
 	FieldConfig        struct{ Defaults struct{ Unit string } }
@@ -35,9 +35,9 @@ type line struct {
 	times, values        []float64
 }
 
-const width, height = 360, 110 // of a drawing, in pixels
+const width, height = 360, 110 // the size of a drawing, in pixels
 
-// draw keeps a page of what every panel has shown since a moment, for people.
+// draw saves an HTML page that charts every panel since the given time, for manual review.
 func draw(t *testing.T, s server, panels []panel, since time.Time) {
 	t.Helper()
 	var drawings []drawing
@@ -60,7 +60,7 @@ func draw(t *testing.T, s server, panels []panel, since time.Time) {
 
 var label = regexp.MustCompile(`{{(\w+)}}`)
 
-// drawing asks for what a panel shows from start to end, in seconds of Unix time.
+// drawing queries a panel's series from start to end, which are Unix times in seconds.
 func (s server) drawing(ctx context.Context, p panel, start, end float64) (drawing, error) {
 	d := drawing{panel: p}
 	for _, target := range p.Targets {
@@ -79,7 +79,7 @@ func (s server) drawing(ctx context.Context, p panel, start, end float64) (drawi
 			l.Name = label.ReplaceAllStringFunc(target.LegendFormat, func(name string) string { return r.Metric[strings.Trim(name, "{}")] })
 			for _, sample := range r.Values {
 				v, err := strconv.ParseFloat(sample[1].(string), 64)
-				if err != nil || math.IsNaN(v) { // there was nothing to measure
+				if err != nil || math.IsNaN(v) { // The series has no value at this time.
 					continue
 				}
 				l.times, l.values, l.Latest = append(l.times, sample[0].(float64)), append(l.values, v), v

@@ -19,7 +19,8 @@ import (
 // server is a running Prometheus.
 type server struct{ url string }
 
-// startPrometheus watches the nodes of each job, and evaluates a file of rules.
+// startPrometheus starts a Prometheus that scrapes the nodes of each job and evaluates a rule
+// file.
 func startPrometheus(t *testing.T, binary, rules string, jobs map[string][]string) server {
 	t.Helper()
 	rules, err := filepath.Abs(rules)
@@ -52,10 +53,10 @@ scrape_configs:
 	return server{"http://" + address}
 }
 
-// patience bounds how long one thing may take that is bound to happen.
+// waitLimit bounds the wait for anything that must eventually happen.
 const patience = 2 * time.Minute
 
-// await asks until there is no error any more.
+// await calls ask until it returns nil.
 func (s server) await(t *testing.T, what string, ask func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -98,7 +99,7 @@ func (s server) get(ctx context.Context, path string, data any) error {
 	return nil
 }
 
-// awaitData waits until a query has a number to show.
+// awaitData waits until a query returns a number.
 func (s server) awaitData(t *testing.T, what, expr string) {
 	t.Helper()
 	s.await(t, what+": "+expr, func(ctx context.Context) error {
@@ -117,7 +118,8 @@ func (s server) awaitData(t *testing.T, what, expr string) {
 	})
 }
 
-// evaluated fails where an alert has not been evaluated, or not without an error.
+// evaluated returns an error if any alert rule has not been evaluated yet, or failed to
+// evaluate.
 func (s server) evaluated(ctx context.Context) error {
 	var data struct {
 		Groups []struct {

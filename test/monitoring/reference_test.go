@@ -40,7 +40,7 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 	}
 	all := make(map[string]string)
 	for _, labels := range series {
-		name := strings.TrimSuffix(labels["__name__"], "_count") // stands for its histogram
+		name := strings.TrimSuffix(labels["__name__"], "_count") // The _count series represents its histogram.
 		if !strings.HasPrefix(name, "spoolraft_") || len(metadata[name]) == 0 {
 			continue
 		}

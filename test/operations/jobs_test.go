@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// BenchmarkJobs has three nodes recover, move and purge a million messages of 100 bytes, and
-// tells what those felt who sent to another queue meanwhile.
+// BenchmarkJobs makes three nodes recover, move and purge a million messages of 100 bytes. It
+// reports the latency of concurrent sends to another queue.
 func BenchmarkJobs(b *testing.B) {
 	const messages, batch = 1_000_000, 1_000
 	must := func(_ any, err error) {
@@ -34,7 +34,7 @@ func BenchmarkJobs(b *testing.B) {
 			}
 		}
 	}
-	failAll := func() { // by leases that end
+	failAll := func() { // The messages fail because their leases expire.
 		for range messages / batch {
 			must(c.ReceiveBatch(ctx, "orders", batch, 0))
 		}
@@ -62,8 +62,8 @@ func BenchmarkJobs(b *testing.B) {
 	}
 }
 
-// besideSends reports how long work takes, and the p99 of 200 keyed sends a second that wait
-// neither for it nor for each other.
+// besideSends runs work during an open loop of 200 keyed sends per second. It reports the
+// duration of work and the p99 latency of the sends.
 func besideSends(b *testing.B, c *client.Client, name string, work func()) {
 	var (
 		senders sync.WaitGroup

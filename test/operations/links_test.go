@@ -33,7 +33,7 @@ func TestLinks(t *testing.T) {
 }
 
 func TestBrokenLinksAreFound(t *testing.T) {
-	const page = "docs" + "/a.md" // split to hide it from TestLinks
+	const page = "docs" + "/a.md" // The string is split to hide it from TestLinks.
 	files := fstest.MapFS{page: {Data: []byte("# Roll `back`, now\n## Twice\n## Twice\n```\n# comment\n```\n")}}
 	for _, c := range []struct {
 		file, text string
@@ -91,7 +91,7 @@ func brokenLinks(files fs.FS, file, text string) []string {
 
 // targets returns what a file refers to, as paths from the root with optional anchors.
 func targets(file, text string) []string {
-	if strings.ContainsRune(text, 0) { // a binary file
+	if strings.ContainsRune(text, 0) { // Skip binary files.
 		return nil
 	}
 	var all []string

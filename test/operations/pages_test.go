@@ -63,7 +63,7 @@ func runPage(t *testing.T, binary, page string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goEnv, err := exec.Command("go", "env", "GOENV").Output() // would move with XDG_CONFIG_HOME
+	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The Go environment file would otherwise move with XDG_CONFIG_HOME.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func runPage(t *testing.T, binary, page string) {
 	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash")
-	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // lets the shell kill its jobs
+	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // SIGTERM lets the shell kill its jobs.
 	shell.Dir = work
 	shell.Env = append(os.Environ(), "REPO="+repo, "XDG_CONFIG_HOME="+work, "TMPDIR="+t.TempDir(),
 		"GOENV="+strings.TrimSpace(string(goEnv)),
@@ -85,7 +85,7 @@ func runPage(t *testing.T, binary, page string) {
 		return
 	}
 	for _, pattern := range []string{"*.log", "data/*.log"} {
-		logs, _ := filepath.Glob(filepath.Join(work, pattern)) // the pattern is valid
+		logs, _ := filepath.Glob(filepath.Join(work, pattern)) // The pattern is valid.
 		for _, path := range logs {
 			text, _ := os.ReadFile(path)
 			t.Logf("%s\n%s", path, text[max(0, len(text)-4<<10):])
@@ -115,7 +115,7 @@ func reservePorts(t *testing.T) string {
 	return ""
 }
 
-// free reports whether nothing uses the ten ports from the first on.
+// free reports whether the ten ports starting at first are unused.
 func free(first int) bool {
 	for port := first; port < first+10; port++ {
 		address := fmt.Sprintf("127.0.0.1:%d", port)

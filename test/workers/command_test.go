@@ -56,10 +56,11 @@ func (s shellSite) read(name string) []byte {
 	return text
 }
 
-// commandInput: payloads, attributes and arguments arrive unchanged, and no shell interprets them.
+// commandInput checks that payloads, attributes and arguments arrive unchanged, and that no
+// shell interprets them.
 func commandInput(t *testing.T, s shellSite) {
 	const trace, argument = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", "$(touch interpreted) *"
-	payload := bytes.Repeat([]byte("\x00\xff$(touch interpreted)\n"), 10_000) // more than a pipe holds
+	payload := bytes.Repeat([]byte("\x00\xff$(touch interpreted)\n"), 10_000) // more than a pipe's buffer holds
 	attributes := map[string]string{"tenant": "`touch interpreted` \x00 é"}
 	sent, err := s.SendBatch(t.Context(), "q", []client.Message{
 		{Payload: payload, Attributes: attributes, Group: "$HOME", Traceparent: trace},
@@ -96,8 +97,8 @@ func commandInput(t *testing.T, s shellSite) {
 	}
 }
 
-// commandReason: the end of a long standard error is the reason, even if the log is slow. The next
-// delivery gets it, even if it has a NUL.
+// commandReason checks that the end of a long standard error becomes the failure reason, even
+// if the log is slow. The next delivery gets the reason, even if it contains a NUL.
 func commandReason(t *testing.T, s shellSite) {
 	_, err := s.UpdateQueue(t.Context(), "q", client.Settings{MaxRetries: new(1)})
 	must(t, err)
@@ -119,7 +120,8 @@ func commandReason(t *testing.T, s shellSite) {
 	}
 }
 
-// commandChildren: a leftover sleep ends with its command, and exiting with 0 after a timeout acks nothing.
+// commandChildren checks that a leftover sleep ends with its command, and that exiting with 0
+// after a timeout does not ack the message.
 func commandChildren(t *testing.T, s shellSite) {
 	s.send("quick", "slow")
 	worker := s.work("q", "--timeout", "5", "--concurrency", "2", "--", "sh", "-c", `(trap '' TERM; exec sleep 600) & trap 'exit 0' TERM; grep -q quick || wait`)
@@ -130,7 +132,7 @@ func commandChildren(t *testing.T, s shellSite) {
 	}
 }
 
-// commandUsesWorkersSpool: a spoolraft that the command runs stays in the worker's spool.
+// commandUsesWorkersSpool checks that the CLI uses the worker's spool when the command runs it.
 func commandUsesWorkersSpool(t *testing.T, s shellSite) {
 	_, err := s.CreateQueue(t.Context(), "bills", client.Settings{})
 	must(t, err)
@@ -143,7 +145,8 @@ func commandUsesWorkersSpool(t *testing.T, s shellSite) {
 	}
 }
 
-// commandOfKilledWorker: the command dies with its worker, and the message returns after --lease.
+// commandOfKilledWorker checks that the command dies with its worker, and that the message
+// returns after --lease.
 func commandOfKilledWorker(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--lease", "5", "--", "sh", "-c", `echo start now; exec sleep 600`)
@@ -156,7 +159,8 @@ func commandOfKilledWorker(t *testing.T, s shellSite) {
 	}
 }
 
-// commandGetsSignalToo: a supervisor that signals every process costs the message no retry.
+// commandGetsSignalToo checks that no retry is counted if a supervisor signals both the worker
+// and the command.
 func commandGetsSignalToo(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--", "sh", "-c", `echo start $$; exec sleep 600`)
@@ -170,7 +174,8 @@ func commandGetsSignalToo(t *testing.T, s shellSite) {
 	}
 }
 
-// commandFinishes: the first signal lets a running command finish, and starts no other.
+// commandFinishes checks that after the first signal, a running command finishes and no new one
+// starts.
 func commandFinishes(t *testing.T, s shellSite) {
 	s.send("first", "second")
 	worker := s.work("q", "--", "sh", "-c", `echo start now; until [ -e go ]; do sleep 0.2; done`)
@@ -183,7 +188,8 @@ func commandFinishes(t *testing.T, s shellSite) {
 	}
 }
 
-// commandCannotStart: a broken command ends the worker instead of failing every message.
+// commandCannotStart checks that a broken command stops the worker instead of failing every
+// message.
 func commandCannotStart(t *testing.T, s shellSite) {
 	s.send("order")
 	must(t, os.WriteFile(filepath.Join(s.dir, "script"), []byte("#!/no/such/interpreter\n"), 0o700))
@@ -193,7 +199,8 @@ func commandCannotStart(t *testing.T, s shellSite) {
 	}
 }
 
-// commandExitCodes: mistakes receive nothing, and a worker that has run commands never claims that nothing changed.
+// commandExitCodes checks that a worker with invalid arguments receives no message. Once a
+// worker has run commands, its exit code never claims that nothing changed.
 func commandExitCodes(t *testing.T, s shellSite) {
 	s.send("order")
 	for line, want := range map[string]int{

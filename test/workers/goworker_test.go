@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 		if err := runGoWorker(os.Args[2:]); err != nil {
 			log.Fatal(err)
 		}
-		syscall.Exit(0) // os.Exit would wait a second for the race detector
+		syscall.Exit(0) // os.Exit would wait a second for the race detector.
 	}
 	os.Exit(m.Run())
 }
@@ -33,7 +33,7 @@ func runGoWorker(args []string) error {
 	f := flag.NewFlagSet(asGoWorker, flag.ExitOnError)
 	spool, concurrency := f.String("spool", "", ""), f.Int("concurrency", 0, "")
 	timeout, drain, lease := f.Int("timeout", 0, ""), f.Int("drain-timeout", 0, ""), f.Int("lease", 0, "")
-	_ = f.Parse(args) // it exits on an error
+	_ = f.Parse(args) // Parse exits on an error.
 	c, err := client.New(client.Config{Nodes: strings.Split(os.Getenv("SPOOLER_API"), ","), Key: os.Getenv("SPOOLER_KEY"), Spool: *spool, InOrder: true})
 	if err != nil {
 		return err

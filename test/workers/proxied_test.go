@@ -44,8 +44,8 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 	return connections
 }
 
-// invalidLease: a restored cluster rejects earlier leases with invalid_token. The first such
-// rejection cancels the handler, which frees the only slot.
+// invalidLease simulates a restored cluster, which rejects earlier leases with invalid_token.
+// The first such rejection must cancel the handler, which frees the only slot.
 func invalidLease(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
 	const foreign = "from-another-cluster"
@@ -63,12 +63,13 @@ func invalidLease(t *testing.T, k kind, on target) {
 	worker := s.start()
 	s.awaitLines("done order", 1)
 	worker.stop()
-	if n := rejections.Load(); n > 2 { // one may have been repeated at a slow node
+	if n := rejections.Load(); n > 2 { // A slow node may cause one repeated request.
 		t.Errorf("the handler outlasted %d rejected renewals", n)
 	}
 }
 
-// idleSlots: the receives at a rate-limited queue follow its messages, not the worker's slots.
+// idleSlots checks that the number of receives at a rate-limited queue depends on its messages,
+// not on the worker's slots.
 func idleSlots(t *testing.T, k kind, on target) {
 	const messages, slots = 30, 40
 	s := newSite(t, k, on.nodes, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})
@@ -88,7 +89,8 @@ func idleSlots(t *testing.T, k kind, on target) {
 	}
 }
 
-// connectionsAreReused: the connections follow the worker's slots, not its messages.
+// connectionsAreReused checks that the number of connections depends on the worker's slots, not
+// on its messages.
 func connectionsAreReused(t *testing.T, k kind, on target) {
 	const messages, slots = 150, 12
 	s := newSite(t, k, on.nodes, client.Settings{})

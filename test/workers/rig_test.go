@@ -35,7 +35,9 @@ func workerKinds(t *testing.T, binary string) []kind {
 		t.Fatalf("the Python environment could not be created: %v\n%s", err, out)
 	}
 	source, testdata := filepath.Join(root, "clients/python/src"), filepath.Join(root, "test/workers/testdata")
-	for _, dir := range []string{source, testdata} { // the test cache tracks only files that this process looks at
+	// Stat the Python files, because Go's test cache tracks only files that this process
+	// accesses.
+	for _, dir := range []string{source, testdata} {
 		must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 			_, err := os.Stat(path)
 			return err
@@ -73,7 +75,7 @@ type together struct {
 
 func (g *together) run(name string, test func(*testing.T)) { g.Go(func() { g.t.Run(name, test) }) }
 
-// site is a spool of its own with the queue "q", and the directory of its workers.
+// site is a scenario's own spool with the queue "q", and the working directory of its workers.
 type site struct {
 	*client.Client
 	t     *testing.T
@@ -81,7 +83,7 @@ type site struct {
 	nodes []string
 	spool string
 	dir   string
-	out   output // of all its workers
+	out   output // the combined output of the site's workers
 }
 
 func newSite(t *testing.T, k kind, nodes []*parts.Node, settings client.Settings) *site {
@@ -219,10 +221,10 @@ func (s *site) run(cmd *exec.Cmd) *process {
 	must(s.t, cmd.Start())
 	go func() {
 		defer close(p.exited)
-		_ = cmd.Wait() // tests read ProcessState
+		_ = cmd.Wait() // Tests read the result from ProcessState.
 	}()
 	s.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has usually exited
+		_ = cmd.Process.Kill() // The process has usually exited already.
 		if lines := p.log.lines(""); s.t.Failed() {
 			s.t.Logf("the end of the %s worker's log:\n%s", s.kind.name, strings.Join(lines[max(0, len(lines)-20):], "\n"))
 		}

@@ -19,7 +19,7 @@ var stops = flag.Int("stops", 5, "how often each worker is stopped under load")
 // target is the cluster that a scenario runs against.
 type target struct {
 	nodes  []*parts.Node
-	legacy bool // it is release 175251d, which has no failure reasons, receive keys or receipts
+	legacy bool // whether it runs release 175251d, which has no failure reasons, receive keys or receipts
 }
 
 func TestWorkers(t *testing.T) {
@@ -54,7 +54,7 @@ func TestWorkers(t *testing.T) {
 				} {
 					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
-				if k.name != "go" { // a Go program handles signals itself
+				if k.name != "go" { // A Go program handles signals itself.
 					each.run("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
 				}
 			}
@@ -68,15 +68,18 @@ func TestWorkers(t *testing.T) {
 	all.run("command", func(t *testing.T) { testCommand(t, binary) })
 }
 
-// outage: with default settings, no message fails while the handler's database is down for three seconds.
+// outage checks that with default settings, no message fails while the handler's database is
+// down for three seconds.
 func outage(t *testing.T, k kind, on target) {
 	s, orders := newSite(t, k, on.nodes, client.Settings{}), numbered(0, 100)
 	s.send(orders...)
 	s.touch("down")
 	worker := s.start("--concurrency", "8")
 	s.awaitLines("start ", 100)
-	time.Sleep(3 * time.Second) // the outage
-	// On a slow machine, even immediate retries would not be used up by now. A legacy cluster's messages wait under their leases.
+	time.Sleep(3 * time.Second) // This is the duration of the outage.
+	// Wait for evidence of retries, because a slow machine might not have used up even
+	// immediate retries by now. On a legacy cluster, messages back off under their leases and
+	// count as pending.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
@@ -88,7 +91,8 @@ func outage(t *testing.T, k kind, on target) {
 	s.wantOnce("done ", orders...)
 }
 
-// poison: messages that crash, hang or permanently fail their handler fail alone, each with its reason.
+// poison checks that a message which crashes, hangs or permanently fails its handler affects no
+// other message, and gets its own failure reason.
 func poison(t *testing.T, k kind, on target) {
 	s, orders := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(1)}), numbered(0, 7)
 	s.send("poison", "invalid", "stuck")
@@ -108,8 +112,8 @@ func poison(t *testing.T, k kind, on target) {
 	}
 }
 
-// lostResponses: each message is processed once although responses are lost. No lease has to
-// expire for that, except on a legacy cluster.
+// lostResponses checks that each message is processed once although responses are lost. Only a
+// legacy cluster needs leases to expire for that.
 func lostResponses(t *testing.T, k kind, on target) {
 	settings := client.Settings{MaxRetries: new(0)}
 	operations := []string{"receives", "settlements"}
@@ -135,7 +139,7 @@ func lostResponses(t *testing.T, k kind, on target) {
 	if stats.AckedTotal != 40 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
-	hidden := map[bool]uint64{} // by whether they were receives
+	hidden := map[bool]uint64{} // counts of lost responses: true for receives, false for settlements
 	for _, node := range s.nodes {
 		rules, err := connect(t, s.spool, node).Faults(t.Context())
 		must(t, err)
@@ -151,14 +155,15 @@ func lostResponses(t *testing.T, k kind, on target) {
 	}
 }
 
-// stopsUnderLoad: no lease outlives a clean stop, and no message is processed twice.
+// stopsUnderLoad checks that a clean stop leaves no message leased, and that no message is
+// processed twice.
 func stopsUnderLoad(t *testing.T, k kind, on target) {
 	const backlog = 500
 	s := newSite(t, k, on.nodes, client.Settings{})
 	var stats client.Counts
 	for stop := range *stops {
 		s.send(numbered(int(stats.AddedTotal), backlog-int(stats.Total))...)
-		s.nodes = append(s.nodes[1:], s.nodes[0]) // leader and followers take turns
+		s.nodes = append(s.nodes[1:], s.nodes[0]) // Workers connect to the leader and the followers in turn.
 		worker := s.start("--concurrency", "8")
 		s.awaitLines("done ", int(stats.AckedTotal)+10)
 		worker.stop()
@@ -173,7 +178,8 @@ func stopsUnderLoad(t *testing.T, k kind, on target) {
 	}
 }
 
-// drainDeadline: at the deadline, unfinished messages are released without a retry, even if their handler ignores it.
+// drainDeadline checks that unfinished messages are released at the deadline without counting a
+// retry, even if their handler ignores the cancellation.
 func drainDeadline(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
 	s.send("wait", "stuck")
@@ -185,14 +191,15 @@ func drainDeadline(t *testing.T, k kind, on target) {
 	}
 }
 
-// secondSignal: it ends a worker at once, and still releases its messages.
+// secondSignal checks that a second signal stops a worker immediately, and that the worker
+// still releases its messages.
 func secondSignal(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
 	s.send("wait", "stuck")
 	worker := s.start("--concurrency", "2", "--drain-timeout", "600")
 	s.awaitLines("start ", 2)
 	worker.signal(syscall.SIGTERM)
-	go func() { // signals that arrive together count as one
+	go func() { // Keep signaling, because signals that arrive together count as one.
 		for worker.cmd.Process.Signal(syscall.SIGTERM) == nil {
 			time.Sleep(pollEvery)
 		}
@@ -205,7 +212,8 @@ func secondSignal(t *testing.T, k kind, on target) {
 	}
 }
 
-// suspension: a worker outlasts a suspended spool and a rate limit, and settles what it finished meanwhile.
+// suspension checks that a worker survives a suspended spool and a rate limit, and then settles
+// the messages that it finished meanwhile.
 func suspension(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RecvRateLimit: &client.RateLimit{IntervalMicros: 200_000, Burst: 1}})
 	s.send("wait")
@@ -278,7 +286,8 @@ func finishLongJobs(t *testing.T, jobs []longJob) {
 	}
 }
 
-// rollingRestart: a long job keeps its lease while every node restarts, possibly with a newer binary.
+// rollingRestart checks that a long job keeps its lease while every node restarts, possibly
+// with a newer binary.
 func rollingRestart(t *testing.T, kinds []kind, before, after string) {
 	nodes := parts.StartClusterOf(t, before, 3)
 	jobs := startLongJobs(t, kinds, nodes)
@@ -300,7 +309,8 @@ func rollingRestart(t *testing.T, kinds []kind, before, after string) {
 	finishLongJobs(t, jobs)
 }
 
-// hungNode: when the leader, which the workers use, stops responding, they renew and receive through other nodes.
+// hungNode checks that workers renew and receive through other nodes when the leader, which
+// they use, stops responding.
 func hungNode(t *testing.T, kinds []kind, binary string) {
 	nodes := parts.StartClusterOf(t, binary, 3)
 	cluster, err := connect(t, "", parts.URLs(nodes)...).Cluster(t.Context())

@@ -64,7 +64,7 @@ func (s shellSite) finishSteps(count int) {
 	}
 }
 
-// commandOutputIsComplete: the ack waits for output filters beyond --linger.
+// commandOutputIsComplete checks that the ack waits for output filters, even beyond --linger.
 func commandOutputIsComplete(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(outputFilters, "--linger", "3")
 	worker.awaitLogs("still being processed", len(outputFilters))
@@ -72,14 +72,15 @@ func commandOutputIsComplete(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesJobs: within --linger, the ack waits for background jobs.
+// commandLeavesJobs checks that the ack waits for background jobs, up to --linger.
 func commandLeavesJobs(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(backgroundJobs, "--linger", "600")
 	s.finishSteps(len(backgroundJobs))
 	worker.stop()
 }
 
-// commandLeavesHelpers: a background job that does not end is stopped, and does not hold its message.
+// commandLeavesHelpers checks that a background job that does not end is stopped, and does not
+// block its message.
 func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(backgroundJobs, "--linger", "3")
 	if stats := s.awaitIdle(); stats.Total != 0 {
@@ -89,7 +90,8 @@ func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandFailsAndLeavesHelper: a failed attempt does not overlap with the next.
+// commandFailsAndLeavesHelper checks that the processes of a failed attempt end before the next
+// attempt starts.
 func commandFailsAndLeavesHelper(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "0", "--", "sh", "-c", `(sleep 600; :) & echo start $!; exit 1`)
@@ -103,7 +105,7 @@ func commandFailsAndLeavesHelper(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandWithHungFilter: a message whose output was cut off is not acked.
+// commandWithHungFilter checks that a message is not acked if its output was cut off.
 func commandWithHungFilter(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "600", "--drain-timeout", "0", "--", "bash", "-c", `exec > >(cat; echo start now; sleep 600; :)`)
@@ -119,7 +121,8 @@ func running(pid string) bool {
 	return err == nil && !strings.Contains(string(stat), ") Z ")
 }
 
-// commandDescendants: no way of leaving the command's process group escapes a cancellation.
+// commandDescendants checks that a cancellation ends descendants, no matter how they left the
+// command's process group.
 func commandDescendants(t *testing.T, s shellSite) {
 	s.send("order")
 	must(t, os.WriteFile(filepath.Join(s.dir, "step"), []byte("trap '' TERM; echo start $$; exec sleep 600 > /dev/null 2>&1"), 0o600))
@@ -141,7 +144,8 @@ func commandDescendants(t *testing.T, s shellSite) {
 	worker.wait()
 }
 
-// commandStartsDaemon: a daemon, such as a shared SSH connection, outlives a command that succeeds.
+// commandStartsDaemon checks that a daemon, such as a shared SSH connection, outlives a command
+// that succeeds.
 func commandStartsDaemon(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `setsid sh -c 'until [ -e go ] || [ ! -e "$PWD" ]; do sleep 0.2; done; echo done now' 2> /dev/null &`)
@@ -151,7 +155,8 @@ func commandStartsDaemon(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandPrompts: at a terminal, a command that prompts fails instead of being stopped forever.
+// commandPrompts checks that a command that prompts at a terminal fails instead of being
+// stopped forever.
 func commandPrompts(t *testing.T, s shellSite) {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	must(t, err)
@@ -174,8 +179,8 @@ func commandPrompts(t *testing.T, s shellSite) {
 	}
 }
 
-// workerIsProcessOne: the worker reaps orphans, and still sees exit codes, stop signals
-// and, without a /proc of its own, a leftover sleep.
+// workerIsProcessOne checks that a worker with pid 1 reaps orphans and still sees exit codes
+// and stop signals. It must also find a leftover sleep without a /proc of its own.
 func workerIsProcessOne(t *testing.T, s shellSite) {
 	container := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	probe := exec.Command("true")

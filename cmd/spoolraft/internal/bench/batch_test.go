@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// counted is what a reader of answers counted.
+// counted runs a parser of batch responses, and returns its counts of stored and failed items.
 func counted(read func(failed func(int, string)) int) (stored int, failures map[string]int) {
 	failures = map[string]int{}
 	stored = read(func(status int, kind string) { failures[statusKind(status, kind)]++ })
@@ -48,8 +48,8 @@ func TestCountAnswers(t *testing.T) {
 	}
 }
 
-// TestBatchBodies are checked byte by byte against the server's own reading by
-// the test of the binary.
+// TestBatchBodies pins the bytes of a batch. TestBench in cmd/spoolraft checks that a real
+// server accepts such batches.
 func TestBatchBodies(t *testing.T) {
 	r := &run{config: &Config{Batch: 3, SizeBytes: 5, Keyed: true, Queues: []string{"q"}}, nodes: []node{{}}, seed: 36, recorder: newRecorder(1, time.Time{})}
 	c := r.newClient(0)

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// fakeNode answers every request over connections in memory, so that a test's
-// clock can be the one of synctest.
+// fakeNode serves requests over in-memory connections, so that tests can use synctest's clock.
 type fakeNode struct {
 	answer func(n int, r *http.Request, sent string) (status int, header, body string)
 	delay  func(n int) time.Duration
@@ -86,7 +85,7 @@ func (f *fakeNode) config(mode Mode) Config {
 	}
 }
 
-// measure runs a measurement to its end.
+// measure runs a benchmark to completion.
 func (f *fakeNode) measure(t *testing.T, c Config) *Result {
 	t.Helper()
 	r, err := Run(t.Context(), c)
@@ -104,9 +103,8 @@ func near(t *testing.T, what string, got, want float64) {
 	}
 }
 
-// TestOpenLoopChargesAStall has a node that answers within a millisecond, and
-// once only after a second. In that second 100 operations were due, each of
-// which waited.
+// The node responds in a millisecond, except for one response that takes a second. The 100
+// operations that are scheduled during that second must all show the wait.
 func TestOpenLoopChargesAStall(t *testing.T) {
 	stalling := func() *fakeNode {
 		return &fakeNode{delay: func(n int) time.Duration {
@@ -127,8 +125,9 @@ func TestOpenLoopChargesAStall(t *testing.T) {
 		due, begun := r.Latencies[0], r.Latencies[1]
 		near(t, "the median", due.P50Ms, 1)
 		near(t, "the maximum", due.MaxMs, 1000)
-		// The stall and 111 operations after it, which were made up for a
-		// millisecond each, waited from 1,000 ms down to 1 ms, 9 ms apart.
+		// The stalled operation and the next 111 have latencies from 1,000 ms down to 1 ms.
+		// Each is 9 ms less than the last, because they are scheduled 10 ms apart and take 1
+		// ms.
 		near(t, "p99, with ten above", due.P99Ms, 1000-10*9)
 		near(t, "p90, with a hundred above", due.P90Ms, 1000-100*9)
 		near(t, "p99 of operations once begun", begun.P99Ms, 1)
@@ -145,14 +144,15 @@ func TestOpenLoopChargesAStall(t *testing.T) {
 	})
 }
 
-// TestOperationsThatCannotBeMade says what a node could not take.
+// Operations that could not start because the node is too slow are reported as missed.
 func TestOperationsThatCannotBeMade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{delay: func(int) time.Duration { return time.Second }}
 		c := f.config(ModeSend)
 		c.RatePerSecond = 10
 		r := f.measure(t, c)
-		// One a second in the 10 s, and in the 10 s of grace; 100 were due.
+		// Of 100 scheduled operations, one per second completes during the 10 s run and the 10
+		// s grace period.
 		if done := r.Operations; done < 19 || done > 22 || done+r.Missed != 100 || r.Warning() == "" {
 			t.Errorf("%d done, %d missed, %q", done, r.Missed, r.Warning())
 		}
@@ -162,7 +162,7 @@ func TestOperationsThatCannotBeMade(t *testing.T) {
 func TestWarmupDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{delay: func(n int) time.Duration {
-			if n < 20 { // two seconds' worth
+			if n < 20 { // the requests of the first two seconds
 				return 50 * time.Millisecond
 			}
 			return time.Millisecond
@@ -182,7 +182,7 @@ func TestWarmupDoesNotCount(t *testing.T) {
 	})
 }
 
-// TestCycle follows a message through its three calls.
+// TestCycle follows a message through its send, receive and ack.
 func TestCycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{
@@ -211,8 +211,8 @@ func TestCycle(t *testing.T) {
 	})
 }
 
-// TestWait measures from when a message was due to its receipt. What others sent
-// is acked and does not count.
+// The wait mode measures from a message's scheduled time to its receipt. Messages from other
+// senders are acked but not counted.
 func TestWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		messages := make(chan string, 1000)
@@ -262,7 +262,7 @@ func TestStamps(t *testing.T) {
 	}
 }
 
-// TestFailures counts what is not a success, by what it was.
+// Failures are counted by kind.
 func TestFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{
@@ -300,7 +300,7 @@ func TestFailures(t *testing.T) {
 	})
 }
 
-// TestInterrupted ends a run with what was measured.
+// An interrupted run returns what it has measured so far.
 func TestInterrupted(t *testing.T) {
 	for _, mode := range []Mode{ModeSend, ModeWait} {
 		synctest.Test(t, func(t *testing.T) {
@@ -373,7 +373,7 @@ func TestConfigs(t *testing.T) {
 	}
 }
 
-// TestResultIsJSON pins the names that programs read.
+// TestResultIsJSON pins the JSON field names, which scripts depend on.
 func TestResultIsJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{delay: func(int) time.Duration { return time.Millisecond }}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// canned answers requests with the texts, in turn, over as many connections as
-// it takes. An empty text, and the end of them, closes a connection.
+// canned returns a dialer whose connections respond with the given texts in order. A connection
+// closes at an empty text, or when the texts run out.
 func canned(texts ...string) dialFunc {
 	left := make(chan string, len(texts))
 	for _, text := range texts {
@@ -59,7 +59,7 @@ func TestAnswers(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newConn(t, canned(text, text))
-			for range 2 { // the second shows that the first was read to its end
+			for range 2 { // The second request shows that the first response was read completely.
 				got, err := c.call([]byte("POST / HTTP/1.1\r\n\r\n"), 0)
 				if err != nil || got.status != want.status || got.lease != want.lease || string(got.body) != string(want.body) {
 					t.Errorf("%q: %d %q %q, %v", text, got.status, got.lease, got.body, err)

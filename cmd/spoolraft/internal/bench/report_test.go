@@ -42,7 +42,7 @@ FAILURES
 	}
 }
 
-// TestPage draws three plots and asks nothing of anybody.
+// The page has three charts and loads no external resources.
 func TestPage(t *testing.T) {
 	for _, r := range []*Result{someResult(), {Mode: ModeCycle, Latencies: make([]Latency, 1+len(series[ModeCycle]))}} {
 		var b strings.Builder

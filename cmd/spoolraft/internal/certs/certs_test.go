@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestMakeDev: each certificate is good for its node and the hosts, of one
-// authority also when it is made again, and a broken file leaves the last good one.
+// Each certificate is valid for its node and the hosts. Reissued certificates have the same CA.
+// If a file is broken, the last valid certificate stays in use.
 func TestMakeDev(t *testing.T) {
 	dir := t.TempDir()
 	hosts := []string{"localhost", "127.0.0.1", "n2"}

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// issueFor has an authority sign a certificate for n1 that differs from a good one.
+// issueFor issues a certificate for n1, after differ has modified a valid template.
 func issueFor(t *testing.T, ca *authority, dir string, differ func(*x509.Certificate)) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -52,14 +52,14 @@ func newAuthority(t *testing.T) *authority {
 	return ca
 }
 
-// TestUnfitCertificates are refused with what is wrong, and the one before stays, but where
-// a node goes on as it did.
+// A certificate that would fail verification is rejected with the reason, and the previous one
+// stays in use. A lenient load accepts it with a warning, and so does the next reload.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {
 		by            *authority
 		differ        func(*x509.Certificate)
-		peer, clients string // what is wrong, "" for nothing
+		peer, clients string // the expected error for each use; empty if the certificate is valid
 	}{
 		"good":              {ca, func(*x509.Certificate) {}, "", ""},
 		"of another node":   {ca, func(c *x509.Certificate) { c.DNSNames = []string{"n2"} }, "valid for n2, not n1", ""},
@@ -85,7 +85,7 @@ func TestUnfitCertificates(t *testing.T) {
 					t.Errorf("for node %q: %v, want %q", node, err, want)
 				}
 				i = New(dir, node)
-				for _, lenient := range []bool{true, false} { // at the start, and when it is renewed
+				for _, lenient := range []bool{true, false} { // The first round is the startup and the second is a renewal.
 					doubt, err := i.Reload(lenient)
 					if err != nil || (doubt == "") != (want == "") {
 						t.Errorf("for node %q, made by an earlier version: %q, %v", node, doubt, err)
@@ -96,7 +96,7 @@ func TestUnfitCertificates(t *testing.T) {
 	}
 }
 
-// TestFilesOfAuthorities as people put them together and save them.
+// TestConcatenatedCAFiles covers the ways in which users concatenate and save CA files.
 func TestFilesOfAuthorities(t *testing.T) {
 	ca, next := newAuthority(t), newAuthority(t)
 	old, now := string(bytes.TrimSpace(ca.pem)), string(next.pem)

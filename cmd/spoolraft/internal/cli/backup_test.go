@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// wholeBackup is what a server answers, as long as it works.
+// wholeBackup returns a response with a complete backup.
 func wholeBackup(t *testing.T) reply {
 	t.Helper()
 	m := fsm.New()
@@ -28,8 +28,8 @@ func wholeBackup(t *testing.T) reply {
 	return reply{status: 200, header: map[string]string{"Content-Type": "application/octet-stream"}, body: file.String()}
 }
 
-// TestKeepRemovesOlderBackupsOnly: not the one just made, though the clock was set
-// back, and nothing that somebody named.
+// --keep never removes the backup just made, even if the clock was set back, nor a file that a
+// user named.
 func TestKeepRemovesOlderBackupsOnly(t *testing.T) {
 	dir := t.TempDir()
 	const old, future = "spoolraft-20200102T030405.678Z.backup", "spoolraft-29990102T030405.678Z.backup"
@@ -53,7 +53,7 @@ func TestKeepRemovesOlderBackupsOnly(t *testing.T) {
 	}
 }
 
-// watched ends a command once it has said enough.
+// watched is an output that cancels the command once it has printed a given text.
 type watched struct {
 	bytes.Buffer
 	enough string
@@ -68,7 +68,7 @@ func (w *watched) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// TestAScheduleWaitsThoughAnOldBackupStays: the next backup is due when it is due.
+// A failure to remove an old backup does not make the next backup start early.
 func TestAScheduleWaitsThoughAnOldBackupStays(t *testing.T) {
 	dir := t.TempDir()
 	stays := filepath.Join(dir, "spoolraft-20200102T030405.678Z.backup")
@@ -85,7 +85,7 @@ func TestAScheduleWaitsThoughAnOldBackupStays(t *testing.T) {
 	}
 }
 
-// TestABackupThatStallsEnds: the server has to go on with its answer.
+// A backup fails if the server stops sending in the middle of its response.
 func TestABackupThatStallsEnds(t *testing.T) {
 	whole := wholeBackup(t)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

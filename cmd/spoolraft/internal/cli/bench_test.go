@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestBenchRefuses what it could not measure, before it makes a queue.
+// bench rejects invalid arguments before it creates a queue.
 func TestBenchRefuses(t *testing.T) {
 	t.Setenv("SPOOLER_KEY", "")
 	node := "--nodes=" + parts.RefusingURL(t)
@@ -35,7 +35,7 @@ func TestBenchRefuses(t *testing.T) {
 	}
 }
 
-// TestBenchWithoutAServer changed nothing anywhere.
+// If the server is unreachable, the exit code says that nothing changed.
 func TestBenchWithoutAServer(t *testing.T) {
 	if got := runAlone("", []string{"bench", "send", "--nodes=" + parts.RefusingURL(t), "--key=k"}); got.code != ExitFailed {
 		t.Errorf("%+v", got)

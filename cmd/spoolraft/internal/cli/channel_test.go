@@ -7,7 +7,7 @@ import (
 
 const channelJSON = `{"name":"payments","version":3,"changedAt":"2026-01-02T03:04:05.678Z","state":"loaded","config":{"steps":[{"enqueue":{"queue":"q"}}]}}`
 
-// TestChannelOutput pins what the commands of channels and connectors ask and print.
+// TestChannelOutput pins the requests and output of the channel and connector commands.
 func TestChannelOutput(t *testing.T) {
 	const (
 		quarantined = `{"name":"other","version":4,"changedAt":"2026-01-02T03:04:05.678Z","state":"quarantined","reason":"its connector dedup-store does not exist","config":{}}`
@@ -43,7 +43,7 @@ func TestChannelOutput(t *testing.T) {
 	}
 }
 
-// TestReplaysEnd although each leaves what failed again behind for the next.
+// A replay ends even if each round dead-letters some records again.
 func TestReplaysEnd(t *testing.T) {
 	first, next := reply{status: 200, body: `{"processed":3,"repeats":0,"failed":1,"remaining":2}`}, reply{status: 200, body: `{"processed":1,"repeats":0,"failed":1,"remaining":1}`}
 	got, requests := run(t, "", []string{"channel", "replay", "in", "--json"}, first, next, next)
@@ -56,7 +56,7 @@ func TestReplaysEnd(t *testing.T) {
 	}
 }
 
-// TestWhatIsPrintedCanBePut: what get --json gives is a configuration for put.
+// put accepts the output of get --json.
 func TestWhatIsPrintedCanBePut(t *testing.T) {
 	for text, want := range map[string]string{
 		channelJSON: `{"steps":[{"enqueue":{"queue":"q"}}]}`, `{"steps":[],"config":1}`: `{"steps":[],"config":1}`,

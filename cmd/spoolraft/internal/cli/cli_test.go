@@ -19,15 +19,16 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// reply is what the fake server answers to one request.
+// reply is the fake server's response to one request.
 type reply struct {
 	status int
 	header map[string]string
 	body   string
-	drop   bool // close the connection instead of answering
+	drop   bool // close the connection instead of responding
 }
 
-// fake answers requests in turn, the last reply for ever, and keeps them.
+// fake is a server that sends its replies in order and then repeats the last one. It records
+// the requests.
 type fake struct {
 	t       *testing.T
 	mu      sync.Mutex
@@ -82,7 +83,7 @@ type outcome struct {
 	stdout, stderr string
 }
 
-// run carries out a command line against a server with these replies.
+// run runs a command line against a fake server with the given replies.
 func run(t *testing.T, stdin string, args []string, replies ...reply) (outcome, []request) {
 	t.Helper()
 	f := &fake{t: t, replies: replies}
@@ -117,7 +118,7 @@ func jobJSON(action, status string, done int) string {
 const faultJSON = `{"id":"1","fault":"delay","when":"after","operation":"send","spool":"default","queue":"jobs","delayMs":250,` +
 	`"probability":0.3,"count":5,"seed":7,"matched":9,"injected":2,"hiddenSuccesses":1}`
 
-// waitedOut is the state of a server whose client has waited for the end of a delay.
+// waitedOut returns the fault state of a server whose client has waited out a delay.
 func waitedOut(ms int) reply {
 	return reply{status: 200, body: fmt.Sprintf(`{"items":[%s,"longestWaitMs":%d}]}`, strings.TrimSuffix(faultJSON, "}"), ms)}
 }
@@ -133,8 +134,7 @@ func sentAs(status int) reply {
 	return reply{status: status, header: map[string]string{"Spooler-Message-Id": "1-1"}}
 }
 
-// TestOutput pins what each command asks of the server and prints, in
-// testdata/NAME.golden.
+// TestOutput pins each command's requests and output in testdata/NAME.golden.
 func TestOutput(t *testing.T) {
 	withHandle := sentAs(201)
 	withHandle.header["Spooler-Handle"] = "h1"

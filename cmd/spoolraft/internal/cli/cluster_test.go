@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// nodeJSON is a node that is well, or that has not been heard of for a minute.
+// nodeJSON returns the status of a node that is either healthy or unreachable for a minute.
 func nodeJSON(n int, role string, well bool) string {
 	if !well {
 		return fmt.Sprintf(`{"name":"n%d","instance":"%016x","role":%q,"reachable":false,"lastContactMs":61200,"peerAddress":"10.0.0.%d:7000",`+
@@ -21,7 +21,7 @@ func nodeJSON(n int, role string, well bool) string {
 		`"memoryBytes":1000,"memoryUsedBytes":%[1]d00,"diskBytes":2000,"diskFreeBytes":500}`, n, role)
 }
 
-// clusterReply is the answer of a cluster led by n1, or by nobody.
+// clusterReply returns the status of a cluster whose leader is n1, or that has no leader.
 func clusterReply(led bool, voters, well int, nodes ...string) reply {
 	leader, mayFail := "", 0
 	if led {
@@ -33,20 +33,20 @@ func clusterReply(led bool, voters, well int, nodes ...string) reply {
 
 var (
 	three = clusterReply(true, 3, 3, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true))
-	// twoOfThree is three without n3.
+	// twoOfThree is a three-node cluster in which n3 is unreachable.
 	twoOfThree = clusterReply(true, 3, 2, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", false))
 	one        = clusterReply(true, 1, 1, nodeJSON(1, "leader", true))
 	two        = clusterReply(true, 2, 2, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true))
 	noLeader   = clusterReply(false, 3, 1, nodeJSON(1, "voter", true), nodeJSON(2, "voter", false), nodeJSON(3, "voter", false))
 	joining    = clusterReply(true, 3, 3, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "joining", true))
 	catchingUp = clusterReply(true, 3, 3, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "non-voter", true))
-	// replaced has a new n3 that is taking the dead one's place.
+	// In replaced, a new n3 is replacing the dead one.
 	replaced = clusterReply(true, 3, 2, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", false),
 		strings.Replace(nodeJSON(4, "non-voter", true), `"n4"`, `"n3"`, 1))
 	four = clusterReply(true, 4, 4, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "voter", true))
 )
 
-// TestClusterOutput pins what the commands about the cluster ask and print.
+// TestClusterOutput pins the requests and output of the cluster commands.
 func TestClusterOutput(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -83,15 +83,15 @@ func TestClusterOutput(t *testing.T) {
 	}
 }
 
-// TestClusterExitCodes: what a script learns of a cluster that is not well, and of
-// changes that were not made.
+// TestClusterExitCodes checks the exit codes for an unhealthy cluster and for changes that
+// failed.
 func TestClusterExitCodes(t *testing.T) {
 	tests := []struct {
 		name     string
 		args     string
 		replies  []reply
 		code     int
-		requests int // -1: any number
+		requests int // -1 allows any number
 		stderr   string
 	}{
 		{"no majority", "cluster status", []reply{noLeader}, ExitFailed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},

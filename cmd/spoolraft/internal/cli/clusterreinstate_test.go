@@ -11,7 +11,7 @@ import (
 
 func TestClusterReinstate(t *testing.T) {
 	for _, tt := range []struct {
-		name, fields string // of the identity, as 175251d writes them
+		name, fields string // fields holds the identity file's fields as release 175251d writes them.
 		code         int
 		says         string
 		starts       bool

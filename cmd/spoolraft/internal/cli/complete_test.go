@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestCompletion: a shell gets the names that begin so, from the server.
+// Shell completion gets the names with the typed prefix from the server.
 func TestCompletion(t *testing.T) {
 	queues := reply{status: 200, body: `{"items":[` + queueJSON + `]}`}
 	spools := reply{status: 200, body: `{"items":[` + spoolJSON + `]}`}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestContexts: which cluster a command calls, and with which key.
+// TestContexts checks which cluster and API key a command uses.
 func TestContexts(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
 		t.Setenv(name, t.TempDir())
@@ -27,9 +27,9 @@ func TestContexts(t *testing.T) {
 	must("context set production --api " + productionAPI + " --key production-key")
 	must("context use test")
 	for _, tt := range []struct {
-		args, api, key string // of the command and the environment
+		args, api, key string // the command line, SPOOLER_API and SPOOLER_KEY
 		to             *fake
-		want           string // path and key
+		want           string // the expected request and its API key
 	}{
 		{"ack l", "", "", test, "POST /v1/spools/team-a/ack Bearer test-key"},
 		{"ack l --spool b", "", "", test, "POST /v1/spools/b/ack Bearer test-key"},

@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// startNode starts a node that is a cluster of its own.
+// startNode starts a single-node cluster.
 func startNode(t *testing.T, dir string) *cluster.Node {
 	t.Helper()
 	n, err := cluster.Start(t.Context(), cluster.Config{
@@ -30,7 +30,7 @@ func startNode(t *testing.T, dir string) *cluster.Node {
 	return n
 }
 
-// readyNode is one whose data is temporary, once it serves.
+// readyNode starts a node on a temporary directory and waits until it is ready.
 func readyNode(t *testing.T) *cluster.Node {
 	t.Helper()
 	n := startNode(t, t.TempDir())
@@ -39,7 +39,7 @@ func readyNode(t *testing.T) *cluster.Node {
 	return n
 }
 
-// usedDirectory is the data directory of a node that took a few commands.
+// usedDirectory returns the data directory of a node that has applied a few commands.
 func usedDirectory(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -166,7 +166,7 @@ func TestDebugLogTellsWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestDebugLogOutput pins what is printed of each kind of entry.
+// TestDebugLogOutput pins the output for each kind of entry.
 func TestDebugLogOutput(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	lease, handle := fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 7, Moves: 3}, fsm.Token{Sort: fsm.Handle, Queue: 1, Message: 8}

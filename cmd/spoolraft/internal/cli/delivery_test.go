@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// Attributes and reasons are exact in JSON, and cannot control a terminal or forge a row elsewhere.
+// JSON output has attributes and reasons unchanged. In other output, they cannot control a
+// terminal or forge a table row.
 func TestMetadataStaysText(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

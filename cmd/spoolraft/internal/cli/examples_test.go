@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestExamplesAreTaken: a shell runs what the help of each command shows, and no command line
-// that comes of it is refused as one.
+// TestHelpExamplesAreValid runs each command's help examples in a shell, and checks that none
+// of the resulting command lines is a usage error.
 func TestExamplesAreTaken(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	// A file for each call, since examples run some side by side.
+	// The stub records each invocation in its own file, because some examples run commands
+	// concurrently.
 	stub := "#!/bin/sh\nprintf '%s\\0' \"$@\" > \"$(mktemp call.XXXXXX)\"; echo '{\"lease\": \"l\"}'\n"
 	for name, content := range map[string]string{"spoolraft": stub, "jq": "#!/bin/sh\necho l\n", "payments.json": "", "dedup-store.json": ""} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o700); err != nil {
@@ -45,7 +46,7 @@ func TestExamplesAreTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
-		if args[0] == "dev" || args[0] == "serve" { // not of this package
+		if args[0] == "dev" || args[0] == "serve" { // Package server implements these commands.
 			continue
 		}
 		root := newRoot()

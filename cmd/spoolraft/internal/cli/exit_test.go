@@ -26,7 +26,7 @@ func noQueueReply(name string) reply {
 	return reply{status: 404, body: fmt.Sprintf(`{"kind":"queue_not_found","message":"The server says so.","details":{"queue":%q}}`, name)}
 }
 
-// TestExitCodes covers what each status and each failure means for a script.
+// TestExitCodes checks the exit code for each HTTP status and each kind of failure.
 func TestExitCodes(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -34,7 +34,7 @@ func TestExitCodes(t *testing.T) {
 		replies  []reply
 		code     int
 		requests int
-		stderr   string // a part of it
+		stderr   string // a substring of standard error
 	}{
 		{"sent", "send q x", []reply{sentAs(201)}, ExitDone, 1, ""},
 		{"bad request", "send q x", []reply{refusal(400, "dedup_disabled")}, ExitRefused, 1, "The server says so. (dedup_disabled)"},
@@ -104,8 +104,8 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// TestUsage: a wrong command line is one line on standard error, code 2, and
-// no request.
+// An invalid command line prints one line on standard error, exits with code 2, and sends no
+// request.
 func TestUsage(t *testing.T) {
 	tests := []struct{ name, args, stderr string }{
 		{"unknown command", "sned q x", `unknown command "sned" for "spoolraft" (did you mean send?)`},
@@ -216,7 +216,7 @@ func TestNoKey(t *testing.T) {
 	}
 }
 
-// TestSeveralNodes: the next one is asked where that cannot do a thing twice.
+// A command fails over to the next node only if that cannot apply a change twice.
 func TestSeveralNodes(t *testing.T) {
 	t.Setenv("SPOOLER_KEY", "k")
 	for _, tt := range []struct {
@@ -263,7 +263,7 @@ func TestPayloadFromFile(t *testing.T) {
 	}
 }
 
-// TestUnwritableOutput: a message that cannot be printed is released, not acknowledged.
+// A message that cannot be printed is released, not acknowledged.
 func TestUnwritableOutput(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
@@ -280,7 +280,7 @@ func TestUnwritableOutput(t *testing.T) {
 	}
 }
 
-// TestHelp: every command tells what it does, with an example.
+// Every command has a description and an example.
 func TestHelp(t *testing.T) {
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {

@@ -17,11 +17,12 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// attemptTime is how long the producers of these tests wait for an answer, but for the commands,
-// which take whole seconds.
+// attemptTime is the request timeout of the test producers. The CLI uses a longer one, because
+// it accepts only whole seconds.
 const attemptTime = 200 * time.Millisecond
 
-// everyFault strikes at least one send in each way in which one can fail.
+// everyFault has a rule for each way in which a send can fail. Each rule affects at least one
+// send.
 var everyFault = []string{
 	"drop --first-of-key 2", "cut --first-of-key 1", "reset --first-of-key 1", "refuse --for 300ms", "409 --first-of-key 1",
 	"500 --first-of-key 1", "500 --first-of-key 1 --when before", "502 --first-of-key 1", "502 --first-of-key 1 --when before",
@@ -29,22 +30,22 @@ var everyFault = []string{
 	"delay --delay 2s --count 1", "delay --delay 2s --count 1 --when after",
 }
 
-// habits are those of a producer that speaks HTTP by itself.
+// habits defines the retry behavior of a producer that uses HTTP directly.
 type habits struct {
-	key  func(order string, attempt int) string // nil: none
-	next func(status int, kind string) step     // status 0: no answer came
+	key  func(order string, attempt int) string // nil if the producer sends no key
+	next func(status int, kind string) step     // status is 0 if no response arrived
 }
 
 type step int
 
 const (
-	done step = iota // also where it is given up
+	done step = iota // The producer has succeeded or gives up.
 	again
 )
 
 func orderNumber(order string, _ int) string { return strings.Fields(order)[0] }
 
-// byTheBook is what docs/guides/idempotent-sends.md says.
+// byTheBook follows the retry rules in docs/guides/idempotent-sends.md.
 func byTheBook(status int, kind string) step {
 	if status == 0 || status >= 500 && status != 507 || status == 429 || kind == "dedup_in_flight" {
 		return again
@@ -52,7 +53,7 @@ func byTheBook(status int, kind string) step {
 	return done
 }
 
-// unless is byTheBook with one mistake.
+// unless returns a variant of byTheBook with one mistake.
 func unless(mistaken func(status int, kind string) bool) func(int, string) step {
 	return func(status int, kind string) step {
 		if mistaken(status, kind) {
@@ -66,7 +67,7 @@ func (h habits) produce(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, attemptTime)
 }
 
-// hang is produce without a time limit.
+// hang is like produce, but without a request timeout.
 func (h habits) hang(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, 0)
 }
@@ -88,7 +89,7 @@ func (h habits) send(t *testing.T, api, queue string, orders []string, limit tim
 			status, kind := 0, ""
 			if res, err := web.Do(req); err == nil {
 				var problem struct{ Kind string }
-				_ = json.NewDecoder(res.Body).Decode(&problem) // a proxy answers something else
+				_ = json.NewDecoder(res.Body).Decode(&problem) // A proxy's response is not JSON.
 				res.Body.Close()
 				status, kind = res.StatusCode, problem.Kind
 			}
@@ -121,8 +122,8 @@ func withCommands(t *testing.T, api, queue string, orders []string) {
 	}
 }
 
-// TestVerdicts: under faults a right producer is never blamed, and a wrong one never passes
-// where its mistake counts.
+// faults check always passes a correct producer, and fails an incorrect one whenever the faults
+// expose its mistake.
 func TestVerdicts(t *testing.T) {
 	answered := func(statuses ...int) func(int, string) bool {
 		return func(status int, _ string) bool { return slices.Contains(statuses, status) }
@@ -179,7 +180,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// faultyNode is the API of a member that takes faults of its own.
+// faultyNode serves a node's API behind a new fault injector, and returns its address.
 func faultyNode(t *testing.T, member *cluster.Node) (address string) {
 	api, err := httpapi.New(httpapi.Config{Broker: member, AnyKey: true})
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestFollowAMessage at a real node: it is found by whatever key it was sent with, and
-// tells its trace, and after a move where it had failed.
+// On a real node, find locates a message by any form of its key. The message shows its trace
+// context and, after a move, the queue in which it failed.
 func TestFollowAMessage(t *testing.T) {
 	api := faultyNode(t, readyNode(t))
 	prints := func(pattern string, args ...string) []string {

@@ -15,7 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// TestSendMany: lines and batches, as people and systems save them, at a real node.
+// TestSendMany imports lines and batches into a real node, in the formats that editors and
+// programs produce.
 func TestSendMany(t *testing.T) {
 	member := readyNode(t)
 	api := faultyNode(t, member)
@@ -30,7 +31,7 @@ func TestSendMany(t *testing.T) {
 	const batch = `{"items": [{"payload": "ä", "dedupString": "für Müller"}, {"payloadBase64": "eA==", "delaySeconds": 0, "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}]}`
 	for n, tt := range []struct {
 		flags, input, stdout string
-		again                string // what the same prints once more
+		again                string // the expected output if the import is repeated
 		stored               []string
 	}{
 		{"--lines --dedup-key k", "a\nb\n", "2 sent, 2 stored, 0 of them already there\n", "2 sent, 2 stored, 2 of them already there\n", []string{"a", "b"}},
@@ -61,8 +62,7 @@ func TestSendMany(t *testing.T) {
 		}
 	}
 
-	// What is not stored decides the exit code: it never says that nothing happened where
-	// something did.
+	// After a partial failure, the exit code never claims that nothing happened.
 	large := strings.Repeat("x", 2_000_000)
 	for _, tt := range []struct {
 		queue, input, stderr string
@@ -86,7 +86,8 @@ func TestSendMany(t *testing.T) {
 	}
 }
 
-// Whatever edit comes between two runs, each line of the final file is stored once.
+// No matter how the file is edited between two runs, each line of the final file is stored
+// once.
 func TestEditedImport(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -98,7 +99,7 @@ func TestEditedImport(t *testing.T) {
 		"sorted":   {"a a b c", "a b a c"},
 		"repeated": {"a a b a c", "a b a c a"},
 	} {
-		for _, keyBy := range []string{keyByContent, keyByPosition} { // earlier releases used positions
+		for _, keyBy := range []string{keyByContent, keyByPosition} { // Earlier releases used positions as keys.
 			s.ok("queue create --dedup-window 1h", queue+keyBy)
 			s.exits(ExitDone, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
 			s.exits(ExitDone, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)
@@ -128,7 +129,7 @@ func TestImportRepeatedWithRaw(t *testing.T) {
 	s.holds("q", "a", "b", "M\xfcller\r")
 }
 
-// pipeOf is text that claims to come from a pipe.
+// pipeOf is a reader that appears to be a pipe.
 type pipeOf struct {
 	io.Reader
 	pipe *os.File
@@ -239,7 +240,7 @@ func TestLinesShareRequests(t *testing.T) {
 		requests, lines := 0, 0
 		err := im.eachAvailable(t.Context(), input, func(some []textfile.Line) error {
 			requests, lines = requests+1, lines+len(some)
-			synctest.Wait() // a request takes longer than reading
+			synctest.Wait() // A request takes longer than reading the input.
 			return nil
 		})
 		if err != nil || lines != 2000 || requests > 2 {

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// TestKeyFileLines: a new key gets a line of its own, also where the last one has no
-// end.
+// A new key gets its own line, even if the file does not end with a newline.
 func TestKeyFileLines(t *testing.T) {
 	for before, want := range map[string]int{"": 1, "old": 2, "old\n": 2} {
 		file := filepath.Join(t.TempDir(), "keys")
@@ -30,7 +29,7 @@ func TestKeyFileLines(t *testing.T) {
 	}
 }
 
-// TestKeyFileInUTF16 is left alone: what is added in UTF-8 would make it unreadable.
+// A key file in UTF-16 is left unchanged, because appending UTF-8 would make it unreadable.
 func TestKeyFileInUTF16(t *testing.T) {
 	const before = "\xff\xfeo\x00l\x00d\x00\r\x00\n\x00"
 	file := filepath.Join(t.TempDir(), "keys")

@@ -15,8 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestFollow: it goes on after an empty wait and a lost answer, and ends with success when it
-// is interrupted.
+// recv --follow continues after an empty wait and a lost response, and exits successfully when
+// it is interrupted.
 func TestFollow(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	f := &fake{t: t, replies: []reply{leased("one"), {status: 204}, {status: 204}, {drop: true}, leased("two"), {status: 204}, {status: 204}}}
@@ -41,13 +41,14 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// However recv ends, the messages that it has not printed are visible again without a retry.
+// No matter how recv ends, the messages that it has not printed become visible again without
+// counting a retry.
 func TestUnprintedMessagesAreReleased(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	for _, tt := range []struct {
 		queue, flags    string
-		interrupted     bool // during the first write; otherwise the second write fails
+		interrupted     bool // whether a signal arrives during the first write; otherwise the second write fails
 		code            int
 		visible, leased int64
 	}{
@@ -117,7 +118,7 @@ func (s shell) hanging(hung *atomic.Bool) string {
 			proxy.ServeHTTP(w, r)
 			return
 		}
-		_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice that the client has left
+		_, _ = io.Copy(io.Discard, r.Body) // The server notices a disconnect only after it has read the body.
 		<-r.Context().Done()
 	}))
 	s.t.Cleanup(server.Close)
@@ -138,7 +139,7 @@ func TestMessagesAreReleasedPastAHungNode(t *testing.T) {
 	s.await("q", func(c client.Counts) bool { return c.ReleasedTotal == 1 })
 }
 
-// A node that has failed the receive gets neither its retry nor the ack.
+// After a node fails a receive, neither the retry nor the ack goes to that node.
 func TestReceiveStaysWithTheNodeThatResponds(t *testing.T) {
 	failing, healthy := &fake{t: t, replies: []reply{{drop: true}}}, &fake{t: t, replies: []reply{leased("x"), {status: 204}}}
 	got := runAlone("", strings.Fields("recv q --ack --key k --api "+newServer(t, failing)+","+newServer(t, healthy)))

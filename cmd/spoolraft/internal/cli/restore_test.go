@@ -27,7 +27,8 @@ func stateWith(messages int) *fsm.Machine {
 	return m
 }
 
-// TestALargeBackupIsStoredOnce, with the image's settings, and a restore that fails leaves nothing.
+// A restore writes only one copy of a large backup, even if TMPDIR is on the data volume as in
+// the container image. A failed restore leaves nothing behind.
 func TestALargeBackupIsStoredOnce(t *testing.T) {
 	var backup bytes.Buffer
 	if err := snapshot.Write(&backup, stateWith(80).Image()); err != nil {
@@ -83,7 +84,8 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	}
 }
 
-// TestABackupThatLacksAPayload is saved and restored, and every command names the message.
+// A backup with a missing payload can be saved and restored, and every command names the
+// affected message.
 func TestABackupThatLacksAPayload(t *testing.T) {
 	m := stateWith(3)
 	for run := range m.Image().Oldest() {

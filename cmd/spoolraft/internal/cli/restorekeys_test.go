@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestKeysOfABackup are listed with what they may do, or left out.
+// A restore either lists the backup's API keys with their permissions, or omits the keys.
 func TestKeysOfABackup(t *testing.T) {
 	m := fsm.New()
 	shop, old := strings.Repeat("a", 64), strings.Repeat("b", 64)

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestTablesFitTheTerminal: one that is too wide for it becomes lists.
+// A table that is too wide for the terminal is printed as lists.
 func TestTablesFitTheTerminal(t *testing.T) {
 	rows := func() [][]string {
 		return [][]string{{"NAME", "STATE", "NOTE"}, {"jobs", "active", "\x1b[2J"}, {"orders", "active", "-"}}
@@ -35,7 +35,8 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	}
 }
 
-// openTerminal returns a terminal of a width, and the side that shows it.
+// openTerminal opens a pseudo-terminal of the given width. What is written to terminal can be
+// read from screen.
 func openTerminal(t *testing.T, columns uint16) (screen, terminal *os.File) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestVisible: what others wrote does not act on a terminal.
+// Untrusted text cannot send control sequences to a terminal.
 func TestVisible(t *testing.T) {
 	for text, want := range map[string]string{
 		"grüße\n\t☃": "grüße\n\t☃", "\x1b[2Jgone": `\x1b[2Jgone`, "a\rb\x00": `a\rb\x00`, "\xff\uFFFD": `\xff` + "\uFFFD", "a\u202eb": `a\u202eb`,
@@ -16,7 +16,7 @@ func TestVisible(t *testing.T) {
 	}
 }
 
-// TestDecimals: numbers are decimal, whatever they begin with.
+// Numeric flags are decimal even with a leading zero.
 func TestDecimals(t *testing.T) {
 	for text, want := range map[string]string{"010": `"maxRetries":10`, "0": `"maxRetries":0`, "00": `"maxRetries":0`} {
 		got, requests := run(t, "", []string{"queue", "create", "q", "--max-retries", text}, reply{status: 201, body: queueJSON})
@@ -26,7 +26,7 @@ func TestDecimals(t *testing.T) {
 	}
 }
 
-// TestFlagsSayWhatTheyTake where they are given something else.
+// The error for an invalid flag value says which values are accepted.
 func TestFlagsSayWhatTheyTake(t *testing.T) {
 	for flag, want := range map[string]string{"--max-retries=1MiB": "must be a whole number", "--json=yes": "must be true or false"} {
 		if got := runAlone("", []string{"queue", "create", "q", flag}); got.code != ExitUsage || !strings.Contains(got.stderr, want) {
@@ -35,7 +35,8 @@ func TestFlagsSayWhatTheyTake(t *testing.T) {
 	}
 }
 
-// TestPastedKeys: what was pasted along with a key is named, and not the key.
+// The error names a stray character that was pasted with an API key, but does not reveal the
+// key.
 func TestPastedKeys(t *testing.T) {
 	for key, found := range map[string]string{"secret\n": "U+000A", "secret\u200b": "U+200B", "sec ret": "U+0020"} {
 		got := runAlone("", []string{"ack", "l", "--key", key})

@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// After "spoolraft work q -- cat | head -n 1", every command would fail and use up its message's retries.
+// After "spoolraft work q -- cat | head -n 1", the worker must stop. Otherwise every command
+// would fail and use up its message's retries.
 func TestWorkEndsWhenItsOutputIsClosed(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -48,8 +48,8 @@ func (c *command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), "
 
 func (c *command) Path() string { return strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ") }
 
-// FirstExample returns the first example that passes a flag. The usage line shows as much as
-// an example without one.
+// FirstExample returns the first example that passes a flag. An example without flags would add
+// nothing to the usage line.
 func (c *command) FirstExample() string {
 	return regexp.MustCompile(`(?m)^  ` + c.CommandPath() + `.* --(.*\\\n)*.*`).FindString(c.Example)
 }
@@ -78,7 +78,7 @@ type cliPage struct {
 	Common     []option
 	ExitCodes  string
 	Commands   []*command
-	Standalone []*command // those that take no common flag
+	Standalone []*command // the commands that take no common flag
 }
 
 // addCommands adds a section for each subcommand, depth first.
@@ -139,7 +139,7 @@ func TestPagesMatchTheCode(t *testing.T) {
 		return optionsOf(c)
 	}
 	commands := &cliPage{
-		Common:    flagsOf("queue", "get"), // has no flags of its own
+		Common:    flagsOf("queue", "get"), // This command has only the common flags.
 		ExitCodes: root.Long[strings.Index(root.Long, "Exit codes:"):],
 	}
 	commands.addCommands(root)

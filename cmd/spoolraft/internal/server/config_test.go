@@ -35,7 +35,7 @@ func TestLevelsAsOthersCallThem(t *testing.T) {
 	}
 }
 
-// TestPrecedence: flag, environment, file, default, in this order.
+// The order of precedence is flag, environment, file, default.
 func TestPrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config.yaml")
 	file := `
@@ -56,7 +56,7 @@ log-level: warn
 	t.Setenv("SPOOLRAFT_CONFIG", path)
 	t.Setenv("SPOOLRAFT_NODE_ID", "from-env")
 	t.Setenv("SPOOLRAFT_DATA", "from-env")
-	t.Setenv("SPOOLRAFT_ADVERTISE", "") // as if unset
+	t.Setenv("SPOOLRAFT_ADVERTISE", "") // An empty variable counts as unset.
 	c, err := resolve(t, "--node-id", "from-flag")
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,8 @@ log-level: warn
 	}
 }
 
-// TestSecondDocument of the file stops new nodes alone: the first release passed over it.
+// A second YAML document in the configuration file stops only new nodes, because the first
+// release ignored it.
 func TestSecondDocument(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "config.yaml")
@@ -91,7 +92,7 @@ func TestSecondDocument(t *testing.T) {
 func TestMisspeltVariables(t *testing.T) {
 	for name, misspelt := range map[string]bool{
 		"PEERTLS": true, "GOSSIP_KEY": true, "PEER_TLS": false, "SECRET_REDIS": false,
-		"SERVICE_HOST": false, "PORT_8080_TCP_ADDR": false, "NODES_SERVICE_PORT_PEER": false, // of Kubernetes
+		"SERVICE_HOST": false, "PORT_8080_TCP_ADDR": false, "NODES_SERVICE_PORT_PEER": false, // Kubernetes sets these variables.
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(envPrefix+name, "x")
@@ -113,7 +114,6 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-// TestEveryFlagHasAnEnvironmentVariable that sets it.
 func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 	values := map[string]string{"int": "1", "uint64": "7", "bool": "true", "stringSlice": "a:1", "string": ":9"}
 	var c Config
@@ -134,13 +134,13 @@ func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 	})
 }
 
-// TestPortsForOtherNodes: they are open to other machines only where other nodes were thought
-// of, and then the log says what is not encrypted.
+// The peer and gossip ports are open to other machines only if the configuration implies other
+// nodes. In that case, the log warns about each unencrypted port.
 func TestPortsForOtherNodes(t *testing.T) {
 	for _, test := range []struct {
 		args    []string
 		private bool
-		dangers int // of the addresses that were asked for
+		dangers int // the expected number of warnings for the configured addresses
 	}{
 		{nil, true, 2},
 		{[]string{"--expect", "3"}, false, 2},

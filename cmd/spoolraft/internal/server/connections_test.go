@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 )
 
-// TestConnectionsWithinFiles: clients never take the files that the log needs.
+// Client connections never take the file descriptors that the log needs.
 func TestConnectionsWithinFiles(t *testing.T) {
 	for _, test := range []struct {
 		asked int
@@ -28,7 +28,7 @@ func TestConnectionsWithinFiles(t *testing.T) {
 	}
 }
 
-// TestConnectionsWithinMemory: clients that only wait leave most of it to what is stored.
+// Idle client connections leave most of the memory budget for stored data.
 func TestConnectionsWithinMemory(t *testing.T) {
 	for _, test := range []struct {
 		memory    budget.Size

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// streamed passes data to a Splitter in blocks of a size and joins the lines.
+// streamed passes data to a Splitter in blocks of the given size and joins the lines.
 func streamed(data string, size int) (string, error) {
 	s, text := Splitter{File: "f"}, ""
 	for _, block := range append(slices.Collect(slices.Chunk([]byte(data), size)), nil) {

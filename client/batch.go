@@ -213,7 +213,7 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
 		k.effect = once // Every item is safe to retry, so the request need not wait long for a hung leader.
 	}
-	k.read = func(a *answer) (ok bool) {
+	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
 		return ok && len(outcomes) == len(items)
 	}

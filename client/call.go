@@ -18,9 +18,9 @@ import (
 	"time"
 )
 
-// maxAnswerBytes limits the size of a response. It is slightly above the largest payload that a
+// maxResponseBytes limits the size of a response. It is slightly above the largest payload that a
 // server can be configured to accept.
-const maxAnswerBytes = 65 << 20
+const maxResponseBytes = 65 << 20
 
 // effect says what a request can change, which determines whether it is safe to retry.
 type effect uint8
@@ -50,15 +50,15 @@ type call struct {
 
 	// read decodes a 2xx response. It reports false if the response is not a valid API
 	// response, such as a page from a proxy.
-	read func(*answer) bool
+	read func(*response) bool
 }
 
 // noBody returns a read function that only checks the response's status.
-func noBody(status int) func(*answer) bool {
-	return func(a *answer) bool { return a.status == status }
+func noBody(status int) func(*response) bool {
+	return func(a *response) bool { return a.status == status }
 }
 
-type answer struct {
+type response struct {
 	status   int
 	header   http.Header
 	body     []byte
@@ -75,7 +75,7 @@ func (c *Client) inSpool(path string) string {
 // twice. On success it returns a valid 2xx response. Every error is an [*Error]. If any attempt
 // had an unknown outcome, so does the error, because that attempt may have taken effect or may
 // still do so.
-func (c *Client) do(ctx context.Context, k call) (*answer, error) {
+func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	var attempts attemptLog
 	for p := c.newPace(); ; {
 		a, err := c.attemptOrFallback(ctx, p, k)
@@ -111,7 +111,7 @@ func (l *attemptLog) record(e *Error, p *pace) {
 
 // again reports whether to retry a request with the given effect after the error e.
 func (c *Client) again(e *Error, of effect) bool {
-	return e.passing() && (e.Outcome != Unknown || of != everyTime && c.config.RetryFor > 0)
+	return e.retriable() && (e.Outcome != Unknown || of != everyTime && c.config.RetryFor > 0)
 }
 
 func gaveUp(e *Error, attempts int, unknown bool) *Error {
@@ -153,7 +153,7 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 	if p.shortcut {
 		tried--
 	}
-	untried := elsewhere(e) && (tried == 0 || tried%len(p.c.nodes) != 0)
+	untried := shouldFailOver(e) && (tried == 0 || tried%len(p.c.nodes) != 0)
 	if !untried {
 		wait = p.wait(e)
 		if errors.Is(e, context.DeadlineExceeded) {
@@ -187,8 +187,8 @@ func busy(status int) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
-// elsewhere reports whether a request that failed with e might succeed on another node.
-func elsewhere(e *Error) bool { return e.Status == 0 || e.Status >= 500 || e.foreign }
+// shouldFailOver reports whether a request that failed with e might succeed on another node.
+func shouldFailOver(e *Error) bool { return e.Status == 0 || e.Status >= 500 || e.foreign }
 
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
@@ -202,7 +202,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // attempt sends the request once, to the current node or directly to the leader.
-func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error) {
+func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Error) {
 	if strings.HasPrefix(k.path, faultsPath) {
 		c.shortcut.stop() // Fault rules belong to one node, so requests must keep going to that node.
 	}
@@ -224,8 +224,8 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 	a, err := trip(ctx, address, k)
 	switch {
 	case err == nil || err.Status != 0 && !err.foreign:
-		c.met.Store(true)
-	case err.foreign && !busy(err.Status) && !c.met.Load():
+		c.reachedCluster.Store(true)
+	case err.foreign && !busy(err.Status) && !c.reachedCluster.Load():
 		// No node has ever responded, so this is probably an unrelated server rather than a
 		// proxy in front of the cluster.
 		err.final = true
@@ -234,7 +234,7 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 	if err != nil {
 		err.repeatable = k.query.Has(paramRepeatable)
 	}
-	if err != nil && elsewhere(err) && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && shouldFailOver(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		if address == current {
 			c.node.CompareAndSwap(node, node+1) // Advance by one node only, even if many concurrent requests failed.
 		}
@@ -246,14 +246,14 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*answer, *Error)
 	return a, err
 }
 
-func (c *Client) roundTrip(ctx context.Context, node string, k call) (*answer, *Error) {
+func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout+k.wait)
 	defer cancel()
 	// A request has certainly reached no server only if the transport tried to get a connection
 	// and failed. A custom transport may not report these events.
 	var asked, connected atomic.Bool
-	_, tells := c.config.Transport.(*http.Transport)
-	asked.Store(tells)
+	_, reportsConnections := c.config.Transport.(*http.Transport)
+	asked.Store(reportsConnections)
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { asked.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
@@ -268,13 +268,13 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*answer, *
 		return nil, lost(err, connected.Load() || !asked.Load(), change)
 	}
 	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes))
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
 	if err != nil {
 		return nil, lost(err, true, change)
 	}
-	a := &answer{status: res.StatusCode, header: res.Header, body: body}
+	a := &response{status: res.StatusCode, header: res.Header, body: body}
 	if a.status < 200 || a.status > 299 {
-		return nil, answerError(a, change)
+		return nil, responseError(a, change)
 	}
 	if !k.read(a) {
 		return nil, foreign(a, change)
@@ -333,7 +333,7 @@ func checkHeader(name, value string) error {
 
 // fetch sends the request and decodes its JSON response.
 func fetch[T any](ctx context.Context, c *Client, k call) (v T, err error) {
-	k.read = func(a *answer) bool {
+	k.read = func(a *response) bool {
 		v = *new(T) // Discard anything that an earlier attempt decoded.
 		return json.Unmarshal(a.body, &v) == nil
 	}

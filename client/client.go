@@ -70,10 +70,10 @@ type Client struct {
 
 // clusterState is what a client has learned about its cluster.
 type clusterState struct {
-	node         atomic.Uint32             // index of the node for the next request, modulo the number of nodes
-	met          atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck atomic.Pointer[time.Time] // when to check for an upgrade next; nil unless [Client.isLegacy]
-	shortcut     shortcut
+	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
+	reachedCluster atomic.Bool               // whether any node of the cluster has responded
+	upgradeCheck   atomic.Pointer[time.Time] // when to check for an upgrade next; nil unless [Client.isLegacy]
+	shortcut       shortcut
 }
 
 // WithRetries returns a client that retries for retryFor and calls onRetry, which may be nil.

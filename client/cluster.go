@@ -93,7 +93,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 
 // open makes one attempt at a request whose response may be large and slow, and returns the
 // body as a stream.
-func (c *Client) open(ctx context.Context, node string, k call) (*answer, *Error) {
+func (c *Client) open(ctx context.Context, node string, k call) (*response, *Error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	// The timeout applies only until the response headers arrive.
 	late := time.AfterFunc(c.config.Timeout, func() { cancel(context.DeadlineExceeded) })
@@ -109,12 +109,12 @@ func (c *Client) open(ctx context.Context, node string, k call) (*answer, *Error
 		return nil, lost(err, false, false)
 	}
 	if res.StatusCode == http.StatusOK && res.Header.Get("Content-Type") == typePayload {
-		return &answer{status: res.StatusCode, header: res.Header, stream: stream{res.Body, cancel}}, nil
+		return &response{status: res.StatusCode, header: res.Header, stream: stream{res.Body, cancel}}, nil
 	}
 	defer cancel(nil)
 	defer res.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes)) // A partial body is enough for the error message.
-	return nil, answerError(&answer{status: res.StatusCode, header: res.Header, body: body}, false)
+	body, _ := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes)) // A partial body is enough for the error message.
+	return nil, responseError(&response{status: res.StatusCode, header: res.Header, body: body}, false)
 }
 
 // stream is a response body that cancels its request's context when it is closed.

@@ -142,7 +142,7 @@ func (r *consumerRun) work() error {
 // next polls with one receive key until it gets a message, learns that no attempt leased one,
 // or the shutdown begins. It returns [RateLimited] only after it has waited for the next token.
 func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
-	c, key := r.impatient(failoverAfter), rand.Text()
+	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	k := c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}).keyed(key)
 	k.retrying, k.ownRateWait = r.receiving, true
 	setLeaseFor(k.query, min(r.LeaseFor, longestLease))
@@ -177,9 +177,9 @@ func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 	return nil, nil
 }
 
-// impatient returns a client for requests that must finish before a lease or a shutdown ends.
-// The client fails over quickly and does not wait for OnRetry to return.
-func (r *consumerRun) impatient(firstTimeout time.Duration) *Client {
+// fastFailoverClient returns a client for requests that must finish before a lease or a
+// shutdown ends. The client does not wait for OnRetry to return.
+func (r *consumerRun) fastFailoverClient(firstTimeout time.Duration) *Client {
 	var onRetry func(*Error)
 	if own := r.Client.config.OnRetry; own != nil {
 		onRetry = func(e *Error) {
@@ -193,7 +193,7 @@ func (r *consumerRun) impatient(firstTimeout time.Duration) *Client {
 // temporary reports whether a consumer should wait for the cause of an error to go away.
 func temporary(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && (e.passing() || e.foreign || busy(e.Status) || e.Status == http.StatusPaymentRequired)
+	return ok && (e.retriable() || e.foreign || busy(e.Status) || e.Status == http.StatusPaymentRequired)
 }
 
 // process runs the handler for one delivery and settles it.

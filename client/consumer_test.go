@@ -109,7 +109,7 @@ func TestConsumerDrains(t *testing.T) {
 }
 
 // The consumer stops with an error if its queue does not exist.
-func TestConsumerIsRefused(t *testing.T) {
+func TestConsumerStopsIfQueueIsMissing(t *testing.T) {
 	t.Parallel()
 	err := (&client.Consumer{Client: newClient(t), Queue: "nowhere", Workers: 3, Handle: succeed}).Run(t.Context())
 	if !errors.Is(err, client.QueueNotFound) {
@@ -121,14 +121,14 @@ func TestConsumerIsRefused(t *testing.T) {
 // length. The function settle handles every request that uses the lease.
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
 	var given atomic.Bool
-	node, _ := answers(t, func(w http.ResponseWriter, r *http.Request) {
+	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !strings.HasSuffix(r.URL.Path, "/recv"):
 			settle(w, r)
 		case given.Swap(true):
 			<-r.Context().Done()
 		default:
-			answer(200, "Spooler-Message-Id", "1-1", "Spooler-Lease", "l", "Spooler-Lease-Expires-At", "2026-01-02T03:04:35.678Z",
+			response(200, "Spooler-Message-Id", "1-1", "Spooler-Lease", "l", "Spooler-Lease-Expires-At", "2026-01-02T03:04:35.678Z",
 				"Spooler-Lease-Remaining-Ms", strconv.FormatInt(lease.Milliseconds(), 10))(w, r)
 		}
 	})
@@ -136,7 +136,7 @@ func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *cli
 }
 
 // The handler is cancelled when its lease expires, even if no server is reachable.
-func TestLeaseEndsUnreachable(t *testing.T) {
+func TestLeaseExpiresWhileClusterIsUnreachable(t *testing.T) {
 	for name, renew := range map[string]http.HandlerFunc{
 		"unavailable": busy, "lost": hangUp, "hangs": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
@@ -161,7 +161,7 @@ func TestLeaseEndsUnreachable(t *testing.T) {
 
 // A handler settles its own message, and a concurrent renewal finds the lease used up. That
 // must not cancel the settlement.
-func TestSettleMeetsRenewal(t *testing.T) {
+func TestRenewalDoesNotCancelSettlement(t *testing.T) {
 	var renewals atomic.Int32
 	c := delivering(t, 300*time.Millisecond, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/renew") {
@@ -187,13 +187,13 @@ func TestSettleMeetsRenewal(t *testing.T) {
 }
 
 // The consumer treats a proxy's page as a temporary failure, not as a rejection by the cluster.
-func TestConsumerOutlastsPages(t *testing.T) {
+func TestConsumerSurvivesProxyPages(t *testing.T) {
 	for _, status := range []int{200, 302, 404, 408} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
 			t.Parallel()
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
-			node, _ := answers(t, answer(status), func(w http.ResponseWriter, _ *http.Request) {
+			node, _ := scriptedServer(t, response(status), func(w http.ResponseWriter, _ *http.Request) {
 				stop()
 				w.WriteHeader(204)
 			})

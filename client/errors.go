@@ -138,8 +138,8 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the underlying error if no response arrived, and nil otherwise.
 func (e *Error) Unwrap() error { return e.cause }
 
-// passing reports whether the failure is temporary, so that a retry may succeed.
-func (e *Error) passing() bool {
+// retriable reports whether the failure is temporary, so that a retry may succeed.
+func (e *Error) retriable() bool {
 	switch {
 	case e.final:
 		return false
@@ -157,8 +157,8 @@ func invalid(err error) *Error {
 	return &Error{Outcome: Failed, cause: err, final: true, Message: fmt.Sprintf("The request is invalid and was not sent: %s.", reason(err))}
 }
 
-// answerError converts an unsuccessful response to an error.
-func answerError(a *answer, change bool) *Error {
+// responseError converts an unsuccessful response to an error.
+func responseError(a *response, change bool) *Error {
 	var body struct {
 		Kind    Kind
 		Message string
@@ -208,7 +208,7 @@ const maxForeignBytes = 200
 // foreign returns the error for a response that did not come from a node, such as a proxy's
 // error page. Such a response does not reveal what a node did. The exception is 429, because
 // proxies check rate limits before they forward a request.
-func foreign(a *answer, change bool) *Error {
+func foreign(a *response, change bool) *Error {
 	e := &Error{Outcome: Failed, Status: a.status, foreign: true, Message: "The response did not come from spoolraft."}
 	if a.status > 299 {
 		e.Message = fmt.Sprintf("The server responded with %d %s.", a.status, http.StatusText(a.status))

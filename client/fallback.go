@@ -66,7 +66,7 @@ func (c *Client) checkUpgrade(ctx context.Context, p *pace) {
 	var body struct{ Features []string }
 	_, err := c.attempt(ctx, p, call{
 		method: http.MethodGet, path: "/v1/features", timeout: min(p.timeout, failoverAfter),
-		read: func(a *answer) bool { return json.Unmarshal(a.body, &body) == nil },
+		read: func(a *response) bool { return json.Unmarshal(a.body, &body) == nil },
 	})
 	if err == nil && slices.Contains(body.Features, "delivery") {
 		c.upgradeCheck.Store(nil)
@@ -79,7 +79,7 @@ func unsupported(e *Error) bool {
 }
 
 // attemptOrFallback makes one attempt, in the best form that the cluster supports.
-func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*answer, *Error) {
+func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*response, *Error) {
 	if k.fallback == nil {
 		return c.attempt(ctx, p, k)
 	}

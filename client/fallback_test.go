@@ -99,7 +99,7 @@ func TestUpgradeIsNoticed(t *testing.T) {
 	t.Parallel()
 	var listed, used atomic.Bool
 	var rejected atomic.Int32
-	node, _ := answers(t, func(w http.ResponseWriter, r *http.Request) {
+	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
 		switch repeatable := r.URL.Query().Has("repeatable"); {
 		case r.URL.Path == "/v1/features":
 			listed.Store(true)

@@ -105,7 +105,7 @@ func wantOnce(t *testing.T, c *client.Client, queue string, count int) {
 
 // If the response to a send without a key is lost, the message is stored and the client does
 // not send it again.
-func TestPlainSend(t *testing.T) {
+func TestSendWithoutKeyIsNotRetried(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	queue := newQueue(t, c, client.Settings{})

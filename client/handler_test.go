@@ -88,7 +88,7 @@ func TestAbandonAfter(t *testing.T) {
 
 // The consumer's Backoff function takes precedence over the queue's backoff, which takes
 // precedence over the default.
-func TestWhoseBackoff(t *testing.T) {
+func TestBackoffPrecedence(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		backoff        func(*client.Delivery, error) time.Duration

@@ -55,11 +55,11 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 }
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
-	patience := failoverAfter
+	attemptTimeout := failoverAfter
 	if d.left > 0 { // This fits four attempts between the first renewal and the end of the lease.
-		patience = min(max(d.left/6, minFailoverAfter), failoverAfter)
+		attemptTimeout = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
-	l := &keptLease{run: r, delivery: d, client: r.impatient(patience)}
+	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
 	renewing, stop := context.WithCancel(context.WithoutCancel(r.working))
 	l.stopRenewing = stop

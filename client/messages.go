@@ -74,7 +74,7 @@ func (c *Client) Inspect(ctx context.Context, handle string) (Inspected, error) 
 		path:   c.inSpool("/inspect"),
 		header: http.Header{headerHandle: {handle}},
 		body:   []byte{},
-		read:   func(a *answer) bool { return a.header.Get(headerID) != "" },
+		read:   func(a *response) bool { return a.header.Get(headerID) != "" },
 	})
 	if err != nil {
 		return Inspected{}, err

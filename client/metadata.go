@@ -26,7 +26,7 @@ const (
 	maxReasonBytes      = 256
 )
 
-func (a *answer) metadata() Metadata {
+func (a *response) metadata() Metadata {
 	m := Metadata{Group: a.header.Get(headerGroup), AttributesOmitted: a.header.Get(headerOmitted) == "true"}
 	m.Reason, _ = url.PathUnescape(a.header.Get(headerReason))
 	if text := a.header.Get(headerAttributes); text != "" && json.Unmarshal([]byte(text), &m.Attributes) != nil {

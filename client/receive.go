@@ -84,7 +84,7 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 	k.query.Set("max", strconv.Itoa(max))
 	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1")
 	return withReceiveKey(ctx, c, queue, o, func(key string) (deliveries []*Delivery, err error) {
-		k.read = func(a *answer) (ok bool) {
+		k.read = func(a *response) (ok bool) {
 			deliveries, ok = readDeliveries(a.body)
 			return ok || a.status == http.StatusNoContent
 		}
@@ -165,7 +165,7 @@ func setLeaseFor(q url.Values, leaseFor time.Duration) {
 // receiveOne receives at most one message. If it gets none, retried reports whether an earlier
 // attempt failed.
 func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Delivery, retried bool, err error) {
-	k.read = func(a *answer) bool {
+	k.read = func(a *response) bool {
 		return a.status == http.StatusNoContent || a.header.Get(headerID) != "" && a.header.Get(headerLease) != ""
 	}
 	a, err := c.do(ctx, k)
@@ -207,7 +207,7 @@ func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Deli
 }
 
 // leaseEnd returns when the lease in the response expires, and how much time remains.
-func (a *answer) leaseEnd() (at time.Time, left time.Duration) {
+func (a *response) leaseEnd() (at time.Time, left time.Duration) {
 	if at = a.instant(headerExpires); at.IsZero() {
 		return at, 0
 	}
@@ -215,7 +215,7 @@ func (a *answer) leaseEnd() (at time.Time, left time.Duration) {
 }
 
 // instant returns the time in a header, or zero if the header is missing.
-func (a *answer) instant(header string) time.Time {
+func (a *response) instant(header string) time.Time {
 	at, _ := time.Parse(time.RFC3339, a.header.Get(header))
 	return at
 }
@@ -228,7 +228,7 @@ const (
 
 // until returns how long the lease in a response lasts. Older servers do not say, or report
 // decades just after a restart. The estimate then uses the clock of the responding node.
-func (a *answer) until(at time.Time) time.Duration {
+func (a *response) until(at time.Time) time.Duration {
 	if ms, err := strconv.ParseInt(a.header.Get(headerRemaining), 10, 64); err == nil && ms <= longestLease.Milliseconds() {
 		return max(time.Duration(ms)*time.Millisecond, time.Millisecond)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-func answer(status int, header ...string) http.HandlerFunc {
+func response(status int, header ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		for i := 0; i < len(header); i += 2 {
 			w.Header().Set(header[i], header[i+1])
@@ -44,7 +44,7 @@ func busy(w http.ResponseWriter, _ *http.Request) {
 
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-var stored = answer(201, "Spooler-Message-Id", "1-1")
+var stored = response(201, "Spooler-Message-Id", "1-1")
 
 // TestRetries checks which requests are retried after which failures.
 func TestRetries(t *testing.T) {
@@ -75,22 +75,22 @@ func TestRetries(t *testing.T) {
 		_, _ = io.WriteString(w, `{"kind":"dedup_in`)
 	}
 	tests := []struct {
-		name    string
-		call    func(*client.Client) error
-		answers []http.HandlerFunc
-		calls   int
-		want    error // nil for success
+		name           string
+		call           func(*client.Client) error
+		scriptedServer []http.HandlerFunc
+		calls          int
+		want           error // nil for success
 	}{
 		{"stored", send(plain), []http.HandlerFunc{stored}, 1, nil},
 		{"keyed, lost", send(keyed), []http.HandlerFunc{hangUp, stored}, 2, nil},
 		{"keyed, unconfirmed", send(keyed), []http.HandlerFunc{unconfirmed, stored}, 2, nil},
 		{"keyed, in flight", send(keyed), []http.HandlerFunc{refusal(409, "dedup_in_flight"), stored}, 2, nil},
-		{"keyed by hash, bad gateway", send(client.Message{KeyHash: "00"}), []http.HandlerFunc{answer(502), stored}, 2, nil},
+		{"keyed by hash, bad gateway", send(client.Message{KeyHash: "00"}), []http.HandlerFunc{response(502), stored}, 2, nil},
 		{"keyed, refused", send(keyed), []http.HandlerFunc{refusal(404, "queue_not_found")}, 1, client.QueueNotFound},
 		{"keyed, full", send(keyed), []http.HandlerFunc{refusal(507, "spool_full")}, 1, client.Refused},
 		{"keyed, lost, then full", send(keyed), []http.HandlerFunc{hangUp, refusal(507, "spool_full")}, 2, client.Unknown},
-		{"keyed, redirected", send(keyed), []http.HandlerFunc{answer(307, "Location", "/")}, 1, client.Unknown},
-		{"keyed, foreign success", send(keyed), []http.HandlerFunc{answer(200)}, 1, client.Unknown},
+		{"keyed, redirected", send(keyed), []http.HandlerFunc{response(307, "Location", "/")}, 1, client.Unknown},
+		{"keyed, foreign success", send(keyed), []http.HandlerFunc{response(200)}, 1, client.Unknown},
 		{"plain, unavailable", send(plain), []http.HandlerFunc{unavailable, stored}, 2, nil},
 		{"plain, lost", send(plain), []http.HandlerFunc{hangUp}, 1, client.Unknown},
 		{"plain, unconfirmed", send(plain), []http.HandlerFunc{unconfirmed}, 1, client.OperationUnconfirmed},
@@ -105,17 +105,17 @@ func TestRetries(t *testing.T) {
 		{"ack, a login page", ack, []http.HandlerFunc{login}, 1, client.Unknown},
 		{"renew, a login page", renew, []http.HandlerFunc{login}, 1, client.Unknown},
 		{"delete, a login page", remove, []http.HandlerFunc{login}, 1, client.Unknown},
-		{"ack, lost", ack, []http.HandlerFunc{hangUp, answer(204)}, 2, nil},
+		{"ack, lost", ack, []http.HandlerFunc{hangUp, response(204)}, 2, nil},
 		{"ack, lost, then stale", ack, []http.HandlerFunc{hangUp, refusal(410, "stale_token")}, 2, client.Refused},
 		{"ack, stale", ack, []http.HandlerFunc{refusal(410, "stale_token")}, 1, client.Refused},
 		{"create, lost", create, []http.HandlerFunc{hangUp}, 1, client.Unknown},
 		{"read, unconfirmed", read, []http.HandlerFunc{unconfirmed, refusal(404, "queue_not_found")}, 2, client.Refused},
-		{"receive, limited", recv, []http.HandlerFunc{refusal(429, "rate_limited"), answer(204)}, 2, nil},
+		{"receive, limited", recv, []http.HandlerFunc{refusal(429, "rate_limited"), response(204)}, 2, nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			node, made := answers(t, tt.answers...)
+			node, made := scriptedServer(t, tt.scriptedServer...)
 			retries := 0
 			err := tt.call(newClient(t, func(c *client.Config) {
 				c.Nodes, c.OnRetry = []string{node}, func(*client.Error) { retries++ }
@@ -129,7 +129,7 @@ func TestRetries(t *testing.T) {
 
 // The client gives up if Retry-After is longer than its time for retries.
 func TestRetryAfter(t *testing.T) {
-	node, calls := answers(t, busy)
+	node, calls := scriptedServer(t, busy)
 	_, err := newClient(t, func(c *client.Config) { c.Nodes = []string{node} }).Send(t.Context(), "q", client.Message{Key: "k"})
 	var e *client.Error
 	if !errors.As(err, &e) || e.RetryAfter != time.Hour || e.Outcome != client.Refused || calls.Load() != 1 {
@@ -139,9 +139,9 @@ func TestRetryAfter(t *testing.T) {
 
 // After a failure at one node, the client tries the others immediately. The next request starts
 // at the node that succeeded.
-func TestOtherNodes(t *testing.T) {
-	sick, refused := answers(t, busy)
-	well, taken := answers(t, stored)
+func TestFailsOverToOtherNodes(t *testing.T) {
+	sick, refused := scriptedServer(t, busy)
+	well, taken := scriptedServer(t, stored)
 	c := newClient(t, func(c *client.Config) {
 		c.Nodes = []string{parts.RefusingURL(t), sick, well}
 	})
@@ -157,7 +157,7 @@ func TestOtherNodes(t *testing.T) {
 
 // With retries off, the client tries each other node once, in order, as long as the request
 // certainly had no effect.
-func TestOneRound(t *testing.T) {
+func TestEachNodeIsTriedOnceWithoutRetries(t *testing.T) {
 	keyed := client.Message{Key: "k"}
 	for _, tt := range []struct {
 		name   string
@@ -169,9 +169,9 @@ func TestOneRound(t *testing.T) {
 		{"lost", hangUp, [3]int32{1, 1, 0}, client.Unknown},
 		{"refused", refusal(404, "queue_not_found"), [3]int32{1, 1, 0}, client.Refused},
 	} {
-		first, ones := answers(t, busy)
-		second, twos := answers(t, tt.second)
-		third, threes := answers(t, stored)
+		first, ones := scriptedServer(t, busy)
+		second, twos := scriptedServer(t, tt.second)
+		third, threes := scriptedServer(t, stored)
 		c := newClient(t, func(c *client.Config) {
 			c.Nodes, c.InOrder, c.RetryFor = []string{first, second, third}, true, -1
 		})
@@ -180,7 +180,7 @@ func TestOneRound(t *testing.T) {
 			t.Errorf("%s: %v calls, then %v", tt.name, calls, err)
 		}
 	}
-	sick, calls := answers(t, busy)
+	sick, calls := scriptedServer(t, busy)
 	c := newClient(t, func(c *client.Config) { c.Nodes, c.RetryFor = []string{sick, sick}, -1 })
 	if _, err := c.Backup(t.Context()); !errors.Is(err, client.Refused) || calls.Load() != 2 {
 		t.Errorf("all refuse a backup: %d calls, then %v", calls.Load(), err)
@@ -193,8 +193,8 @@ func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f
 
 // A custom transport does not report whether it connected, so a failed request has an unknown
 // outcome.
-func TestOwnTransport(t *testing.T) {
-	node, calls := answers(t, hangUp, stored)
+func TestCustomTransport(t *testing.T) {
+	node, calls := scriptedServer(t, hangUp, stored)
 	own := roundTrip(func(r *http.Request) (*http.Response, error) {
 		return http.DefaultTransport.RoundTrip(r.Clone(context.Background()))
 	})
@@ -210,7 +210,7 @@ func TestBatchWithoutCluster(t *testing.T) {
 	for i := range messages {
 		messages[i].Key = strconv.Itoa(i)
 	}
-	node, calls := answers(t, busy)
+	node, calls := scriptedServer(t, busy)
 	c := newClient(t, func(c *client.Config) { c.Nodes = []string{node} })
 	results, err := c.SendBatch(t.Context(), "q", messages)
 	if calls.Load() != 1 || !errors.Is(err, client.Refused) || !errors.Is(results[0].Err, client.Refused) || !errors.Is(results[4999].Err, client.Failed) {
@@ -221,7 +221,7 @@ func TestBatchWithoutCluster(t *testing.T) {
 	all := func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(slices.Concat([]byte{1, 3, 0xe8, 0x07}, bytes.Repeat([]byte{5, 0xc9, 1, 1, 1, 1}, 1000)))
 	}
-	node, calls = answers(t, all, all, refusal(503, ""), all)
+	node, calls = scriptedServer(t, all, all, refusal(503, ""), all)
 	c = newClient(t, func(c *client.Config) { c.Nodes = []string{node} })
 	if _, err := c.SendBatch(t.Context(), "q", messages); err != nil || calls.Load() != 6 {
 		t.Errorf("%d calls, then %v", calls.Load(), err)
@@ -232,7 +232,7 @@ func TestBatchWithoutCluster(t *testing.T) {
 // taken effect.
 func TestCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	node, calls := answers(t, func(http.ResponseWriter, *http.Request) { cancel(); panic(http.ErrAbortHandler) })
+	node, calls := scriptedServer(t, func(http.ResponseWriter, *http.Request) { cancel(); panic(http.ErrAbortHandler) })
 	_, err := newClient(t, func(c *client.Config) { c.Nodes = []string{node} }).Send(ctx, "q", client.Message{Key: "k"})
 	if !errors.Is(err, client.Unknown) || calls.Load() != 1 {
 		t.Errorf("%d calls, then %v", calls.Load(), err)
@@ -243,8 +243,8 @@ func TestCancelled(t *testing.T) {
 }
 
 // A truncated response is an error, not a shorter payload.
-func TestCutAnswer(t *testing.T) {
-	node, _ := answers(t, func(w http.ResponseWriter, _ *http.Request) {
+func TestTruncatedResponse(t *testing.T) {
+	node, _ := scriptedServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "100")
 		w.Header().Set("Spooler-Message-Id", "1-1")
 		w.Header().Set("Spooler-Lease", "l")
@@ -257,7 +257,7 @@ func TestCutAnswer(t *testing.T) {
 }
 
 // A value that a header cannot carry is rejected immediately, and the error does not reveal it.
-func TestOddValues(t *testing.T) {
+func TestInvalidHeaderValues(t *testing.T) {
 	c := newClient(t, func(c *client.Config) { c.Key = "a\nb" })
 	for name, err := range map[string]error{
 		"bearer key": c.Ack(t.Context(), "l"),

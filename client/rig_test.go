@@ -134,9 +134,9 @@ func fault(t testing.TB, c *client.Client, rule client.FaultRule) string {
 	return added.ID
 }
 
-// answers starts a server that uses the handlers in order and then repeats the last one. It
+// scriptedServer starts a server that uses the handlers in order and then repeats the last one. It
 // also counts the requests.
-func answers(t testing.TB, all ...http.HandlerFunc) (address string, calls *atomic.Int32) {
+func scriptedServer(t testing.TB, all ...http.HandlerFunc) (address string, calls *atomic.Int32) {
 	t.Helper()
 	calls = new(atomic.Int32)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

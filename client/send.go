@@ -138,7 +138,7 @@ func (m *Message) call(path string) call {
 	}
 	return call{
 		effect: m.effect(), method: http.MethodPost, path: path, query: q, header: h, body: payload,
-		read: func(a *answer) bool { return a.header.Get(headerID) != "" },
+		read: func(a *response) bool { return a.header.Get(headerID) != "" },
 	}
 }
 

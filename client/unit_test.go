@@ -91,7 +91,7 @@ func TestUnknownAuthority(t *testing.T) {
 }
 
 // Retry pauses have jitter, and are never shorter than the server asked for.
-func TestPauses(t *testing.T) {
+func TestRetryPausesHaveJitter(t *testing.T) {
 	c, err := New(Config{Nodes: []string{"http://127.0.0.1:1"}})
 	if err != nil {
 		t.Fatal(err)
@@ -112,10 +112,10 @@ func TestPauses(t *testing.T) {
 
 // The remaining lease time comes from the server's header, regardless of the responding node's
 // clock. Without the header, the estimate is at least the shortest possible lease.
-func TestLeaseLeft(t *testing.T) {
+func TestRemainingLeaseTime(t *testing.T) {
 	ends := time.Now().Add(5 * time.Second)
 	for _, clock := range []time.Duration{-time.Hour, time.Hour} {
-		a := answer{header: http.Header{"Date": {ends.Add(clock).UTC().Format(http.TimeFormat)}, headerExpires: {ends.Format(time.RFC3339)}, headerRemaining: {"5000"}}}
+		a := response{header: http.Header{"Date": {ends.Add(clock).UTC().Format(http.TimeFormat)}, headerExpires: {ends.Format(time.RFC3339)}, headerRemaining: {"5000"}}}
 		if _, left := a.leaseEnd(); left != 5*time.Second {
 			t.Errorf("with a clock that is off by %v: %v are left", clock, left)
 		}

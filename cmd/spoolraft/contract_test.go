@@ -39,9 +39,9 @@ type caller struct {
 }
 
 // want repeats a request until its outcome is known, and expects one of the given statuses.
-func (c caller) want(method, path, body string, statuses []int, headers ...string) answer {
+func (c caller) want(method, path, body string, statuses []int, headers ...string) response {
 	c.t.Helper()
-	var a answer
+	var a response
 	await.UntilState(c.t, method+" "+path, func() (bool, string) {
 		var err error
 		a, err = c.m.call(method, path, body, headers...)
@@ -53,7 +53,7 @@ func (c caller) want(method, path, body string, statuses []int, headers ...strin
 	return a
 }
 
-func (c caller) queue(a answer) (q api.QueueCounts) {
+func (c caller) queue(a response) (q api.QueueCounts) {
 	c.t.Helper()
 	if err := json.Unmarshal([]byte(a.body), &q); err != nil {
 		c.t.Fatalf("%v: %s", err, a.body)
@@ -90,7 +90,7 @@ func (c caller) messageTimes(path string) {
 	}
 	c.want("POST", "/v1/spools/default/discard", "", []int{204, 410}, "Spooler-Handle", sent.header.Get("Spooler-Handle"))
 
-	var got answer
+	var got response
 	await.UntilState(c.t, "a message whose length nobody told", func() (bool, string) {
 		sent, err := upload(c.t.Context(), "POST", "http://"+c.m.http+path+"/send", io.MultiReader(strings.NewReader("no length")))
 		if err != nil || sent.status != 201 {
@@ -105,7 +105,7 @@ func (c caller) messageTimes(path string) {
 	c.want("POST", "/v1/spools/default/ack", "", []int{204, 410}, "Spooler-Lease", got.header.Get("Spooler-Lease"))
 }
 
-func (c caller) time(a answer, header string) time.Time {
+func (c caller) time(a response, header string) time.Time {
 	c.t.Helper()
 	at, err := time.Parse(time.RFC3339, a.header.Get(header))
 	if err != nil {

@@ -144,7 +144,7 @@ func TestDevPortInUse(t *testing.T) {
 
 // dev creates the queues in its queue files before it reports ready, and does not change
 // existing queues.
-func TestDevMakesQueuesOfFiles(t *testing.T) {
+func TestDevCreatesQueuesFromFiles(t *testing.T) {
 	needsProcesses(t)
 	dir, data := t.TempDir(), t.TempDir()
 	file := filepath.Join(dir, "orders.yaml")

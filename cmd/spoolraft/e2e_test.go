@@ -111,13 +111,13 @@ func leader(t *testing.T, members []*member) *member {
 
 // During a graceful shutdown, the leader responds to a waiting receive instead of dropping it.
 // The other nodes accept sends immediately afterwards.
-func TestGentleStop(t *testing.T) {
+func TestGracefulStop(t *testing.T) {
 	needsProcesses(t)
 	members := newCluster(t)
 	members[0].put(queuePath, `{}`)
 	m := leader(t, members)
 	type result struct {
-		answer
+		response
 		err error
 	}
 	waiting := make(chan result, 1)

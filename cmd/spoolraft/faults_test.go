@@ -90,7 +90,7 @@ func TestFaultsAtEveryNode(t *testing.T) {
 }
 
 // Fault injection is off by default in both dev and serve.
-func TestNoFaultsUnlessAskedFor(t *testing.T) {
+func TestFaultsAreOffByDefault(t *testing.T) {
 	needsProcesses(t)
 	p := devStarted(t, nil)
 	if r := runCLI(t, exports(p), "faults", "add", "drop"); r.code != 4 || !strings.Contains(r.stderr, "without --faults") {

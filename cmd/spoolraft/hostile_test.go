@@ -59,7 +59,7 @@ func throw(t *testing.T, r *rand.Rand, network, address string) {
 	}
 	if tcp, ok := c.(*net.TCPConn); ok && r.IntN(2) == 0 {
 		_ = tcp.CloseWrite()
-		_ = tcp.SetReadDeadline(time.Now().Add(patience))
+		_ = tcp.SetReadDeadline(time.Now().Add(waitLimit))
 		_, _ = io.Copy(io.Discard, tcp) // The response does not matter.
 	}
 }

@@ -233,18 +233,18 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 		broker.Stop()
 		node.proc.kill()
 	}
-	goOn := func() {
+	awaitProgress := func() {
 		for _, e := range topics {
 			r.awaitStored(e.topic, e.n.Load()+1_000)
 		}
 	}
 	if len(r.brokers) > 1 {
-		goOn()
+		awaitProgress()
 	}
 	if err := broker.Restart(); err != nil {
 		r.Fatal(err)
 	}
-	goOn()
+	awaitProgress()
 	if paused {
 		node.proc.resume()
 	} else {

@@ -60,7 +60,7 @@ func statedLimits(t *testing.T) (limits []statedLimit) {
 	return limits
 }
 
-func (l statedLimit) refuses(a answer) bool {
+func (l statedLimit) refuses(a response) bool {
 	return a.status == l.status && (l.kind == "" || strings.Contains(a.body, `"kind":"`+l.kind+`"`))
 }
 
@@ -81,7 +81,7 @@ func post(path, body string, headers ...string) request {
 	return request{http.MethodPost, path, strings.NewReader(body), headers}
 }
 
-func (m *member) make(r request) (answer, error) {
+func (m *member) make(r request) (response, error) {
 	return upload(m.t.Context(), r.method, "http://"+m.http+r.path, r.body, r.headers...)
 }
 
@@ -432,14 +432,14 @@ func (m *member) dial(text string) (net.Conn, *http.Response, error) {
 		return nil, nil, err
 	}
 	m.t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitLimit))
 	_, _ = io.WriteString(c, text)
-	answer, err := http.ReadResponse(bufio.NewReader(c), nil)
-	return c, answer, err
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	return c, response, err
 }
 
 // awaitNoClients waits until the node has noticed that all clients have disconnected.
-func (m *member) awaitNobody() {
+func (m *member) awaitNoClients() {
 	m.t.Helper()
 	await.UntilState(m.t, "nobody else is connected", func() (bool, string) {
 		a, err := m.make(get("/metrics"))
@@ -450,24 +450,24 @@ func (m *member) awaitNobody() {
 // crowd opens connections and keeps them open until one is rejected.
 func (m *member) crowd(l statedLimit) {
 	m.t.Helper()
-	m.awaitNobody()
-	defer m.awaitNobody()
+	m.awaitNoClients()
+	defer m.awaitNoClients()
 	for n := 1; n <= maxClients+1; n++ {
-		c, answer, err := m.dial("GET /v1/key HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n\r\n")
+		c, response, err := m.dial("GET /v1/key HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n\r\n")
 		if err != nil {
 			m.t.Fatalf("client %d: %v", n, err)
 		}
 		defer c.Close()
-		if want := map[bool]int{true: http.StatusOK, false: l.status}[n <= maxClients]; answer.StatusCode != want {
-			m.t.Errorf("client %d gets %d, want %d", n, answer.StatusCode, want)
+		if want := map[bool]int{true: http.StatusOK, false: l.status}[n <= maxClients]; response.StatusCode != want {
+			m.t.Errorf("client %d gets %d, want %d", n, response.StatusCode, want)
 		}
 	}
 }
 
 // begin sends an incomplete request and waits for the server to end it.
 func (m *member) begin(l statedLimit, text string) {
-	_, answer, err := m.dial(text)
-	if err == nil && answer.StatusCode != l.status || err != nil && (l.status != 0 || errors.Is(err, os.ErrDeadlineExceeded)) {
-		m.t.Errorf("%s: %+v %v", l.input, answer, err)
+	_, response, err := m.dial(text)
+	if err == nil && response.StatusCode != l.status || err != nil && (l.status != 0 || errors.Is(err, os.ErrDeadlineExceeded)) {
+		m.t.Errorf("%s: %+v %v", l.input, response, err)
 	}
 }

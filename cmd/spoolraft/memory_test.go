@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestNoDeathByMemory fills nodes that have the minimum memory budget until they reject sends.
-// The stored messages must still be deduplicated and receivable, even after all nodes restart.
-func TestNoDeathByMemory(t *testing.T) {
+// The test fills nodes that have the minimum memory budget until they reject sends. The stored
+// messages must still be deduplicated and receivable, even after all nodes restart.
+func TestFullNodesStayWithinMemory(t *testing.T) {
 	needsProcesses(t)
 	const (
 		limit   = "--memory=64MiB"
@@ -58,8 +58,8 @@ func TestNoDeathByMemory(t *testing.T) {
 	}
 }
 
-// itemAnswers is the response to a batch request.
-type itemAnswers struct {
+// batchResponse is the response to a batch request.
+type batchResponse struct {
 	Items []struct {
 		Status  int
 		Kind    string
@@ -69,12 +69,12 @@ type itemAnswers struct {
 }
 
 // batch repeats a batch request until it gets a response. An empty receive returns no items.
-func (m *member) batch(path, body string) (got itemAnswers) {
+func (m *member) batch(path, body string) (got batchResponse) {
 	m.t.Helper()
 	await.UntilState(m.t, path+" at "+m.id, func() (bool, string) {
 		a, err := m.call(http.MethodPost, path, body)
 		if err == nil && a.status == http.StatusOK {
-			got = itemAnswers{}
+			got = batchResponse{}
 			err = json.Unmarshal([]byte(a.body), &got)
 		}
 		return err == nil && a.status/100 == 2, fmt.Sprintf("%d %s %v", a.status, a.body, err)
@@ -97,7 +97,7 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 		if a.status == http.StatusServiceUnavailable {
 			continue
 		}
-		var got itemAnswers
+		var got batchResponse
 		if err := json.Unmarshal([]byte(a.body), &got); err != nil || a.status != http.StatusOK {
 			return fmt.Errorf("%s answers a batch with %d %s", m.id, a.status, a.body)
 		}

@@ -22,8 +22,8 @@ import (
 const (
 	// waitLimit bounds the wait for anything that must eventually happen. It only keeps a
 	// broken test from hanging.
-	patience = 3 * time.Minute
-	poll     = 20 * time.Millisecond
+	waitLimit = 3 * time.Minute
+	poll      = 20 * time.Millisecond
 )
 
 // process is a running program.
@@ -112,8 +112,8 @@ func (p *process) signal(s syscall.Signal) int {
 	select {
 	case <-p.ended:
 		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		p.t.Fatalf("it did not end within %v of %v", patience, s)
+	case <-time.After(waitLimit):
+		p.t.Fatalf("it did not end within %v of %v", waitLimit, s)
 		return -1
 	}
 }
@@ -203,7 +203,7 @@ func (m *member) awaitReady() {
 	})
 }
 
-type answer struct {
+type response struct {
 	status int
 	header http.Header
 	body   string
@@ -214,18 +214,18 @@ type answer struct {
 var client = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // call sends one request without retries. The headers alternate between names and values.
-func (m *member) call(method, path, body string, headers ...string) (answer, error) {
+func (m *member) call(method, path, body string, headers ...string) (response, error) {
 	return callURL(m.t.Context(), "http://"+m.http, method, path, body, headers...)
 }
 
-func callURL(ctx context.Context, base, method, path, body string, headers ...string) (answer, error) {
+func callURL(ctx context.Context, base, method, path, body string, headers ...string) (response, error) {
 	return upload(ctx, method, base+path, strings.NewReader(body), headers...)
 }
 
-func upload(ctx context.Context, method, url string, body io.Reader, headers ...string) (answer, error) {
+func upload(ctx context.Context, method, url string, body io.Reader, headers ...string) (response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	req.Header.Set("Authorization", "Bearer any")
 	for i := 0; i+1 < len(headers); i += 2 {
@@ -233,17 +233,17 @@ func upload(ctx context.Context, method, url string, body io.Reader, headers ...
 	}
 	res, err := client.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer res.Body.Close()
 	data, err := io.ReadAll(res.Body)
-	return answer{res.StatusCode, res.Header, string(data)}, err
+	return response{res.StatusCode, res.Header, string(data)}, err
 }
 
 const queuePath = "/v1/spools/default/queues/orders"
 
 // send makes one attempt to send a message with the given key.
-func (m *member) send(key string) (answer, error) {
+func (m *member) send(key string) (response, error) {
 	return m.call(http.MethodPost, queuePath+"/send", "payload of "+key, "Spooler-Dedup-String", key)
 }
 
@@ -278,7 +278,7 @@ func (m *member) put(path, body string) {
 // a leader.
 func (m *member) remembers(key, id string) {
 	m.t.Helper()
-	var a answer
+	var a response
 	await.UntilState(m.t, key+" answered again at "+m.id, func() (done bool, state string) {
 		var err error
 		a, err = m.send(key)

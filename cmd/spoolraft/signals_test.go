@@ -17,7 +17,7 @@ import (
 )
 
 // A node keeps running if the reader of its log closes the pipe, or if it receives SIGHUP.
-func TestSignalsThatEndNoNode(t *testing.T) {
+func TestClosedLogAndHangupDoNotStopANode(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	m := &member{t: t, id: "n1", http: parts.FreeAddress(t)}
@@ -59,7 +59,7 @@ func TestSignalsThatEndNoNode(t *testing.T) {
 
 // A stopping node transfers leadership before it waits for requests, because a supervisor may
 // kill it during that wait.
-func TestStopWithACallThatHangs(t *testing.T) {
+func TestStopWithAHungRequest(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	members := newCluster(t)

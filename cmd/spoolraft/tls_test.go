@@ -53,7 +53,7 @@ func (e *encrypted) client() *http.Client {
 	roots.AppendCertsFromPEM(pem)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}
 	e.t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Timeout: patience, Transport: transport}
+	return &http.Client{Timeout: waitLimit, Transport: transport}
 }
 
 // serial returns the serial number of the certificate that a node presents to a new client.

@@ -274,7 +274,7 @@ func TestTraceThroughTheQueue(t *testing.T) {
 
 // A message keeps its sender's trace context after a move to another queue, a crash and a
 // restore from a backup.
-func TestTracesOutlastNodes(t *testing.T) {
+func TestTraceContextIsDurable(t *testing.T) {
 	needsProcesses(t)
 	const bills = "/v1/spools/default/queues/bills"
 	started := func(dir string) *member {
@@ -331,7 +331,7 @@ func writeTrace(t *testing.T, path string, s *span) {
 }
 
 // A node exports its remaining spans at shutdown.
-func TestLastSpans(t *testing.T) {
+func TestSpansAreFlushedAtShutdown(t *testing.T) {
 	needsProcesses(t)
 	r := newReceiver(t)
 	p := devStarted(t, []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + r.url, "OTEL_BSP_SCHEDULE_DELAY=3600000"})

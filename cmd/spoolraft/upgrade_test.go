@@ -466,7 +466,7 @@ func (r *rollout) refusesToGoBack(old string) {
 	m.start()
 	select {
 	case <-m.proc.ended:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		r.t.Fatalf("%s runs the older version", m.id)
 	}
 	if said := m.proc.stderr.String(); m.proc.cmd.ProcessState.ExitCode() == 0 || !strings.Contains(said, "run the version that wrote it") {

@@ -34,7 +34,7 @@ import (
 )
 
 // transientAlerts fire only for part of an incident, so the incident itself waits for them.
-var passing = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
+var transientAlerts = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
 
 // incident is a failure that a group of alerts must detect.
 type incident struct {
@@ -86,7 +86,7 @@ func TestEveryAlertFires(t *testing.T) {
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted"}},
 	}
-	jobs, held := map[string][]string{}, slices.Clone(passing)
+	jobs, held := map[string][]string{}, slices.Clone(transientAlerts)
 	for _, i := range incidents {
 		jobs[i.job], held = parts.URLs(i.nodes), append(held, i.alerts...)
 	}

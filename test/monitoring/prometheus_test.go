@@ -54,12 +54,12 @@ scrape_configs:
 }
 
 // waitLimit bounds the wait for anything that must eventually happen.
-const patience = 2 * time.Minute
+const waitLimit = 2 * time.Minute
 
 // await calls ask until it returns nil.
 func (s server) await(t *testing.T, what string, ask func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()

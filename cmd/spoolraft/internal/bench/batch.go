@@ -25,7 +25,7 @@ func (c *client) sendBatch(due time.Time) {
 		c.ended(due, false, 0)
 		return
 	}
-	stored := c.countAnswers(due, res.body)
+	stored := c.countResults(due, res.body)
 	c.ended(due, stored == c.run.config.Batch, stored)
 	if stored < c.run.config.Batch {
 		c.shard.partly(due, stored)
@@ -67,22 +67,22 @@ func (c *client) appendBinaryBatch(b []byte) []byte {
 	return b
 }
 
-// countAnswers returns the number of stored items in a batch response, and records the failed
+// countResults returns the number of stored items in a batch response, and records the failed
 // items by kind.
-func (c *client) countAnswers(due time.Time, body []byte) (stored int) {
+func (c *client) countResults(due time.Time, body []byte) (stored int) {
 	failed := func(status int, kind string) { c.shard.failure(due, statusKind(status, kind), 1) }
 	if c.run.config.JSON {
-		return countJSONAnswers(body, c.run.config.Batch, failed)
+		return countJSONResults(body, c.run.config.Batch, failed)
 	}
-	return countBinaryAnswers(body, failed)
+	return countBinaryResults(body, failed)
 }
 
 var storedInJSON = []byte(`{"status":201,`)
 
-// countJSONAnswers returns the number of stored items. It parses the JSON only if a byte search
+// countJSONResults returns the number of stored items. It parses the JSON only if a byte search
 // does not show that all were stored. The search cannot match inside a string, because quotes
 // are escaped there.
-func countJSONAnswers(body []byte, items int, failed func(status int, kind string)) (stored int) {
+func countJSONResults(body []byte, items int, failed func(status int, kind string)) (stored int) {
 	if stored = bytes.Count(body, storedInJSON); stored == items {
 		return stored
 	}
@@ -107,7 +107,7 @@ func countJSONAnswers(body []byte, items int, failed func(status int, kind strin
 	return stored
 }
 
-func countBinaryAnswers(body []byte, failed func(status int, kind string)) (stored int) {
+func countBinaryResults(body []byte, failed func(status int, kind string)) (stored int) {
 	const head, withError = 2, 8
 	take := func() (uint64, bool) {
 		v, n := binary.Uvarint(body)

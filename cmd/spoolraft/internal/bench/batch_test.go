@@ -18,7 +18,7 @@ func counted(read func(failed func(int, string)) int) (stored int, failures map[
 	return stored, failures
 }
 
-func TestCountAnswers(t *testing.T) {
+func TestCountResults(t *testing.T) {
 	text := func(b []byte, s string) []byte { return append(binary.AppendUvarint(b, uint64(len(s))), s...) }
 	item := func(b ...byte) string { return string(b) }
 	full := append([]byte{0xfb, 3, 8, 0}, text(text(nil, "spool_full"), "Full.")...)
@@ -26,24 +26,24 @@ func TestCountAnswers(t *testing.T) {
 	for _, i := range []string{item(0xc9, 1, 1, 1, 5), item(0xc8, 1, 1, 1, 5), string(full), item(0xf7, 3, 8, 1, 0, 0)} {
 		answers = text(answers, i)
 	}
-	stored, failures := counted(func(failed func(int, string)) int { return countBinaryAnswers(answers, failed) })
+	stored, failures := counted(func(failed func(int, string)) int { return countBinaryResults(answers, failed) })
 	want := map[string]int{"200": 1, "507 spool_full": 1, "503": 1}
 	if stored != 1 || !reflect.DeepEqual(failures, want) {
 		t.Errorf("%d stored, %v", stored, failures)
 	}
 	for end := range answers[:len(answers)-1] {
-		_, failures := counted(func(failed func(int, string)) int { return countBinaryAnswers(answers[:end], failed) })
+		_, failures := counted(func(failed func(int, string)) int { return countBinaryResults(answers[:end], failed) })
 		if failures["200 unreadable"] == 0 {
 			t.Errorf("%d bytes: %v", end, failures)
 		}
 	}
 
 	in := `{"items":[{"status":201,"id":"1-1"},{"status":200,"id":"1-1"},{"status":507,"kind":"spool_full","message":"Full of {\"status\":201,."},{"status":503,"message":"."}]}`
-	stored, failures = counted(func(failed func(int, string)) int { return countJSONAnswers([]byte(in), 4, failed) })
+	stored, failures = counted(func(failed func(int, string)) int { return countJSONResults([]byte(in), 4, failed) })
 	if stored != 1 || !reflect.DeepEqual(failures, want) {
 		t.Errorf("%d stored, %v", stored, failures)
 	}
-	if stored, failures = counted(func(failed func(int, string)) int { return countJSONAnswers([]byte("{"), 4, failed) }); stored != 0 || failures["200 unreadable"] != 1 {
+	if stored, failures = counted(func(failed func(int, string)) int { return countJSONResults([]byte("{"), 4, failed) }); stored != 0 || failures["200 unreadable"] != 1 {
 		t.Errorf("%d stored, %v", stored, failures)
 	}
 }

@@ -60,13 +60,13 @@ func (f *fakeNode) serve(nc net.Conn) {
 		if f.delay != nil {
 			time.Sleep(f.delay(n))
 		}
-		if _, err := io.WriteString(nc, answerText(status, header, body)); err != nil {
+		if _, err := io.WriteString(nc, responseText(status, header, body)); err != nil {
 			return
 		}
 	}
 }
 
-func answerText(status int, header, body string) string {
+func responseText(status int, header, body string) string {
 	var b strings.Builder
 	w := http.Response{StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, ContentLength: int64(len(body)), Body: io.NopCloser(strings.NewReader(body)), Header: http.Header{}}
 	if name, value, ok := strings.Cut(header, ": "); ok {
@@ -105,7 +105,7 @@ func near(t *testing.T, what string, got, want float64) {
 
 // The node responds in a millisecond, except for one response that takes a second. The 100
 // operations that are scheduled during that second must all show the wait.
-func TestOpenLoopChargesAStall(t *testing.T) {
+func TestOpenLoopLatencyIncludesAStall(t *testing.T) {
 	stalling := func() *fakeNode {
 		return &fakeNode{delay: func(n int) time.Duration {
 			if n == 300 {
@@ -145,7 +145,7 @@ func TestOpenLoopChargesAStall(t *testing.T) {
 }
 
 // Operations that could not start because the node is too slow are reported as missed.
-func TestOperationsThatCannotBeMade(t *testing.T) {
+func TestMissedOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeNode{delay: func(int) time.Duration { return time.Second }}
 		c := f.config(ModeSend)

@@ -48,8 +48,8 @@ func (s scale) at(v float64) float64 {
 	return s.from + (v-least)/(most-least)*(s.to-s.from)
 }
 
-// rounds returns evenly spaced round numbers from 0 to most or just beyond.
-func rounds(most float64) (values []float64) {
+// roundNumbers returns evenly spaced round numbers from 0 to most or just beyond.
+func roundNumbers(most float64) (values []float64) {
 	if most <= 0 {
 		most = 1
 	}
@@ -65,7 +65,7 @@ func rounds(most float64) (values []float64) {
 
 // linear returns a linear scale from 0 to a round number that is at least most.
 func linear(most, from, to float64) (scale, []tick) {
-	values := rounds(most)
+	values := roundNumbers(most)
 	s := scale{least: 0, most: values[len(values)-1], from: from, to: to}
 	return s, ticksAt(s, values)
 }
@@ -73,7 +73,7 @@ func linear(most, from, to float64) (scale, []tick) {
 // exact returns a linear scale from 0 to exactly most.
 func exact(most, from, to float64) (scale, []tick) {
 	s := scale{least: 0, most: most, from: from, to: to}
-	values := rounds(most)
+	values := roundNumbers(most)
 	if values[len(values)-1] > most {
 		values = values[:len(values)-1]
 	}

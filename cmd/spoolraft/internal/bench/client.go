@@ -84,7 +84,7 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 		return res, true
 	case c.ctx.Err() != nil:
 	case err == nil:
-		c.shard.failure(due, answerKind(res), 1)
+		c.shard.failure(due, responseKind(res), 1)
 	default:
 		c.shard.failure(due, err.Error(), 1)
 		if errors.Is(err, callError{notConnected}) {
@@ -97,8 +97,8 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 // reconnectPause keeps the clients of an unreachable node from spinning.
 const reconnectPause = 100 * time.Millisecond
 
-// answerKind returns the label under which an unexpected response is counted.
-func answerKind(res response) string {
+// responseKind returns the label under which an unexpected response is counted.
+func responseKind(res response) string {
 	var e struct {
 		Kind string `json:"kind"`
 	}

@@ -195,8 +195,8 @@ func is(got []byte, want string) bool {
 	return len(got) == len(want) && strings.EqualFold(string(got), want)
 }
 
-// maxAnswerBytes exceeds the size of any valid API response.
-const maxAnswerBytes = 64 << 20
+// maxResponseBytes exceeds the size of any valid API response.
+const maxResponseBytes = 64 << 20
 
 func (c *conn) readBody(status int, length int64, chunked bool) (err error) {
 	switch {
@@ -204,12 +204,12 @@ func (c *conn) readBody(status int, length int64, chunked bool) (err error) {
 		c.body = c.body[:0]
 		return nil
 	case chunked:
-		c.body, err = io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.r), maxAnswerBytes))
+		c.body, err = io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.r), maxResponseBytes))
 		if err == nil {
 			_, err = c.line() // Read the empty line after the last chunk.
 		}
 		return err
-	case length < 0 || length > maxAnswerBytes:
+	case length < 0 || length > maxResponseBytes:
 		return errNotHTTP
 	}
 	if int64(cap(c.body)) < length {

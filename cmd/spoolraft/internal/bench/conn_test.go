@@ -47,7 +47,7 @@ func newConn(t *testing.T, dial dialFunc) *conn {
 	return c
 }
 
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	for text, want := range map[string]response{
 		"HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n":                                              {status: 201},
 		"HTTP/1.1 204 No Content\r\n\r\n":                                                                {status: 204},
@@ -70,7 +70,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-func TestNoAnswers(t *testing.T) {
+func TestMissingResponses(t *testing.T) {
 	for _, text := range []string{
 		"", "HTTP/1.1", "HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.1 abc\r\n\r\n", "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n",
@@ -85,7 +85,7 @@ func TestNoAnswers(t *testing.T) {
 	}
 }
 
-func TestSilenceAndEnd(t *testing.T) {
+func TestTimeoutAndCancellation(t *testing.T) {
 	silent := func(context.Context, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go io.Copy(io.Discard, theirs)

@@ -20,7 +20,7 @@ type run struct {
 	from    time.Time // when the measurement starts
 	until   time.Time // when the last operation may be scheduled
 	missed  atomic.Int64
-	flowing sync.WaitGroup // the sending clients
+	sending sync.WaitGroup // the sending clients
 
 	sent, received atomic.Int64 // message counts in ModeWait
 }
@@ -86,12 +86,12 @@ func (r *run) generate(endCalls context.CancelFunc) {
 	}
 	for i := range senders {
 		c := r.newClient(i)
-		r.flowing.Go(func() {
+		r.sending.Go(func() {
 			defer c.close()
 			c.loop(i, senders)
 		})
 	}
-	r.flowing.Wait()
+	r.sending.Wait()
 	if receivers > 0 {
 		r.awaitReceived()
 	}

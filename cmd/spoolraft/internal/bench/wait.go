@@ -49,7 +49,7 @@ func (c *client) receiveFailed(now time.Time, res response, err error) {
 	if err != nil {
 		kind = err.Error()
 	} else {
-		kind = answerKind(res)
+		kind = responseKind(res)
 	}
 	c.shard.failure(now, "receive: "+kind, 1)
 	c.run.sleep(reconnectPause)

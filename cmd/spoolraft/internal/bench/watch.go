@@ -33,7 +33,7 @@ func (w *watch) until(done <-chan struct{}) {
 		select {
 		case <-tick.C:
 			w.gather()
-			w.tell()
+			w.reportProgress()
 		case <-done:
 			w.gather()
 			return
@@ -63,7 +63,7 @@ func (w *watch) gather() {
 	})
 }
 
-func (w *watch) tell() {
+func (w *watch) reportProgress() {
 	if w.run.config.Progress == nil {
 		return
 	}

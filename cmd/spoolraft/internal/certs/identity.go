@@ -50,8 +50,8 @@ func (i *Identity) Files() []string {
 // Reload reads the files again. If a file is invalid or the certificate would fail
 // verification, it returns an error and keeps the previous certificate. However, it accepts a
 // certificate that would fail verification if lenient is set or the previous one would fail
-// too. In that case, doubt describes the problem.
-func (i *Identity) Reload(lenient bool) (doubt string, err error) {
+// too. In that case, it returns a warning.
+func (i *Identity) Reload(lenient bool) (warning string, err error) {
 	next, err := i.read()
 	if err != nil {
 		return "", fmt.Errorf("the certificate in %s cannot be used: %w", i.dir, err)
@@ -61,10 +61,10 @@ func (i *Identity) Reload(lenient bool) (doubt string, err error) {
 		if before := i.now.Load(); !lenient && (before == nil || !before.unfit) {
 			return "", err
 		}
-		next.unfit, doubt = true, err.Error()
+		next.unfit, warning = true, err.Error()
 	}
 	i.now.Store(next)
-	return doubt, nil
+	return warning, nil
 }
 
 func (i *Identity) read() (*identity, error) {
@@ -86,14 +86,14 @@ func (i *Identity) read() (*identity, error) {
 // check verifies the certificate in the same way as a client or peer would.
 func (i *identity) check(node string) error {
 	leaf := i.certificate.Leaf
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range i.certificate.Certificate[1:] {
 		if c, err := x509.ParseCertificate(der); err == nil {
-			between.AddCert(c)
+			intermediates.AddCert(c)
 		}
 	}
 	as := func(usage x509.ExtKeyUsage, roots *x509.CertPool) error {
-		_, err := leaf.Verify(x509.VerifyOptions{DNSName: node, Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
+		_, err := leaf.Verify(x509.VerifyOptions{DNSName: node, Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
 	}
 	if node == "" {

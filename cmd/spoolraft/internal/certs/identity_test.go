@@ -86,9 +86,9 @@ func TestUnfitCertificates(t *testing.T) {
 				}
 				i = New(dir, node)
 				for _, lenient := range []bool{true, false} { // The first round is the startup and the second is a renewal.
-					doubt, err := i.Reload(lenient)
-					if err != nil || (doubt == "") != (want == "") {
-						t.Errorf("for node %q, made by an earlier version: %q, %v", node, doubt, err)
+					warning, err := i.Reload(lenient)
+					if err != nil || (warning == "") != (want == "") {
+						t.Errorf("for node %q, made by an earlier version: %q, %v", node, warning, err)
 					}
 				}
 			}
@@ -97,7 +97,7 @@ func TestUnfitCertificates(t *testing.T) {
 }
 
 // TestConcatenatedCAFiles covers the ways in which users concatenate and save CA files.
-func TestFilesOfAuthorities(t *testing.T) {
+func TestConcatenatedCAFiles(t *testing.T) {
 	ca, next := newAuthority(t), newAuthority(t)
 	old, now := string(bytes.TrimSpace(ca.pem)), string(next.pem)
 	for name, test := range map[string]struct {

@@ -174,7 +174,7 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, pa
 			err = Failure{fmt.Errorf("no backup was made: %w", errors.Join(err, durable.Remove(file, name)))}
 		}
 	}()
-	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: file, progress: progress, told: time.Now()}), nil); err != nil {
+	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: file, progress: progress, reported: time.Now()}), nil); err != nil {
 		return s, lost, err
 	}
 	if err = file.Sync(); err != nil {
@@ -233,16 +233,16 @@ type meter struct {
 	w        io.Writer
 	progress io.Writer
 	written  int64
-	told     time.Time
+	reported time.Time
 }
 
-const tellEvery = 2 * time.Second
+const progressEvery = 2 * time.Second
 
 func (m *meter) Write(b []byte) (int, error) {
 	n, err := m.w.Write(b)
 	m.written += int64(n)
-	if now := time.Now(); now.Sub(m.told) >= tellEvery {
-		m.told = now
+	if now := time.Now(); now.Sub(m.reported) >= progressEvery {
+		m.reported = now
 		fmt.Fprintf(m.progress, "%d MB so far\n", m.written>>20)
 	}
 	return n, err

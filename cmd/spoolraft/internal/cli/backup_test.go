@@ -69,7 +69,7 @@ func (w *watched) Write(b []byte) (int, error) {
 }
 
 // A failure to remove an old backup does not make the next backup start early.
-func TestAScheduleWaitsThoughAnOldBackupStays(t *testing.T) {
+func TestFailedPruningKeepsTheSchedule(t *testing.T) {
 	dir := t.TempDir()
 	stays := filepath.Join(dir, "spoolraft-20200102T030405.678Z.backup")
 	if err := os.MkdirAll(filepath.Join(stays, "a directory can't be removed with something in it"), 0o700); err != nil {
@@ -86,7 +86,7 @@ func TestAScheduleWaitsThoughAnOldBackupStays(t *testing.T) {
 }
 
 // A backup fails if the server stops sending in the middle of its response.
-func TestABackupThatStallsEnds(t *testing.T) {
+func TestAStalledBackupTimesOut(t *testing.T) {
 	whole := wholeBackup(t)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", whole.header["Content-Type"])

@@ -149,7 +149,7 @@ func (k configuredKind) listCommand() *cobra.Command {
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		page, err := k.list(api, c.Context(), l.List)
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		more(c.ErrOrStderr(), page.Next)
 		return table(c.OutOrStdout(), k.rows(page.Items))
@@ -174,7 +174,7 @@ func connectorRows(all []client.Configured) [][]string {
 
 func (r *remote) printConfigured(c *cobra.Command, d client.Configured, err error) error {
 	if err != nil || r.json {
-		return r.printAnswer(c, err)
+		return r.printResponse(c, err)
 	}
 	rows := [][]string{{"Name", d.Name}, {"Changed", d.ChangedAt.Format(time.RFC3339)}}
 	if d.State != "" {
@@ -203,7 +203,7 @@ the channel is quarantined on that node.`,
 			return err
 		}
 		if r.json {
-			err = r.printAnswer(c, nil)
+			err = r.printResponse(c, nil)
 		} else {
 			err = table(c.OutOrStdout(), statusRows(s))
 		}

@@ -57,7 +57,7 @@ func TestReplaysEnd(t *testing.T) {
 }
 
 // put accepts the output of get --json.
-func TestWhatIsPrintedCanBePut(t *testing.T) {
+func TestPutAcceptsTheOutputOfGet(t *testing.T) {
 	for text, want := range map[string]string{
 		channelJSON: `{"steps":[{"enqueue":{"queue":"q"}}]}`, `{"steps":[],"config":1}`: `{"steps":[],"config":1}`,
 		"\ufeff{}": `{}`, "\xff\xfe{\x00}\x00": `{}`,

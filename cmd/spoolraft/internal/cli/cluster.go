@@ -53,32 +53,32 @@ it is 0 as soon as every node is healthy, and 1 if that takes too long.`,
 	c.Flags().Var(&wait, "wait", "wait up to this long for every node to be healthy")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		w := watcher{c, api, time.Duration(wait)}
-		o, err := w.until(func(o client.Cluster) (bool, string) { return wait == 0 || allWell(o), unwell(o) })
+		o, err := w.until(func(o client.Cluster) (bool, string) { return wait == 0 || allHealthy(o), problems(o) })
 		if err != nil {
 			return err
 		}
 		if r.json {
-			err = r.printAnswer(c, nil)
+			err = r.printResponse(c, nil)
 		} else {
 			err = printCluster(c, o)
 		}
 		switch {
 		case err != nil:
 			return err
-		case wait > 0 && !allWell(o):
-			return Failure{fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), unwell(o))}
+		case wait > 0 && !allHealthy(o):
+			return Failure{fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
 		case !o.Healthy:
-			return Failure{errors.New("the cluster has no healthy quorum: " + unwell(o))}
+			return Failure{errors.New("the cluster has no healthy quorum: " + problems(o))}
 		}
 		return nil
 	})
 }
 
 // allHealthy reports whether every node is a healthy voter.
-func allWell(o client.Cluster) bool { return o.Healthy && o.Well == len(o.Nodes) }
+func allHealthy(o client.Cluster) bool { return o.Healthy && o.Well == len(o.Nodes) }
 
 // problems lists what is wrong with the cluster, or returns "" if nothing is.
-func unwell(o client.Cluster) string {
+func problems(o client.Cluster) string {
 	var faults []string
 	if !o.Healthy && o.Leader == "" {
 		faults = append(faults, o.SeenBy+" knows no leader")
@@ -111,7 +111,7 @@ func stateOf(n client.Node) string {
 			state += ", short of disk space"
 		}
 		return state
-	case n.Role == client.RoleNonVoter || n.LagEntries > lagTold:
+	case n.Role == client.RoleNonVoter || n.LagEntries > maxVoterLag:
 		return strings.TrimSuffix(fmt.Sprintf("catching up (%d entries to go): %s", n.LagEntries, n.BehindDetail), ": ")
 	case n.Behind != "":
 		return "not keeping up: " + n.BehindDetail
@@ -126,7 +126,7 @@ func stateOf(n client.Node) string {
 
 // maxVoterLag is how many entries a voter may lag and still count as up to date. It matches the
 // server's threshold.
-const lagTold = 4096
+const maxVoterLag = 4096
 
 func printCluster(c *cobra.Command, o client.Cluster) error {
 	out := c.OutOrStdout()
@@ -200,10 +200,10 @@ cannot be forced.`,
 				return err
 			}
 		}
-		w.tell("removing " + name)
+		w.note("removing " + name)
 		err := api.RemoveNode(c.Context(), name, instance)
 		if call := (*client.Error)(nil); errors.As(err, &call) && call.Outcome == client.Unknown {
-			w.tell("the outcome is not known yet: " + oneLine(err))
+			w.note("the outcome is not known yet: " + oneLine(err))
 			err = w.gone(err, name, instance)
 		}
 		if err != nil {
@@ -215,7 +215,7 @@ cannot be forced.`,
 			return nil
 		}
 		if r.json {
-			return r.printAnswer(c, nil)
+			return r.printResponse(c, nil)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was removed. %s\n", name, describe(o))
 		return outputError(err)
@@ -236,7 +236,7 @@ that arrive during the transfer wait briefly and then continue.`,
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		leader, err := api.TransferLead(c.Context(), strings.Join(args, ""))
 		if err != nil || r.json {
-			return r.printAnswer(c, advise(err, "Run spoolraft cluster status to see the current leader."))
+			return r.printResponse(c, advise(err, "Run spoolraft cluster status to see the current leader."))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s leads.\n", leader)
 		return outputError(err)
@@ -245,9 +245,9 @@ that arrive during the transfer wait briefly and then continue.`,
 
 // watcher polls the status of a cluster while it changes.
 type watcher struct {
-	c        *cobra.Command
-	api      *client.Client
-	patience time.Duration
+	c       *cobra.Command
+	api     *client.Client
+	timeout time.Duration
 }
 
 const watchEvery = 300 * time.Millisecond
@@ -258,8 +258,8 @@ func (w watcher) once() (client.Cluster, error) { return w.api.Cluster(w.c.Conte
 // prints what it is waiting for whenever that changes. It keeps polling if a node temporarily
 // fails to respond.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
-	var said progressTeller
-	for end := time.Now().Add(w.patience); ; {
+	var said progressFilter
+	for end := time.Now().Add(w.timeout); ; {
 		var ok bool
 		what := ""
 		if o, err = w.once(); err == nil {
@@ -273,7 +273,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 			return o, err
 		}
 		if said.isNews(what) {
-			w.tell("waiting: " + what)
+			w.note("waiting: " + what)
 		}
 		if err := sleep(w.c.Context(), watchEvery); err != nil {
 			return o, Failure{err}
@@ -283,14 +283,14 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 
 // progressFilter suppresses repeated progress messages. It lets a message that differs only in
 // its numbers through once per numbersEvery.
-type progressTeller struct {
+type progressFilter struct {
 	last string
 	at   time.Time
 }
 
 const numbersEvery = 5 * time.Second
 
-func (p *progressTeller) isNews(what string) bool {
+func (p *progressFilter) isNews(what string) bool {
 	words := func(s string) string {
 		return strings.Map(func(r rune) rune {
 			if r >= '0' && r <= '9' {
@@ -306,7 +306,7 @@ func (p *progressTeller) isNews(what string) bool {
 	return true
 }
 
-func (w watcher) tell(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
+func (w watcher) note(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
 
 // instanceOf returns the instance id of the named node. While a replacement shares the name, it
 // selects the unreachable node. It returns "" unless exactly one node matches.

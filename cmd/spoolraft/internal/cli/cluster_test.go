@@ -10,8 +10,8 @@ import (
 )
 
 // nodeJSON returns the status of a node that is either healthy or unreachable for a minute.
-func nodeJSON(n int, role string, well bool) string {
-	if !well {
+func nodeJSON(n int, role string, healthy bool) string {
+	if !healthy {
 		return fmt.Sprintf(`{"name":"n%d","instance":"%016x","role":%q,"reachable":false,"lastContactMs":61200,"peerAddress":"10.0.0.%d:7000",`+
 			`"lagEntries":0,"clockOffsetMs":0,"diverged":false,"diskFull":false}`, n, n, role, n)
 	}
@@ -22,13 +22,13 @@ func nodeJSON(n int, role string, well bool) string {
 }
 
 // clusterReply returns the status of a cluster whose leader is n1, or that has no leader.
-func clusterReply(led bool, voters, well int, nodes ...string) reply {
+func clusterReply(led bool, voters, healthy int, nodes ...string) reply {
 	leader, mayFail := "", 0
 	if led {
-		leader, mayFail = `"leader":"n1",`, well-(voters/2+1)
+		leader, mayFail = `"leader":"n1",`, healthy-(voters/2+1)
 	}
 	return reply{status: 200, body: fmt.Sprintf(`{"clusterId":"c1","term":7,%s"seenBy":"n1","voters":%d,"votersWell":%d,"healthy":%v,"mayFail":%d,"nodes":[%s]}`,
-		leader, voters, well, led, mayFail, strings.Join(nodes, ","))}
+		leader, voters, healthy, led, mayFail, strings.Join(nodes, ","))}
 }
 
 var (

@@ -36,7 +36,7 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 		name := args[0]
 		// The nodes may have just started. The first one to respond may be the new node, which
 		// does not know any other node yet.
-		o, err := w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, unwell(o) })
+		o, err := w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, problems(o) })
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 		case !votes(o, name):
 			return Failure{fmt.Errorf("%s is not a voter after %v: %s", name, time.Duration(wait), progress(o, name))}
 		case r.json:
-			return r.printAnswer(c, nil)
+			return r.printResponse(c, nil)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s votes. %s\n", name, describe(o))
 		return outputError(err)
@@ -75,7 +75,7 @@ func progress(o client.Cluster, name string) string {
 	there := slices.IndexFunc(found, func(n client.Node) bool { return n.Reachable })
 	switch {
 	case !o.Healthy:
-		return unwell(o)
+		return problems(o)
 	case there >= 0:
 		return name + " is " + stateOf(found[there])
 	case len(found) > 0 && found[0].Role != client.RoleNonVoter:
@@ -105,7 +105,7 @@ func explainStart(c *cobra.Command, o client.Cluster, name string) error {
 	case len(join) == 0 && o.Healthy:
 		return Failure{errors.New("this cluster cannot accept more nodes, because spoolraft dev runs its nodes in one process without gossip")}
 	case len(join) == 0:
-		return Failure{fmt.Errorf("%s knows of no cluster that %s could join: %s", o.SeenBy, name, unwell(o))}
+		return Failure{fmt.Errorf("%s knows of no cluster that %s could join: %s", o.SeenBy, name, problems(o))}
 	}
 	if len(join) == 1 && strings.HasPrefix(join[0], "127.") {
 		fmt.Fprintf(c.ErrOrStderr(), `%s accepts peers only from its own machine. To add a node on another machine, first restart

@@ -105,12 +105,12 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 	if line.clear(); err != nil {
 		return Failure{fmt.Errorf("the output could not be written: %w", err)}
 	}
-	return judge(c.ErrOrStderr(), i.Damages())
+	return reportDamage(c.ErrOrStderr(), i.Damages())
 }
 
-// judge prints each part that could not be read, with the reason. It returns an error if there
-// is any.
-func judge(out io.Writer, damages []storage.Damage) error {
+// reportDamage prints each part that could not be read, with the reason. It returns an error if
+// there is any such part.
+func reportDamage(out io.Writer, damages []storage.Damage) error {
 	damaged, unreadable := false, false
 	for _, d := range damages {
 		why := "not read"

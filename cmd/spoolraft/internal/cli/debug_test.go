@@ -104,7 +104,7 @@ func TestDebugLogOfANode(t *testing.T) {
 	}
 }
 
-func TestDebugLogForPrograms(t *testing.T) {
+func TestDebugLogJSON(t *testing.T) {
 	got := runAlone("", []string{"debug", "log", usedDirectory(t), "--replay", "--json"})
 	if got.code != ExitDone {
 		t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
@@ -129,7 +129,7 @@ func TestDebugLogForPrograms(t *testing.T) {
 	}
 }
 
-func TestDebugLogTellsWhatIsWrong(t *testing.T) {
+func TestDebugLogReportsDamage(t *testing.T) {
 	dir := t.TempDir()
 	got := runAlone("", []string{"debug", "log", dir})
 	if got.code != ExitFailed || !strings.Contains(got.stderr, "not the data directory") {

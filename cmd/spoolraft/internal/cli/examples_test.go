@@ -12,7 +12,7 @@ import (
 
 // TestHelpExamplesAreValid runs each command's help examples in a shell, and checks that none
 // of the resulting command lines is a usage error.
-func TestExamplesAreTaken(t *testing.T) {
+func TestHelpExamplesAreValid(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	// The stub records each invocation in its own file, because some examples run commands

@@ -112,7 +112,7 @@ single and batch requests.`,
 			rule.Seed = added.Seed
 		}
 		if r.json {
-			return r.printAnswer(c, nil)
+			return r.printResponse(c, nil)
 		}
 		return printFaults(c, added)
 	})
@@ -134,7 +134,7 @@ success: repeating such a send without a deduplication key stores the message tw
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		rules, err := api.Faults(c.Context())
 		if err != nil || r.json {
-			return r.printAnswer(c, explainNoFaults(err))
+			return r.printResponse(c, explainNoFaults(err))
 		}
 		return printFaults(c, rules...)
 	})

@@ -29,9 +29,9 @@ type verdict struct {
 }
 
 const (
-	settlePause = 100 * time.Millisecond
-	longestShut = time.Minute // the longest time for which a rule can close a node's port
-	maxShown    = 20          // how many messages of each kind the text output lists
+	settlePause    = 100 * time.Millisecond
+	longestRefusal = time.Minute // the longest time for which a rule can close a node's port
+	maxShown       = 20          // how many messages of each kind the text output lists
 )
 
 func faultsCheckCommand() *cobra.Command {
@@ -58,10 +58,10 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 	c.Flags().Var(&wait, "wait", "how long to wait for sends that are still in flight")
 	c.Flags().DurationVar(&limit, flagLimit, time.Minute, "longest time that the producer may wait for one response; only a longer delay fault tests it")
 	c.PreRun = func(c *cobra.Command, _ []string) {
-		var told sync.Once
-		r.retryFor = longestShut
+		var reported sync.Once
+		r.retryFor = longestRefusal
 		r.onRetry = func(e *client.Error) {
-			told.Do(func() {
+			reported.Do(func() {
 				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: waiting for up to a minute, as a rule may have closed a port: %s\n", oneLine(e))
 			})
 		}

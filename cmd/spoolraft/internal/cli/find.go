@@ -50,7 +50,7 @@ func findCommand() *cobra.Command {
 		}
 		switch {
 		case err != nil || r.json:
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		case len(found) == 0:
 			return Failure{errors.New("no such message in this spool; a deduplication key can be found only within its queue's window")}
 		}

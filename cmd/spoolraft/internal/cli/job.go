@@ -116,7 +116,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 			}
 		}
 		if r.json {
-			err = r.printAnswer(c, nil)
+			err = r.printResponse(c, nil)
 		} else {
 			err = printJobs(c.OutOrStdout(), now)
 		}
@@ -209,7 +209,7 @@ func queueJobsCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		jobs, err := api.Jobs(c.Context(), args[0])
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		return printJobs(c.OutOrStdout(), jobs...)
 	})

@@ -147,7 +147,7 @@ func keyListCommand() *cobra.Command {
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		keys, err := api.Keys(c.Context())
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		rows := [][]string{{"ID", "NAME", "SCOPES", "SPOOLS", "CREATED", "LAST USED"}}
 		for _, k := range keys {
@@ -179,7 +179,7 @@ own credentials. The nodes need --sqs-keys.`,
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		pair, err := api.SQSCredentials(c.Context())
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", pair.AccessKeyID, pair.SecretAccessKey)
 		return outputError(err)

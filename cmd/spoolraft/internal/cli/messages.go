@@ -34,7 +34,7 @@ func messagesCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		page, err := api.Messages(c.Context(), args[0], client.MessageList{State: state, Limit: l.Limit, After: l.After, Handles: handles})
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		head := []string{"ID", "STATE", "RETRIES", "CREATED", "VISIBLE", "LEASE ENDS", "FAILED", "EXPIRES"}
 		if handles {

@@ -156,7 +156,7 @@ func queueListCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		page, err := api.QueuesCounts(c.Context(), l.List)
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		rows := [][]string{{"NAME", "STATE", "LEASE", "RETRIES", "WINDOW", "RETENTION", "RATE LIMIT", "CREATED", "MESSAGES", "FAILED"}}
 		for _, q := range page.Items {
@@ -176,7 +176,7 @@ func queueListCommand() *cobra.Command {
 
 func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further ...[]string) error {
 	if err != nil || r.json {
-		return r.printAnswer(c, err)
+		return r.printResponse(c, err)
 	}
 	rows := [][]string{
 		{"Name", q.Name},

@@ -33,7 +33,7 @@ type remote struct {
 	retryFor   time.Duration // If retryFor is 0, a request is repeated only at another node, and only if it had no effect.
 	onRetry    func(*client.Error)
 	repeatable bool // use receive keys and repeatable settlements even without retries
-	answer     answerRecorder
+	answer     responseRecorder
 }
 
 const (
@@ -131,16 +131,16 @@ var transport = func() *http.Transport {
 	return t
 }()
 
-// answerRecorder is a transport that keeps the body of the last response. --json prints that
+// responseRecorder is a transport that keeps the body of the last response. --json prints that
 // body, so it includes fields that this version does not know. Payloads and backups are not
 // recorded.
-type answerRecorder struct {
+type responseRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
 	keyed atomic.Bool // whether the last request had a receive key, which the client drops for older clusters
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (a *answerRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodHead {
 		return transport.RoundTrip(r) // Do not record the client's background search for the leader.
 	}
@@ -157,8 +157,8 @@ func (a *answerRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// printAnswer prints the last response as JSON. If err is not nil, it returns err instead.
-func (r *remote) printAnswer(c *cobra.Command, err error) error {
+// printResponse prints the last response as JSON. If err is not nil, it returns err instead.
+func (r *remote) printResponse(c *cobra.Command, err error) error {
 	if err != nil {
 		return err
 	}

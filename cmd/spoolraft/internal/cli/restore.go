@@ -49,7 +49,7 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 
 // readBackup loads the state machine from a backup file in one pass. It calls spill along the
 // way to move payloads out of memory.
-func readBackup(c *cobra.Command, path string, relieve func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
+func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, snapshot.Summary{}, err
@@ -63,7 +63,7 @@ func readBackup(c *cobra.Command, path string, relieve func(*fsm.Machine) error)
 	line := newProgressLine(c.ErrOrStderr())
 	defer line.clear()
 	watched := &watchedReader{ctx: c.Context(), r: file, progress: func(read int64) { line.show("reading the backup", read, info.Size()) }}
-	m, s, err := snapshot.Load(watched, nil, relieve)
+	m, s, err := snapshot.Load(watched, nil, spill)
 	switch {
 	case err == nil:
 		return m, s, nil
@@ -122,8 +122,8 @@ Exit codes: 0 if the backup was restored; 1 if it was not, and nothing changed.`
 			s     snapshot.Summary
 			notes string
 		)
-		made, aside, err := to.RestoreFrom(ctx, func(relieve func(*fsm.Machine) error) (m *fsm.Machine, err error) {
-			if m, s, err = readBackup(c, args[0], relieve); err != nil {
+		made, aside, err := to.RestoreFrom(ctx, func(spill func(*fsm.Machine) error) (m *fsm.Machine, err error) {
+			if m, s, err = readBackup(c, args[0], spill); err != nil {
 				return nil, err
 			}
 			keys := keysIn(m)

@@ -32,7 +32,7 @@ key with the admin scope.`,
 func spoolCreateCommand() *cobra.Command {
 	var (
 		r remote
-		s capFlags
+		s quotaFlags
 	)
 	c := &cobra.Command{
 		Use:   "create SPOOL",
@@ -68,7 +68,7 @@ func spoolGetCommand() *cobra.Command {
 func spoolUpdateCommand() *cobra.Command {
 	var (
 		r remote
-		s capFlags
+		s quotaFlags
 	)
 	c := &cobra.Command{
 		Use:   "update SPOOL",
@@ -123,13 +123,13 @@ func spoolListCommand() *cobra.Command {
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		page, err := api.Spools(c.Context(), l.List)
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		rows := [][]string{{"NAME", "STATE", "QUEUES", "MESSAGES", "DATA BYTES", "DEDUP KEYS", "RETENTION"}}
 		for _, s := range page.Items {
 			rows = append(rows, []string{
 				s.Name, spoolState(s), used(s.Usage.Queues, s.MaxQueues), used(s.Usage.Messages, s.MaxMessages),
-				used(s.Usage.DataBytes, s.MaxDataBytes), used(s.Usage.DedupKeys, s.MaxDedupKeys), retentionCap(s),
+				used(s.Usage.DataBytes, s.MaxDataBytes), used(s.Usage.DedupKeys, s.MaxDedupKeys), retentionQuota(s),
 			})
 		}
 		more(c.ErrOrStderr(), page.Next)
@@ -139,7 +139,7 @@ func spoolListCommand() *cobra.Command {
 
 func (r *remote) printSpool(c *cobra.Command, s client.Spool, err error) error {
 	if err != nil || r.json {
-		return r.printAnswer(c, err)
+		return r.printResponse(c, err)
 	}
 	return table(c.OutOrStdout(), [][]string{
 		{"Name", s.Name},
@@ -148,7 +148,7 @@ func (r *remote) printSpool(c *cobra.Command, s client.Spool, err error) error {
 		{"Messages", used(s.Usage.Messages, s.MaxMessages)},
 		{"Data bytes", used(s.Usage.DataBytes, s.MaxDataBytes)},
 		{"Dedup keys", used(s.Usage.DedupKeys, s.MaxDedupKeys)},
-		{"Max retention", retentionCap(s)},
+		{"Max retention", retentionQuota(s)},
 	})
 }
 
@@ -166,7 +166,7 @@ func used(n, cap int64) string {
 	return fmt.Sprintf("%d of %d", n, cap)
 }
 
-func retentionCap(s client.Spool) string {
+func retentionQuota(s client.Spool) string {
 	if s.MaxRetentionSeconds == 0 {
 		return "any"
 	}
@@ -174,7 +174,7 @@ func retentionCap(s client.Spool) string {
 }
 
 // quotaFlags holds the flags for a spool's settings.
-type capFlags struct {
+type quotaFlags struct {
 	messages, dataBytes, dedupKeys, queues int64
 	retention                              seconds
 	suspend                                bool
@@ -189,7 +189,7 @@ const (
 	flagSuspend      = "suspend"
 )
 
-func (s *capFlags) add(f *pflag.FlagSet) {
+func (s *quotaFlags) add(f *pflag.FlagSet) {
 	f.Int64Var(&s.messages, flagMaxMessages, 0, "maximum number of messages (0: unlimited)")
 	f.Int64Var(&s.dataBytes, flagMaxDataBytes, 0, "maximum total payload size in bytes (0: unlimited)")
 	f.Int64Var(&s.dedupKeys, flagMaxDedupKeys, 0, "maximum number of deduplication keys (0: unlimited)")
@@ -199,7 +199,7 @@ func (s *capFlags) add(f *pflag.FlagSet) {
 }
 
 // given returns the settings whose flags were given.
-func (s *capFlags) given(f *pflag.FlagSet) client.SpoolSettings {
+func (s *quotaFlags) given(f *pflag.FlagSet) client.SpoolSettings {
 	whole := func(name string, v *int64) *int64 {
 		if !f.Changed(name) {
 			return nil

@@ -27,7 +27,7 @@ func statsCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		s, err := api.Stats(c.Context(), l.List, args...)
 		if err != nil || r.json {
-			return r.printAnswer(c, err)
+			return r.printResponse(c, err)
 		}
 		rows := [][]string{{
 			"QUEUE", "TOTAL", "VISIBLE", "DELAYED", "PENDING", "FAILED", "BYTES",

@@ -27,7 +27,7 @@ func TestDecimals(t *testing.T) {
 }
 
 // The error for an invalid flag value says which values are accepted.
-func TestFlagsSayWhatTheyTake(t *testing.T) {
+func TestFlagErrorsNameValidValues(t *testing.T) {
 	for flag, want := range map[string]string{"--max-retries=1MiB": "must be a whole number", "--json=yes": "must be true or false"} {
 		if got := runAlone("", []string{"queue", "create", "q", flag}); got.code != ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: exit code %d, stderr %q", flag, got.code, got.stderr)

@@ -24,7 +24,7 @@ func resolve(t *testing.T, args ...string) (Config, error) {
 	return c, c.Resolve(f)
 }
 
-func TestLevelsAsOthersCallThem(t *testing.T) {
+func TestLogLevelAliases(t *testing.T) {
 	c, _ := resolve(t, "--log-level", "warning")
 	if c.LogLevel != slog.LevelWarn {
 		t.Errorf("warning is %v", c.LogLevel)
@@ -136,7 +136,7 @@ func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 
 // The peer and gossip ports are open to other machines only if the configuration implies other
 // nodes. In that case, the log warns about each unencrypted port.
-func TestPortsForOtherNodes(t *testing.T) {
+func TestPeerPortExposure(t *testing.T) {
 	for _, test := range []struct {
 		args    []string
 		private bool

@@ -125,8 +125,8 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 
 // listenAll opens the ports of all nodes, so that a port in use is detected before any node
 // starts. Each node's first listener serves the native API.
-func (c devConfig) listenAll() ([]doors, error) {
-	all := make([]doors, c.nodes)
+func (c devConfig) listenAll() ([]apiListeners, error) {
+	all := make([]apiListeners, c.nodes)
 	err := listenInRow(all, c.listen, "listen", false)
 	if err == nil && c.sqs.Listen != "" {
 		err = listenInRow(all, c.sqs.Listen, "sqs", true)
@@ -140,7 +140,7 @@ func (c devConfig) listenAll() ([]doors, error) {
 
 // listenInRow adds a listener to each node, on consecutive ports. If the first port is 0, the
 // system picks all of them.
-func listenInRow(all []doors, address, flag string, sqs bool) error {
+func listenInRow(all []apiListeners, address, flag string, sqs bool) error {
 	host, portText, _ := net.SplitHostPort(address)
 	first, _ := strconv.Atoi(portText)
 	if first > 0 && first+len(all)-1 > 65_535 {
@@ -155,12 +155,12 @@ func listenInRow(all []doors, address, flag string, sqs bool) error {
 		if err != nil {
 			return err
 		}
-		all[i] = append(all[i], door{Listener: l, sqs: sqs})
+		all[i] = append(all[i], apiListener{Listener: l, sqs: sqs})
 	}
 	return nil
 }
 
-func closeAll(all []doors) {
+func closeAll(all []apiListeners) {
 	for _, ds := range all {
 		ds.close()
 	}
@@ -180,7 +180,7 @@ func (c devConfig) directory() (data string, remove func(), err error) {
 
 // start starts a node for each set of listeners. If one fails, it returns the nodes that have
 // already started along with the error.
-func (c devConfig) start(ctx context.Context, listeners []doors, data string, queues []declaredQueue, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaredQueue, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := c.sqs.api()
@@ -272,7 +272,7 @@ func stopAll(nodes []*node) error {
 }
 
 // welcome returns the startup message, with the nodes' addresses and example commands.
-func (c devConfig) welcome(listeners []doors) string {
+func (c devConfig) welcome(listeners []apiListeners) string {
 	urls := make([]string, len(listeners))
 	for i, l := range listeners {
 		urls[i] = "http://" + reachable(l[0].Addr().String())

@@ -64,7 +64,7 @@ type nodeConfig struct {
 
 // startNode starts a cluster member that serves the given listeners. It takes ownership of
 // them.
-func startNode(ctx context.Context, all nodeConfig, at ...door) (*node, error) {
+func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, error) {
 	config, api := all.cluster, all.api
 	config.Version, config.API = api.Version, at[0].Addr().String()
 	traces := startTraces(ctx, config.NodeID, config.Version, config.Logger)
@@ -72,7 +72,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...door) (*node, error) {
 	member, err := cluster.Start(ctx, config)
 	if err != nil {
 		stopTraces(traces)
-		doors(at).close()
+		apiListeners(at).close()
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
@@ -86,7 +86,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...door) (*node, error) {
 	api.Logger, api.Memory = config.Logger, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), all.further))
 	if err != nil {
-		doors(at).close()
+		apiListeners(at).close()
 		return nil, errors.Join(fmt.Errorf("the API could not start: %w", err), n.leave(ctx))
 	}
 	front, sqs := http.Handler(handler), handler.SQSHandler()
@@ -183,8 +183,8 @@ func (n *node) leave(draining context.Context) error {
 	return nil
 }
 
-// ending wraps a node's error so that the command exits with the right code.
-func ending(err error) error {
+// exitError wraps a node's error so that the command exits with the right code.
+func exitError(err error) error {
 	if errors.Is(err, storage.ErrRemoved) {
 		return removal{err}
 	}

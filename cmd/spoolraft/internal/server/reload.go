@@ -26,20 +26,20 @@ func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.
 			return
 		}
 		for _, f := range s.files {
-			f.look(logger)
+			f.reloadIfChanged(logger)
 		}
 	}
 }
 
-// look reloads the files if they have changed. It also retries after a failed reload, because a
-// certificate may not have been valid yet by this machine's clock.
-func (f *secretFile) look(logger *slog.Logger) {
+// reloadIfChanged reloads the files if their contents changed. It also retries after a failed
+// reload, because a certificate may not have been valid yet by this machine's clock.
+func (f *secretFile) reloadIfChanged(logger *slog.Logger) {
 	now := f.digest()
 	changed := now != f.seen
 	if !changed && !f.failed {
 		return
 	}
-	doubt, err := f.reload(false)
+	warning, err := f.reload(false)
 	f.seen, f.failed = now, err != nil
 	switch {
 	case err == nil:
@@ -47,8 +47,8 @@ func (f *secretFile) look(logger *slog.Logger) {
 	case changed:
 		logger.Warn("a changed file cannot be used; the previous version stays in use", "files", f.paths, "error", err)
 	}
-	if doubt != "" {
-		logger.Warn(doubt)
+	if warning != "" {
+		logger.Warn(warning)
 	}
 }
 

@@ -83,8 +83,8 @@ type secrets struct {
 	sqs    *httpapi.SQSKeys // nil if API keys have no AWS credentials
 	files  []*secretFile
 
-	lenient bool     // whether the initial load tolerates what earlier versions did; see [storage.MadeLenient]
-	doubts  []string // problems that the initial load tolerated, to be logged
+	lenient  bool     // whether the initial load tolerates what earlier versions did; see [storage.MadeLenient]
+	warnings []string // problems that the initial load tolerated, to be logged
 }
 
 // secretFile is one file, or several files that are reloaded together.
@@ -98,7 +98,7 @@ type secretFile struct {
 // reloader loads the current contents of its files. It returns a warning for the log if it
 // accepts them in spite of a problem. If lenient is set, it accepts everything that earlier
 // versions did.
-type reloader func(lenient bool) (doubt string, err error)
+type reloader func(lenient bool) (warning string, err error)
 
 // add loads files and registers them for reloading. It takes their digest first, so that a
 // change during the load is not missed.
@@ -106,9 +106,9 @@ func (s *secrets) add(reload reloader, paths ...string) error {
 	f := &secretFile{paths: paths, reload: reload}
 	f.seen = f.digest()
 	s.files = append(s.files, f)
-	doubt, err := reload(s.lenient)
-	if doubt != "" {
-		s.doubts = append(s.doubts, doubt)
+	warning, err := reload(s.lenient)
+	if warning != "" {
+		s.warnings = append(s.warnings, warning)
 	}
 	return err
 }
@@ -151,18 +151,18 @@ func (c *Security) open(node string, lenient bool) (*secrets, error) {
 
 // keyFile returns a reloader that replaces the API keys with those in a file.
 func keyFile(keys *httpapi.Keys, path string) reloader {
-	return func(lenient bool) (doubt string, err error) {
+	return func(lenient bool) (warning string, err error) {
 		text, err := textfile.ReadASCII(path)
 		if err != nil {
 			return "", fmt.Errorf("cannot read the key file: %w", err)
 		}
-		if doubt, err = keys.Reload(bytes.NewReader(text), lenient); err != nil {
+		if warning, err = keys.Reload(bytes.NewReader(text), lenient); err != nil {
 			return "", fmt.Errorf("key file %s: %w", path, err)
 		}
-		if doubt != "" {
-			doubt = fmt.Sprintf("key file %s: %s", path, doubt)
+		if warning != "" {
+			warning = fmt.Sprintf("key file %s: %s", path, warning)
 		}
-		return doubt, nil
+		return warning, nil
 	}
 }
 
@@ -188,7 +188,7 @@ func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 
 // masterKeyFile returns a reloader that passes the keys in a file to replace.
 func masterKeyFile(path string, replace func([][]byte)) reloader {
-	return func(bool) (doubt string, err error) {
+	return func(bool) (warning string, err error) {
 		data, err := textfile.ReadASCII(path)
 		if err != nil {
 			return "", err

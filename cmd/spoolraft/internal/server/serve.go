@@ -92,7 +92,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	limit := budget.Find(config.Memory)
 	api.Keys, api.MaxConnections = secrets.keys, connectionsAllowed(config.MaxConnections, limit.Size, config.Security.TLS != "")
 	api.SQSKeys = secrets.sqs
-	doors, err := config.listen(secrets)
+	apiListeners, err := config.listen(secrets)
 	if err != nil {
 		return cli.Failure{Err: err}
 	}
@@ -108,8 +108,8 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	for _, name := range config.emptied {
 		logger.Warn("a security setting is empty, which turns that protection off; is a shell variable unset?", "name", name)
 	}
-	for _, doubt := range secrets.doubts {
-		logger.Warn(doubt)
+	for _, warning := range secrets.warnings {
+		logger.Warn(warning)
 	}
 	if config.InsecureAnyKey {
 		logger.Warn("authentication is off: any key has full access; use this for local development only")
@@ -126,14 +126,14 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)
 	member.Memory = budget.Start(limit)
-	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: secrets.collectors()}, doors...)
+	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: secrets.collectors()}, apiListeners...)
 	if err != nil {
-		return ending(err)
+		return exitError(err)
 	}
 	go secrets.watch(ctx, reload, logger)
 	peer, gossip := n.cluster.Ports()
-	addresses := []any{"api", doors.urls(false), "peer", peer, "gossip", gossip}
-	for _, url := range doors.urls(true) {
+	addresses := []any{"api", apiListeners.urls(false), "peer", peer, "gossip", gossip}
+	for _, url := range apiListeners.urls(true) {
 		addresses = append(addresses, "sqs", url)
 	}
 	logger.Info("listening", addresses...)
@@ -147,7 +147,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	left := n.stop()
 	switch {
 	case failed != nil:
-		return ending(failed)
+		return exitError(failed)
 	case left != nil:
 		return cli.Failure{Err: left}
 	}

@@ -49,8 +49,8 @@ func (c *SQS) api() *httpapi.SQSConfig {
 }
 
 // sqsWelcome returns the SQS part of dev's startup message.
-func sqsWelcome(nodes []doors) string {
-	urlOf := func(ds doors) string { return "http://" + reachable(ds[len(ds)-1].Addr().String()) }
+func sqsWelcome(nodes []apiListeners) string {
+	urlOf := func(ds apiListeners) string { return "http://" + reachable(ds[len(ds)-1].Addr().String()) }
 	var b strings.Builder
 	b.WriteString("\nThe Amazon SQS API accepts any credentials:\n\n")
 	for _, ds := range nodes {

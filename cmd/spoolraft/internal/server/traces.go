@@ -24,7 +24,7 @@ const (
 	// flushTimeout limits how long the shutdown waits to export the last spans.
 	flushTimeout = 3 * time.Second
 	// lostSpansLogEvery is the minimum interval between log lines about lost spans.
-	complainEvery = time.Minute
+	lostSpansLogEvery = time.Minute
 )
 
 // tracesWanted reports whether OpenTelemetry's standard variables ask for traces. The
@@ -99,7 +99,7 @@ func lostSpans(logger *slog.Logger) otel.ErrorHandlerFunc {
 	var last atomic.Int64
 	return func(err error) {
 		now, before := time.Now().UnixNano(), last.Load()
-		if now-before > int64(complainEvery) && last.CompareAndSwap(before, now) {
+		if now-before > int64(lostSpansLogEvery) && last.CompareAndSwap(before, now) {
 			logger.Error("traces could not be exported and are lost", "error", err)
 		}
 	}

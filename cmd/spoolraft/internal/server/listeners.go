@@ -11,23 +11,23 @@ import (
 )
 
 // apiListener is a listener for one of the node's HTTP APIs.
-type door struct {
+type apiListener struct {
 	net.Listener
 	tls *tls.Config // nil for plain HTTP
 	sqs bool        // whether it serves the SQS API instead of the native one
 }
 
-type doors []door
+type apiListeners []apiListener
 
 // listen opens the configured listeners.
-func (c *Config) listen(secrets *secrets) (doors, error) {
-	var open doors
+func (c *Config) listen(secrets *secrets) (apiListeners, error) {
+	var open apiListeners
 	if secrets.api != nil {
 		l, err := listen(c.HTTPS, "https")
 		if err != nil {
 			return nil, err
 		}
-		open = append(open, door{Listener: l, tls: secrets.api.Server()})
+		open = append(open, apiListener{Listener: l, tls: secrets.api.Server()})
 	}
 	if c.HTTP != "" {
 		l, err := listen(c.HTTP, "http")
@@ -35,7 +35,7 @@ func (c *Config) listen(secrets *secrets) (doors, error) {
 			open.close()
 			return nil, err
 		}
-		open = append(open, door{Listener: l})
+		open = append(open, apiListener{Listener: l})
 	}
 	if c.SQS.Listen != "" {
 		l, err := listen(c.SQS.Listen, "sqs")
@@ -43,7 +43,7 @@ func (c *Config) listen(secrets *secrets) (doors, error) {
 			open.close()
 			return nil, err
 		}
-		d := door{Listener: l, sqs: true}
+		d := apiListener{Listener: l, sqs: true}
 		if secrets.api != nil {
 			d.tls = secrets.api.Server()
 		}
@@ -52,14 +52,14 @@ func (c *Config) listen(secrets *secrets) (doors, error) {
 	return open, nil
 }
 
-func (ds doors) close() {
+func (ds apiListeners) close() {
 	for _, d := range ds {
 		d.Close()
 	}
 }
 
 // urls returns the URLs of the SQS API if sqs is set, and otherwise those of the native API.
-func (ds doors) urls(sqs bool) (urls []string) {
+func (ds apiListeners) urls(sqs bool) (urls []string) {
 	for _, d := range ds {
 		if d.sqs != sqs {
 			continue
@@ -74,7 +74,7 @@ func (ds doors) urls(sqs bool) (urls []string) {
 }
 
 // server returns an HTTP server for this listener with the given handler.
-func (d door) server(api *httpapi.Server, handler http.Handler) *http.Server {
+func (d apiListener) server(api *httpapi.Server, handler http.Handler) *http.Server {
 	var s *http.Server
 	if d.tls == nil {
 		s = api.HTTPServer()
@@ -86,7 +86,7 @@ func (d door) server(api *httpapi.Server, handler http.Handler) *http.Server {
 }
 
 // serve handles requests until the server is shut down.
-func (d door) serve(s *http.Server, api *httpapi.Server) error {
+func (d apiListener) serve(s *http.Server, api *httpapi.Server) error {
 	l := api.Listener(d.Listener, s)
 	if d.tls == nil {
 		return s.Serve(l)

@@ -22,11 +22,14 @@ import (
 // shellSite starts spoolraft work with any arguments.
 type shellSite struct {
 	*site
-	binary string
+	binary    string
+	container *syscall.SysProcAttr // nil unless the worker runs in a PID namespace
 }
 
 func (s shellSite) command(args ...string) *exec.Cmd {
-	return exec.Command(s.binary, append([]string{"work", "--spool", s.spool}, args...)...)
+	cmd := exec.Command(s.binary, append([]string{"work", "--spool", s.spool}, args...)...)
+	cmd.SysProcAttr = s.container
+	return cmd
 }
 
 func (s shellSite) work(args ...string) *process { return s.run(s.command(args...)) }
@@ -45,7 +48,7 @@ func testCommand(t *testing.T, binary string) {
 	maps.Copy(tests, systemCommandTests)
 	for name, test := range tests {
 		each.run(name, func(t *testing.T) {
-			test(t, shellSite{newSite(t, kind{name: "shell"}, nodes, client.Settings{MaxRetries: new(0)}), binary})
+			test(t, shellSite{site: newSite(t, kind{name: "shell"}, nodes, client.Settings{MaxRetries: new(0)}), binary: binary})
 		})
 	}
 }

@@ -16,7 +16,20 @@ import (
 
 var systemCommandTests = map[string]func(*testing.T, shellSite){
 	"output": commandOutputIsComplete, "helpers": commandLeavesHelpers, "failed": commandFailsAndLeavesHelper, "hung-filter": commandWithHungFilter,
-	"jobs": commandLeavesJobs, "descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "process-1": workerIsProcessOne,
+	"jobs": commandLeavesJobs, "descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "timer": commandLeavesTimer,
+	"process-1": unshared(workerIsProcessOne), "unshared-output": unshared(commandOutputIsComplete), "unshared-descendants": unshared(commandDescendants),
+}
+
+// unshared runs a test with the worker in a PID namespace that has no /proc of its own.
+func unshared(test func(*testing.T, shellSite)) func(*testing.T, shellSite) {
+	return func(t *testing.T, s shellSite) {
+		s.container = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+		probe := exec.Command("true")
+		if probe.SysProcAttr = s.container; probe.Run() != nil {
+			t.Skip("needs the right to create a PID namespace")
+		}
+		test(t, s)
+	}
 }
 
 // These are the ways in which a script leaves a process behind. Each runs the function step, and
@@ -31,6 +44,7 @@ var (
 		`exec > >(step; cat)`,
 		`exec > >(step | gzip | gunzip); sleep 600 &`,
 		`exec > >(trap '' INT; step)`,
+		`exec > >(step < /dev/null & wait)`,
 		`echo config | step &`,
 		`mkfifo fifo; step < fifo & : > fifo`,
 	}
@@ -90,6 +104,18 @@ func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
+// commandLeavesTimer checks that a leftover sleep gets no time, even if it holds a filter's
+// pipe open.
+func commandLeavesTimer(t *testing.T, s shellSite) {
+	s.send("order")
+	worker := s.work("q", "--linger", "600", "--", "bash", "-c", `exec > >(sort); sleep 600 & echo done now`)
+	s.awaitLines("done ", 1)
+	if stats := s.awaitIdle(); stats.Total != 0 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	worker.stop()
+}
+
 // commandFailsAndLeavesHelper checks that the processes of a failed attempt end before the next
 // attempt starts.
 func commandFailsAndLeavesHelper(t *testing.T, s shellSite) {
@@ -136,7 +162,7 @@ func commandDescendants(t *testing.T, s shellSite) {
 	worker.signal(syscall.SIGTERM)
 	s.await("the message returns", func(c client.Counts) bool { return c.Visible == 1 })
 	for _, pid := range s.out.lines("start ") {
-		if running(pid) {
+		if s.container == nil && running(pid) { // a namespace has its own pids
 			t.Errorf("process %s outlived the cancellation", pid)
 		}
 		worker.awaitLog("[" + pid + "]")
@@ -182,16 +208,9 @@ func commandPrompts(t *testing.T, s shellSite) {
 // workerIsProcessOne checks that a worker with pid 1 reaps orphans and still sees exit codes
 // and stop signals. It must also find a leftover sleep without a /proc of its own.
 func workerIsProcessOne(t *testing.T, s shellSite) {
-	container := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
-	probe := exec.Command("true")
-	if probe.SysProcAttr = container; probe.Run() != nil {
-		t.Skip("needs the right to create a PID namespace")
-	}
 	s.send("0", "3")
 	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.
-	cmd := s.command("q", "--linger", "600", "--", "sh", "-c", `sleep 600 & orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
-	cmd.SysProcAttr = container
-	worker := s.run(cmd)
+	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `sleep 600 & orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
 	if stats := s.awaitIdle(); stats.AckedTotal != 1 || stats.Failed != 1 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}

@@ -47,7 +47,7 @@ var procIsOurs = sync.OnceValue(func() bool {
 
 // list returns the running processes of a session that are no older than the command.
 func (t *table) list(session int) (all []process, ok bool) {
-	if !procIsOurs() && (session == anySession || namespace("self") == "") {
+	if !procIsOurs() && namespace("self") == "" {
 		return nil, false
 	}
 	dir, err := os.Open("/proc")
@@ -56,27 +56,32 @@ func (t *table) list(session int) (all []process, ok bool) {
 	}
 	defer dir.Close()
 	names, err := dir.Readdirnames(0)
+	// Kernel threads have no session.
+	selected := func(id int) bool { return id > 0 && (session == anySession || id == session) }
+	inner := map[int]int{} // pids by their entries in /proc, which differ after "unshare --pid"
 	for _, name := range names {
-		pid, err := strconv.Atoi(name)
+		entry, err := strconv.Atoi(name)
 		if err != nil {
 			continue
 		}
-		if !procIsOurs() {
-			if p, running := readFromOuterProc(pid); running && p.session == session {
-				p.filter = t.readsPipe(pid)
-				all = append(all, p)
+		read := readFromOuterProc
+		if procIsOurs() {
+			// Getsid is much cheaper than reading a file.
+			if id, _ := unix.Getsid(entry); !selected(id) {
+				continue
 			}
-			continue
-		}
-		// Getsid is much cheaper than reading a file. Kernel threads have no session.
-		if id, _ := unix.Getsid(pid); id <= 0 || session != anySession && id != session {
-			continue
+			read = readStat
 		}
 		// A daemon may have left the session since that check.
-		if p, started, running := readStat(pid); running && started >= t.started && (session == anySession || p.session == session) {
-			p.filter = session != anySession && t.readsPipe(pid)
+		if p, started, running := read(entry); running && started >= t.started && selected(p.session) {
+			p.filter = session != anySession && t.readsPipe(entry)
+			p.marked = session == anySession && t.hasMark(entry)
+			inner[entry] = p.pid
 			all = append(all, p)
 		}
+	}
+	for i := range all {
+		all[i].parent = inner[all[i].parent]
 	}
 	return all, err == nil
 }
@@ -107,12 +112,12 @@ func namespace(entry string) string {
 }
 
 // readFromOuterProc reads a process of this PID namespace from the /proc of an outer one, as
-// after "unshare --pid". It leaves out the parent.
-func readFromOuterProc(outer int) (_ process, running bool) {
+// after "unshare --pid". The parent is still an entry of that /proc.
+func readFromOuterProc(outer int) (p process, started int, running bool) {
 	if namespace(strconv.Itoa(outer)) != namespace("self") {
-		return process{}, false
+		return p, 0, false
 	}
-	p, _, running := readStat(outer)
+	p, started, running = readStat(outer)
 	status, _ := os.ReadFile(procPath(outer, "status")) // The process may have exited.
 	innermost := func(key string) int {
 		_, rest, _ := strings.Cut(string(status), "\n"+key+":")
@@ -120,7 +125,8 @@ func readFromOuterProc(outer int) (_ process, running bool) {
 		id, _ := strconv.Atoi(ids[strings.LastIndexByte(ids, '\t')+1:])
 		return id
 	}
-	return process{pid: innermost("NSpid"), name: p.name, group: innermost("NSpgid"), session: innermost("NSsid")}, running
+	p.pid, p.group, p.session = innermost("NSpid"), innermost("NSpgid"), innermost("NSsid")
+	return p, started, running
 }
 
 // readsPipe reports whether a process's standard input is a pipe other than the command's.

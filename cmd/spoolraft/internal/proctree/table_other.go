@@ -9,4 +9,3 @@ import "os/exec"
 type table struct{}
 
 func (table) start(cmd *exec.Cmd) error { return cmd.Start() }
-func (table) hasMark(int) bool          { return false }

@@ -26,6 +26,7 @@ type process struct {
 	name                   string
 	parent, group, session int  // only on Unix
 	filter                 bool // whether it or an ancestor reads a pipe; only on Linux
+	marked                 bool // whether its environment shows that the command started it; only on Linux
 }
 
 // Tree is a command and its descendants. It is not safe for concurrent use.
@@ -56,10 +57,17 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 	var (
 		background = without(func(p process) bool { return p.filter })
 		filters    = without(func(p process) bool { return !p.filter })
-		// A script leaves a sleep process behind whenever it kills a timer's subshell. Do not
-		// wait for those.
-		working = without(func(p process) bool { return p.name == "sleep" && !p.filter })
 	)
+	// A script leaves a sleep process behind whenever it kills a timer's subshell. Do not wait for
+	// those, or for the filters whose pipes they may hold open.
+	idle := func(p process) bool { return p.name == "sleep" && !p.filter }
+	working := func() []process {
+		all := t.members()
+		if !slices.ContainsFunc(all, idle) {
+			return all
+		}
+		return slices.DeleteFunc(all, func(p process) bool { return idle(p) || p.filter })
+	}
 	for len(awaitFor(ctx, 0, t.members)) > 0 {
 		if awaitFor(ctx, linger, working); ctx.Err() != nil {
 			return false

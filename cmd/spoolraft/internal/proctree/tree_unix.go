@@ -59,7 +59,7 @@ func (s *system) descendants() []process {
 		}
 	}
 	for _, p := range all {
-		if s.sessions[p.session] || s.hasMark(p.pid) {
+		if s.sessions[p.session] || p.marked {
 			add(p)
 		}
 	}

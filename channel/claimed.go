@@ -233,7 +233,7 @@ func (ch *Channel) retryEnds(ctx context.Context) {
 
 // retryEnd makes one attempt to end a claim, and reports whether no further attempt is needed.
 // It uses the channel's current store, because the configuration may have changed and repeats
-// are checked there.
+// are checked there. While that store fails, it settles a success in the replicated store.
 func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {
@@ -248,6 +248,10 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	if errors.Is(err, fsm.ErrClosed) { // the node is shutting down, unless the store has just been replaced
 		next, _ := ch.env.Channel(ch.name)
 		return next == now
+	}
+	key := channelKey{c.claim.Channel, c.claim.Key}
+	if _, unsettled := ch.env.unsettled.Load(key); unsettled && !over && c.as != released && now.settleInCluster(ctx, c.claim) {
+		ch.env.unsettled.Delete(key) // every node now finds the key in the replicated store
 	}
 	return over
 }

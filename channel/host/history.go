@@ -126,7 +126,8 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	if r.failed || node.Rules() < fsm.KeyStores {
+	// The end of an upgrade changes no document, so only a retry notices it.
+	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)

@@ -169,6 +169,20 @@ func TestAFailingPreviousStoreBlocksDenyUntilItsConnectorIsDeleted(t *testing.T)
 	})
 }
 
+func TestKeysSurviveTheFirstChangeOfStoreAfterAnUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t, node: newNodeAt(t, false, fsm.KeyStores-1), steps: twoEnqueues}
+		r.startHost(r.node, newFakeRedis().open)
+		r.connector("redis://h:1")
+		r.useStore("deny", "store")
+		r.expect("k", "")
+		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // this changes no document
+		time.Sleep(10 * time.Second)
+		r.useStore("deny", "")
+		r.expect("k", channel.KindDuplicate)
+	})
+}
+
 func TestThePreviousStoreIsClosedAfterTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, store := newFakeRedisRig(t, twoEnqueues)
@@ -240,6 +254,39 @@ func TestASuccessThatRedisMissedIsADuplicateAtEveryNode(t *testing.T) {
 		r, store := newFakeRedisRig(t, twoEnqueues)
 		store.settleFails.Store(true)
 		r.expect("k", "")
+		r.startHost(r.node, newFakeRedis().open) // this node sees a Redis without the claim
+		r.awaitLoaded(0)
+		r.expect("k", channel.KindDuplicate)
+	})
+}
+
+// isolatedNode cannot claim keys in the replicated store while isolated is set.
+type isolatedNode struct {
+	*node
+	isolated atomic.Bool
+}
+
+func (n *isolatedNode) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	if n.isolated.Load() && c.Op == fsm.OpClaim {
+		return fsm.Result{}, fsm.ErrNotApplied
+	}
+	return n.node.Do(ctx, c)
+}
+
+func TestASuccessThatEveryStoreMissedIsSettledWhenTheQuorumReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, store := newFakeRedisRig(t, twoEnqueues)
+		first := &isolatedNode{node: r.node}
+		r.startHost(first, store.open)
+		r.awaitLoaded(0)
+		store.settleFails.Store(true)
+		first.isolated.Store(true)
+		if err := r.deliver("in", "k"); err == nil {
+			t.Fatal("the delivery succeeded although no store settled its key")
+		}
+		r.expect("k", channel.KindDuplicate)
+		first.isolated.Store(false)
+		time.Sleep(5 * time.Second)
 		r.startHost(r.node, newFakeRedis().open) // this node sees a Redis without the claim
 		r.awaitLoaded(0)
 		r.expect("k", channel.KindDuplicate)

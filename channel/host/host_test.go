@@ -33,11 +33,13 @@ type node struct {
 	changed chan struct{}
 }
 
-func newNode(t *testing.T, alone bool) *node {
+func newNode(t *testing.T, alone bool) *node { return newNodeAt(t, alone, fsm.LastVersion) }
+
+func newNodeAt(t *testing.T, alone bool, rules fsm.Version) *node {
 	n := &node{t: t, m: fsm.New(), changed: make(chan struct{})}
 	n.alone.Store(alone)
 	n.do(fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
-	n.do(fsm.AdoptRules(fsm.LastVersion, false))
+	n.do(fsm.AdoptRules(rules, false))
 	n.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
 	return n
 }

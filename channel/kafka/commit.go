@@ -15,7 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// commitEvery bounds what is delivered again after a node dies.
+// commitEvery is the interval between commits. It limits how many records are delivered again
+// after a node dies.
 const commitEvery = time.Second
 
 // position is the offset of the next record to process, with the leader epoch of the record
@@ -25,18 +26,20 @@ type position = kgo.EpochOffset
 
 const noEpoch = -1
 
-// nowhere stands for a position that is not known.
+// nowhere represents an unknown position.
 var nowhere = position{Offset: -1, Epoch: noEpoch}
 
 // after returns the position that follows a record.
 func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch: r.LeaderEpoch} }
 
-// The metadata of a commit says who made it. Both forms are stored in Kafka and must not change.
+// The metadata of a commit identifies its author. Both forms are stored in Kafka and must not
+// change.
 const (
 	// tagPrefix is followed by the tag of the spoolraft cluster and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag names neither. It is the only form that nodes before [fsm.ChannelOptions]
-	// recognize: they take any other for an operator's reset and move their mark back to it.
+	// plainTag names neither a cluster nor a topic. Nodes before [fsm.ChannelOptions] recognize
+	// only this form. They treat any other as an operator's reset, and move their mark back to
+	// that commit.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
@@ -45,21 +48,22 @@ func (i *ingress) tag(id kadm.TopicID) string {
 	return fmt.Sprintf("%s%x %x", tagPrefix, i.clusterTag(), id[:])
 }
 
-// clusterTag identifies the spoolraft cluster without revealing its ID, which admits peers.
+// clusterTag identifies the spoolraft cluster. It does not reveal the cluster's ID, because
+// peers use that ID to join.
 func (i *ingress) clusterTag() []byte {
 	sum := fsm.FingerprintOf("Kafka positions of " + i.in.ClusterID())
 	return sum[:8]
 }
 
-// author says who made a commit.
+// author identifies the origin of a commit.
 type author uint8
 
 const (
 	nobody       author = iota // there is no commit, or it was made for an earlier topic of this name
-	thisCluster                // it carries this cluster's tag
-	otherCluster               // it carries another cluster's tag
-	someCluster                // it carries plainTag
-	outsider                   // an operator, another program, or the steps of an earlier release
+	thisCluster                // the commit has this cluster's tag
+	otherCluster               // the commit has another cluster's tag
+	someCluster                // the commit has plainTag
+	outsider                   // an operator, another program, or a channel of an earlier release that kept no mark
 )
 
 // commit is a consumer group's committed position in a partition.
@@ -68,7 +72,8 @@ type commit struct {
 	by author
 }
 
-// commitOf interprets what Kafka has stored for a partition of the topic with this ID.
+// commitOf interprets the commit that Kafka has stored for a partition of the topic with the
+// given ID.
 func (i *ingress) commitOf(all kadm.OffsetResponses, at place, id kadm.TopicID) commit {
 	stored, ok := all.Lookup(at.topic, at.partition)
 	c := commit{position: position{Offset: stored.At, Epoch: stored.LeaderEpoch}}
@@ -88,8 +93,8 @@ func (i *ingress) commitOf(all kadm.OffsetResponses, at place, id kadm.TopicID) 
 	return c
 }
 
-// sameTopic reports whether a tag can be that of the topic. A topic gains its ID when Kafka is
-// upgraded to 2.8, so a missing ID matches any other.
+// sameTopic reports whether a tag may belong to the topic with the given ID. A topic gets its
+// ID only when Kafka is upgraded to 2.8, so a missing ID matches every ID.
 func sameTopic(tag string, id kadm.TopicID) bool {
 	names := func(id kadm.TopicID) bool { return strings.HasSuffix(tag, fmt.Sprintf(" %x", id[:])) }
 	return id == noTopicID || names(id) || names(noTopicID)
@@ -107,8 +112,8 @@ func (i *ingress) fetchCommits(ctx context.Context, group string) (kadm.OffsetRe
 	return all, err
 }
 
-// keepCommitting commits the positions that have moved, until the session ends. A failed
-// commit is repeated at the next tick, and shows as lag meanwhile.
+// keepCommitting commits the positions that have moved, until the session ends. It retries a
+// failed commit at the next tick. Until then, the uncommitted records count as lag.
 func (s *session) keepCommitting() {
 	ticker := time.NewTicker(commitEvery)
 	defer ticker.Stop()
@@ -122,8 +127,8 @@ func (s *session) keepCommitting() {
 	}
 }
 
-// commit commits the positions of the selected partitions. Commits take turns, so that an
-// older position never overwrites a newer one.
+// commit commits the positions of the selected partitions. Commits run one at a time, so that
+// an older position never overwrites a newer one.
 func (s *session) commit(ctx context.Context, selected func(*partition) bool) error {
 	if !s.committing.take(ctx) {
 		return ctx.Err()

@@ -17,14 +17,15 @@ func (i *ingress) countDeleted(at place, from, end int64) {
 		"Kafka deleted records before they were read", "topic", at.topic, "partition", at.partition, "records", end-from)
 }
 
-// partitionID tells a partition from that of a recreated topic.
+// partitionID identifies a partition. It differs from that of the same partition in a recreated
+// topic.
 type partitionID struct {
 	place
 	topicID kadm.TopicID
 }
 
-// leftover is what a partition still held when this node stopped reading it. Only the next
-// metadata shows whether another node continues there or the topic was deleted.
+// leftover is the range of offsets that were unread when this node stopped reading a partition.
+// Only the next metadata shows whether another node continues there or the topic was deleted.
 type leftover struct {
 	from, end int64
 	since     time.Time
@@ -40,8 +41,8 @@ func (i *ingress) noteLeftover(id partitionID, from, end int64) {
 	}
 }
 
-// countLeftovers reports the leftovers whose topic is gone, and forgets those that have outlasted
-// any stale metadata.
+// countLeftovers counts the leftovers of deleted topics as deleted records. It forgets any
+// other leftover once the metadata is certain to be newer than that leftover.
 func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()

@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// An envelope is all of a record in one body, for who needs its key or its headers, or has to
-// tell a record without a value from an empty one.
+// envelope holds a whole record in one body. It is for consumers that need the record's key or
+// headers, or that must distinguish a missing value from an empty one.
 type envelope struct {
 	Topic       string   `json:"topic"`
 	Partition   int32    `json:"partition"`
 	Offset      int64    `json:"offset"`
-	TimestampMs int64    `json:"timestampMs"` // whatever a producer says, which may be no date
+	TimestampMs int64    `json:"timestampMs"` // set by the producer, and not always a valid date
 	Key         *string  `json:"key,omitempty"`
 	KeyBase64   []byte   `json:"keyBase64,omitempty"`
 	Headers     []header `json:"headers,omitempty"`
@@ -35,11 +35,12 @@ func envelop(r *kgo.Record) []byte {
 		value, bytes := textOrBytes(h.Value)
 		e.Headers = append(e.Headers, header{h.Key, value, bytes})
 	}
-	whole, _ := json.Marshal(e) // which has nothing that could fail
+	whole, _ := json.Marshal(e) // an envelope has no field that can fail to marshal
 	return whole
 }
 
-// textOrBytes returns what JSON can hold as text, else the bytes, and for nil neither.
+// textOrBytes returns b as text if it is valid UTF-8, and otherwise as bytes. Both results are
+// nil if b is nil.
 func textOrBytes(b []byte) (*string, []byte) {
 	if b == nil || !utf8.Valid(b) {
 		return nil, b

@@ -19,8 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// traffic is a stream of keys, a fifth of which comes again in another
-// partition, and what became of them.
+// traffic produces a stream of keys and records how they were processed. A fifth of the keys
+// are repeated in another partition.
 type traffic struct {
 	*world
 	keys int
@@ -59,13 +59,14 @@ func (x *traffic) produce() {
 	x.keys++
 }
 
-// until produces until it is done.
+// until produces records until done reports true.
 func (x *traffic) until(what string, done func() bool) {
 	x.Helper()
 	await.Until(x, what, func() bool { x.produce(); return done() })
 }
 
-// check waits until all is committed, and wants each key processed once.
+// check waits until every record is committed, and expects each key to have been processed
+// once.
 func (x *traffic) check() {
 	x.Helper()
 	x.awaitAllCommitted()
@@ -94,7 +95,7 @@ func TestConsumersThatComeAndGoProcessEachRecordOnce(t *testing.T) {
 	}
 }
 
-// freePort is for a broker that is there only at times.
+// freePort returns an address for a broker that the test starts and stops.
 func freePort(t *testing.T) (address string, port int) {
 	t.Helper()
 	address = parts.FreeAddress(t)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// keepInHistory moves a position back if Kafka has lost records before it, because other
-// records take their offsets.
+// keepInHistory moves a position back if Kafka has lost records before it, because new records
+// reuse the lost offsets.
 func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
 	if at.Offset <= 0 || at.Epoch < 0 || log.leaderEpoch < 0 {
 		return at, nil
@@ -18,7 +18,7 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	if err != nil || end.Offset < 0 || end.Offset >= at.Offset {
 		return at, err
 	}
-	if at.Epoch == log.leaderEpoch { // that is only the current end, and the log may have grown since the loss
+	if at.Epoch == log.leaderEpoch { // the broker gave only the current end, and the log may have grown since the loss
 		return i.restart(log, at), nil
 	}
 	i.warn(fmt.Errorf("%v was truncated from offset %d or later to %d", log.at, at.Offset, end.Offset),
@@ -26,16 +26,17 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	return end, nil
 }
 
-// restart reports that Kafka lost records at an unknown offset. Only the beginning of the
-// partition is then certain to skip nothing.
+// restart warns that Kafka lost records from an unknown offset, and returns [nowhere]. Only
+// reading from the beginning of the partition is then certain to skip nothing.
 func (i *ingress) restart(log *partitionLog, at position) position {
 	i.warn(fmt.Errorf("%v ends before offset %d", log.at, at.Offset),
 		"Kafka lost records and cannot say from which offset; reading the partition again from its beginning", "topic", log.at.topic, "partition", log.at.partition)
 	return nowhere
 }
 
-// anchor moves a position that lies outside the log to the log's first record, and gives it an
-// epoch if it has none. Every position passes through here before it is stored or read from.
+// anchor moves a position that lies outside the log to the log's first record, and gives the
+// position an epoch if it has none. Every located position is anchored before it is stored or
+// used.
 func (i *ingress) anchor(ctx context.Context, log *partitionLog, at position, checkEnd bool) (position, error) {
 	if checkEnd {
 		end, err := log.offset(ctx, logEnd)

@@ -16,7 +16,8 @@ func withoutQuorum(in *channel.Intake) {
 	in.Quorum = func(context.Context) error { return fsm.ErrNotApplied }
 }
 
-// In each case the channel stands at offset 4 without having read a record, when Kafka loses all but one.
+// In each case, the channel is at offset 4 and has not read a record when Kafka loses all
+// records but one.
 func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 	t.Parallel()
 	locate := func(b *lossyBroker) {

@@ -15,27 +15,27 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ingress implements [channel.Ingress], by one session after the other.
+// ingress implements [channel.Ingress]. It runs one session at a time.
 type ingress struct {
 	config  *channel.KafkaIngress
 	in      channel.Intake
-	after   func(time.Duration) <-chan time.Time // the clock of backoffs
+	after   func(time.Duration) <-chan time.Time // the timer for backoffs, which tests replace
 	turns   turns
 	status  status
 	updates *updates
 
 	lastLook  lastLook
-	replaying sync.RWMutex // each replay holds it for reading
+	replaying sync.RWMutex // each running replay holds the read lock
 
 	beginning turns           // guards begun
 	begun     map[string]bool // the topics whose starts are known to be recorded
 
-	options []kgo.Opt   // of every client
-	client  *kgo.Client // asks, and produces dead letters; it is in no group
+	options []kgo.Opt   // the options that all clients share
+	client  *kgo.Client // sends admin requests and produces dead letters; it joins no group
 	admin   *kadm.Client
-	made    sync.Map // dead-letter topics that are there
+	made    sync.Map // the dead-letter topics that are known to exist
 
-	going   context.Context // over: nothing is begun any more
+	going   context.Context // ends when the ingress stops; no new work starts after that
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
 	session atomic.Pointer[session]
@@ -74,11 +74,12 @@ func start(config *channel.KafkaIngress, in channel.Intake, after func(time.Dura
 	return i, nil
 }
 
-// clientID tells the channel and the node to whoever looks at the brokers.
+// clientID returns a client ID that shows the channel and the node in the brokers' logs and
+// tools.
 func clientID(in channel.Intake) string { return "spoolraft-" + in.Channel + "-" + in.Node }
 
-// Stop implements [channel.Ingress]. Leaving the group commits, unless the
-// broker is away.
+// Stop implements [channel.Ingress]. Leaving the group commits the positions, unless the broker
+// is unavailable.
 func (i *ingress) Stop(ctx context.Context) {
 	i.stop()
 	i.tasks.Wait()
@@ -96,7 +97,7 @@ func (i *ingress) run() {
 			return
 		}
 		s, err := i.join(m)
-		if err != nil { // its options were valid at the start
+		if err != nil { // unexpected, because start has validated the options
 			i.warn(err, "cannot join the Kafka consumer group")
 			return
 		}
@@ -108,13 +109,14 @@ func (i *ingress) run() {
 		s.leave(patience)
 		cancel()
 		i.session.Store(nil)
-		if !sleep(i.going, metadataPause) { // until then, the client answers from its cache
+		if !sleep(i.going, metadataPause) { // the client serves cached metadata for this long
 			return
 		}
 	}
 }
 
-// identify returns the IDs of the Kafka cluster and its topics.
+// identify returns the metadata with the IDs of the Kafka cluster and its topics. It retries
+// until it succeeds, and reports false if the ingress stops first.
 func (i *ingress) identify() (metadata, bool) {
 	for wait := i.newBackoff(); ; {
 		m, err := i.describe(i.going, i.config.Topics...)

@@ -15,25 +15,25 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// lookEvery is how old the brokers' figures may be.
+// checkEvery is the interval between checks of the brokers.
 const lookEvery = 10 * time.Second
 
-// lastLook is what one look at the brokers leaves for the next.
+// lastCheck holds the results of one check of the brokers that the next check needs.
 type lastLook struct {
-	mu                  sync.Mutex // held during a look
-	brokers, partitions int        // when Kafka last responded
-	unavailable         []string   // the topics that were missing or forbidden then
-	failed, reported    bool       // the look failed, and that has been logged
+	mu                  sync.Mutex // held during a check
+	brokers, partitions int        // the counts in Kafka's last response
+	unavailable         []string   // the topics that were missing or forbidden in that response
+	failed, reported    bool       // whether the last check failed, and whether that has been logged
 }
 
-// lag sums up the partitions that could be measured.
+// lag is the result of measuring the uncommitted records of the channel's partitions.
 type lag struct {
-	own, all int64 // -1 if any of these partitions could not
+	own, all int64 // the lag of this node's partitions and of all partitions; -1 if unknown
 	unread   int   // partitions that have no reader or could not be measured
 }
 
-// look asks the brokers for the state of the topics. A figure that they do not provide becomes
-// unknown, and its partitions count as unread.
+// check asks the brokers for the state of the topics and updates the status. If they do not
+// provide a figure, it becomes unknown and its partitions count as unread.
 func (i *ingress) look() {
 	last := &i.lastLook
 	last.mu.Lock()
@@ -62,7 +62,7 @@ func (i *ingress) look() {
 	last.failed = err != nil
 }
 
-// noteTopics reports the brokers and topics that are unavailable.
+// noteTopics records the unavailable brokers and topics in the status.
 func (i *ingress) noteTopics(m metadata) {
 	last := &i.lastLook
 	away := map[int32]bool{}
@@ -92,7 +92,8 @@ func (i *ingress) noteTopics(m metadata) {
 	last.unavailable = unavailable
 }
 
-// measure adds up what the group has yet to commit, apart from missing and forbidden topics.
+// measure counts the records that the group has not committed. It ignores missing and forbidden
+// topics.
 func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error) {
 	starts, ends := m.list(ctx, i.admin.ListStartOffsets), m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, noCommits := i.fetchCommits(ctx, i.config.Group)
@@ -139,9 +140,9 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 	return l, failure
 }
 
-// noteEnd records the end of a partition that the group has assigned to this node. If the client
-// has dropped the partition, it ends the session, because only a new client would read it, and
-// reports false.
+// noteEnd records the end of a partition that the group has assigned to this node. If the
+// client has dropped the partition, only a new client would read it. In that case noteEnd ends
+// the session and reports false.
 func (s *session) noteEnd(id partitionID, end int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +156,7 @@ func (s *session) noteEnd(id partitionID, end int64) bool {
 	return true
 }
 
-// readers returns the ID of the group's member that has each partition.
+// readers returns the ID of the group member to which each partition is assigned.
 func (i *ingress) readers(ctx context.Context) (map[place]string, error) {
 	group, err := i.describeGroup(ctx, i.config.Group)
 	readers := map[place]string{}
@@ -173,7 +174,8 @@ func (i *ingress) readers(ctx context.Context) (map[place]string, error) {
 	return readers, err
 }
 
-// describeGroup returns a group, which has no members if it does not exist.
+// describeGroup returns a consumer group. A group that does not exist is returned as one
+// without members.
 func (i *ingress) describeGroup(ctx context.Context, name string) (kadm.DescribedGroup, error) {
 	groups, err := i.admin.DescribeGroups(ctx, name)
 	if group := groups[name]; !errors.Is(group.Err, kerr.GroupIDNotFound) {

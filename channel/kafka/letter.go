@@ -15,15 +15,19 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// Headers that a dead letter has behind those of its record.
+// A dead letter has these headers after those of its record.
 const (
-	errorHeader   = "Spoolraft-Error"
-	originHeader  = "Spoolraft-Origin"
-	groupHeader   = "Spoolraft-Group"   // that gave it up. Several may share a topic, and then its dead letters
-	droppedHeader = "Spoolraft-Dropped" // where it would not have fitted into its topic
+	errorHeader  = "Spoolraft-Error"
+	originHeader = "Spoolraft-Origin"
+	// groupHeader names the group in which the record failed. Several groups may share a
+	// dead-letter topic.
+	groupHeader = "Spoolraft-Group"
+	// droppedHeader names the parts that were removed because the letter was too large for its
+	// topic.
+	droppedHeader = "Spoolraft-Dropped"
 )
 
-// What a dead letter goes without.
+// These are the parts of a record that a dead letter can omit.
 const (
 	dropNothing = ""
 	dropBody    = "body"
@@ -31,18 +35,20 @@ const (
 )
 
 const (
-	// produceTimeout bounds an attempt at a dead letter.
+	// produceTimeout bounds one attempt to write a dead letter.
 	produceTimeout = 10 * time.Second
-	// maxLetterBytes leaves it to the broker what is too large.
+	// maxLetterBytes is high enough that the broker, and not the client, decides what is too
+	// large.
 	maxLetterBytes = 64 << 20
-	// letterRoom is for what a dead letter has beyond its record.
+	// letterOverhead is the allowance for the headers that a dead letter adds to its record.
 	letterRoom = 64 << 10
-	// maxBytesSetting is a topic's limit for what is written at once.
+	// maxBytesSetting is the topic setting that limits the size of a batch of records.
 	maxBytesSetting = "max.message.bytes"
 )
 
-// letterOptions make the client one whose attempts end: it can't wait for the outcome
-// of one that a broker took along. Then a letter comes twice.
+// letterOptions returns the options of the client that writes dead letters. Idempotent writes
+// are off, because the client would otherwise wait without limit for the outcome of a write to
+// a broker that died. A letter can therefore be written twice.
 func letterOptions() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.DisableIdempotentWrite(),
@@ -51,8 +57,8 @@ func letterOptions() []kgo.Opt {
 	}
 }
 
-// bury puts a record that failed into its dead-letter topic, however long that
-// takes, and reports whether it did.
+// deadLetter writes a failed record to its dead-letter topic. It retries until it succeeds or
+// the run ends, and reports whether it succeeded.
 func (s *session) bury(r *run, record *kgo.Record, why error) bool {
 	topic := s.config.DeadLetterOf(record.Topic)
 	for wait := s.newBackoff(); ; {
@@ -71,7 +77,7 @@ func (s *session) bury(r *run, record *kgo.Record, why error) bool {
 	}
 }
 
-// send produces a dead letter, and says what it had to go without.
+// send produces a dead letter, and returns the parts that it had to omit.
 func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, why error) (dropped string, err error) {
 	notMade := i.makeTopic(ctx, topic, record.Topic)
 	for _, dropped = range []string{dropNothing, dropBody, dropAll} {
@@ -84,7 +90,7 @@ func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, wh
 		i.made.Store(topic, true)
 		return dropped, nil
 	}
-	i.made.Delete(topic) // it may have been deleted or recreated
+	i.made.Delete(topic) // the topic may have been deleted or recreated
 	i.client.PurgeTopicsFromProducing(topic)
 	if notMade != nil && !forbidden(err) {
 		err = fmt.Errorf("%w; creating the topic failed: %w", err, notMade)
@@ -92,8 +98,8 @@ func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, wh
 	return dropped, err
 }
 
-// letterOf makes a dead letter. Each attempt takes another, since the client counts the
-// time of a record from its first.
+// letterOf builds a dead letter. Each attempt needs a new one, because the client measures a
+// record's timeout from its first attempt.
 func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped string) *kgo.Record {
 	letter := &kgo.Record{Topic: topic, Key: record.Key, Value: record.Value, Headers: slices.Clone(record.Headers)}
 	if dropped != dropNothing {
@@ -115,8 +121,9 @@ func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped 
 
 func originOf(r *kgo.Record) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) }
 
-// makeTopic creates a dead-letter topic that has room for the records of another, unless it
-// exists. A user without permission to create it gets an error even then.
+// makeTopic creates a dead-letter topic, unless it exists, with a size limit that fits the
+// records of the source topic. A user without permission to create topics gets an error even if
+// the topic exists.
 func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	if _, made := i.made.Load(topic); made {
 		return nil
@@ -126,7 +133,7 @@ func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 		text := strconv.Itoa(min(limit+letterRoom, math.MaxInt32))
 		settings = append(settings, map[string]*string{maxBytesSetting: &text})
 	}
-	for _, s := range append(settings, nil) { // some Kafkas don't let their users have such a limit
+	for _, s := range append(settings, nil) { // some Kafka services do not let users set the limit
 		if _, err = i.admin.CreateTopic(ctx, -1, -1, s, topic); err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		}
@@ -134,7 +141,7 @@ func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	return err
 }
 
-// maxBytes is a topic's limit, 0 where this client may not know.
+// maxBytes returns a topic's size limit, or 0 if this client cannot read it.
 func (i *ingress) maxBytes(ctx context.Context, topic string) (limit int) {
 	resources, err := i.admin.DescribeTopicConfigs(ctx, topic)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// fail is a channel that takes no record.
+// fail is a channel that rejects every record.
 func fail(context.Context, *channel.Delivery) ([]byte, error) {
 	return nil, &channel.Refusal{Status: 413, Kind: channel.KindTooLarge}
 }
@@ -47,7 +47,8 @@ func TestADeadLetterThatIsRefusedIsMadeAnew(t *testing.T) {
 	}
 	w.produce(0, "a", "b")
 	w.awaitCommitted(0, 2)
-	// The client gives a record up by the time that it has from its first attempt.
+	// The client measures a record's timeout from its first attempt, so each attempt needs a
+	// new record.
 	if first := w.deadLetters(2)[0]; first.Timestamp.Before((<-mended).Truncate(time.Millisecond)) {
 		t.Errorf("the dead letter is of %v, when it could be none yet", first.Timestamp)
 	}
@@ -55,7 +56,7 @@ func TestADeadLetterThatIsRefusedIsMadeAnew(t *testing.T) {
 
 func TestADeadLetterFitsItsTopicOrGoesWithoutItsBody(t *testing.T) {
 	for _, c := range []struct{ limit, dropped, key string }{
-		{"", dropNothing, "k"}, // made with room for what the record's own topic takes
+		{"", dropNothing, "k"}, // the topic is created with a limit that fits the records of the source topic
 		{"1000", dropBody, "k"},
 		{"300", dropAll, ""},
 	} {
@@ -64,7 +65,7 @@ func TestADeadLetterFitsItsTopicOrGoesWithoutItsBody(t *testing.T) {
 			if c.limit != "" {
 				w.create(w.config.DeadLetterOf(w.topic), 1, []string{maxBytesSetting, c.limit})
 			}
-			bytes := make([]byte, 1_048_400) // hardly less than Kafka's topics take
+			bytes := make([]byte, 1_048_400) // just below Kafka's default limit
 			_, _ = rand.NewChaCha8([32]byte{}).Read(bytes)
 			trace, body := bytes[:200], bytes[200:]
 			large := &kgo.Record{Topic: w.topic, Key: []byte("k"), Value: body, Headers: []kgo.RecordHeader{{Key: "trace", Value: trace}}}
@@ -120,7 +121,8 @@ func TestADeadLetterTopicIsMadeWhereItsLimitIsNotTheUsersToSet(t *testing.T) {
 func TestADeadLetterTopicThatIsMadeAnewIsWrittenTo(t *testing.T) {
 	w := newWorld(t, 1)
 	letters := w.config.DeadLetterOf(w.topic)
-	// state tells topics of one name apart, and how many letters there are.
+	// state returns the topic's ID, which changes when it is recreated, and its number of
+	// letters.
 	state := func() (id kadm.TopicID, n int64) {
 		topics, err := w.admin.ListTopics(t.Context(), letters)
 		ends, noEnds := w.admin.ListEndOffsets(t.Context(), letters)
@@ -138,7 +140,7 @@ func TestADeadLetterTopicThatIsMadeAnewIsWrittenTo(t *testing.T) {
 		t.Fatal(err)
 	}
 	await.Until(w, "a letter in another topic", func() bool {
-		w.produce(0, "b") // what comes while the old one goes is gone with it
+		w.produce(0, "b") // a letter that is written during the deletion is lost with the old topic
 		id, n := state()
 		return n > 0 && id != before
 	})

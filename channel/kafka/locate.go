@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// errRecreated ends a session, because its client never reads the new topic.
+// errRecreated means that a topic was recreated. The session must end, because its client would
+// never read the new topic.
 var errRecreated = errors.New("the topic no longer has the ID that this node was reading")
 
 const unverifiedCommit = "continuing at a Kafka offset that an earlier release committed beyond the last stored record; " +
@@ -38,8 +39,8 @@ func (s *session) locate(r *run) {
 	}
 }
 
-// tryLocate can be interrupted between any two of its steps. The next attempt, on this node or
-// another, then reaches the same decision.
+// tryLocate makes one attempt to locate a partition. It can be interrupted between any two of
+// its steps. The next attempt, on this node or another, then reaches the same decision.
 func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	log, err := s.logOf(ctx, p.at)
 	if err != nil {
@@ -49,14 +50,15 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 		return err
 	}
 	only := func(other *partition) bool { return other == p }
-	// This saves the progress so far, and stops a node that has lost the partition unnoticed.
+	// This commit saves the progress so far. It fails if this node has lost the partition
+	// without noticing.
 	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // only now, when no other node stores records
+	commits, err := s.fetchCommits(ctx, s.config.Group) // after takeMark, no other node can store records
 	if err != nil {
 		return err
 	}
@@ -77,7 +79,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	}
 	s.advance(p, to)
 	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
-	if err := s.commit(ctx, only); err != nil { // replaces an operator's commit, so that it takes effect once
+	if err := s.commit(ctx, only); err != nil { // replaces an operator's commit, so that a reset takes effect only once
 		return err
 	}
 	return p.mark.adopt(ctx)
@@ -95,7 +97,8 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 			"topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset)
 	default:
 		if c.by == someCluster && marked != nowhere && m.owner() == 0 && c.Offset > marked.Offset {
-			// Neither names its cluster. The mark is about to be overwritten, so this line is its only trace.
+			// Neither the commit nor the mark names its cluster. The mark is about to be
+			// overwritten, so this log line is the only record of it.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
 		// The commit is checked first, because a mark from an earlier release has no epoch.
@@ -111,8 +114,8 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 	return s.keepInHistory(ctx, log, marked)
 }
 
-// logOf looks a partition up, and fails with [errRecreated] if its topic is not the one that
-// the session began to read.
+// logOf returns a partition's log. It fails with [errRecreated] if the topic is not the one
+// that the session began to read.
 func (s *session) logOf(ctx context.Context, at place) (*partitionLog, error) {
 	m, err := s.describe(ctx, at.topic)
 	if err != nil {
@@ -134,7 +137,8 @@ func (s *session) isTopic(name string, id kadm.TopicID) bool {
 	return s.topicIDs[name] == id
 }
 
-// topicDeleted ends the session. The next one reads the topic if it exists again.
+// topicDeleted logs the deletion and ends the session. The next session reads the topic if it
+// exists again.
 func (s *session) topicDeleted(err error, topic string) {
 	s.warn(err, "Kafka topic was deleted; if it is recreated, it is read from its beginning", "topic", topic)
 	s.end()

@@ -12,18 +12,18 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// noTopicID is what Kafka before 2.8 reports. It cannot tell a topic from a recreated one, so
-// its partitions have no marks.
+// noTopicID is the topic ID that Kafka before 2.8 reports. A recreated topic looks like the old
+// one there, so such partitions have no marks.
 var noTopicID kadm.TopicID
 
-// sourceOf names a partition that a group reads. Names are stored in the Raft log and must
-// not change.
+// sourceOf returns the name of a partition that a group reads. These names are stored in the
+// Raft log and must not change.
 func sourceOf(cluster, group string, id kadm.TopicID, partition int32) string {
 	return fmt.Sprintf("%q %q %x %d", cluster, group, id[:], partition)
 }
 
-// take makes this node the only writer of a number in the Raft log, which is 0 at first. It
-// returns nil if the cluster cannot store such numbers yet.
+// take makes this node the only writer of a named number in the Raft log. The number is
+// initially 0. The result is nil if the cluster cannot store such numbers yet.
 func (i *ingress) take(ctx context.Context, source string) (*channel.Reading, error) {
 	if i.in.Mark == nil {
 		return nil, nil
@@ -49,14 +49,15 @@ func set(ctx context.Context, r *channel.Reading, value int64) error {
 // mark is a partition's position in the Raft log, and therefore in every backup.
 type mark struct {
 	offset *channel.Reading
-	// origin says what the offset is valid for. Its upper 31 bits identify the spoolraft cluster
-	// that last read the partition, and its lower 32 bits are the leader epoch plus one. Zero
-	// means unknown in both.
+	// origin records what the offset is valid for. Its upper 31 bits identify the spoolraft
+	// cluster that last read the partition, and its lower 32 bits are the leader epoch plus
+	// one. In both parts, zero means unknown.
 	origin *channel.Reading
-	// self is this cluster, as origin has it.
+	// self is the value that identifies this cluster in origin.
 	self int64
-	// epochs is false while the cluster may have nodes that move an offset without its epoch.
-	// A stale epoch would look like a truncated log.
+	// epochs reports whether the mark stores leader epochs. It is false while the cluster may
+	// have nodes that move an offset without its epoch, because a stale epoch would look like a
+	// truncated log.
 	epochs bool
 }
 
@@ -68,8 +69,8 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// The origin is taken first and written first. A node that has lost it can therefore only
-	// move the offset within the epoch that it read.
+	// The origin is taken and written before the offset. A node that has lost the origin can
+	// therefore move the offset only within the epoch that it read.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -81,14 +82,15 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	}
 	return &mark{
 		offset: offset, origin: origin,
-		self:   int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0, // this node may not have heard of the upgrade yet
+		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
+		// a stored epoch shows an upgrade that this node has not applied yet
+		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }
 
 func (m *mark) owner() int64 { return m.origin.Next() &^ epochBits }
 
-// position returns [nowhere] if the partition has never been read.
+// position returns the stored position, or [nowhere] if the partition has never been read.
 func (m *mark) position() position {
 	if m == nil || m.offset.Next() == 0 && m.owner() == 0 {
 		return nowhere
@@ -96,7 +98,8 @@ func (m *mark) position() position {
 	return position{Offset: m.offset.Next(), Epoch: int32(m.origin.Next()&epochBits - 1)}
 }
 
-// restored reports whether the mark was made by another cluster, and so came from its backup.
+// restored reports whether another cluster made the mark, which means that it came from that
+// cluster's backup.
 func (m *mark) restored() bool { return m != nil && m.owner() != 0 && m.owner() != m.self }
 
 // adopt records that this cluster has taken the partition over.

@@ -70,12 +70,12 @@ func (m metadata) where(matches func(error) bool) (names []string) {
 // listing holds an offset for each partition that responded.
 type listing struct {
 	offsets kadm.ListedOffsets
-	err     error // why the others did not
+	err     error // the reason why the other partitions did not respond
 }
 
 // list calls one of kadm's functions that list offsets, for the available topics.
 func (m metadata) list(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (l listing) {
-	if topics := m.available(); len(topics) > 0 { // kadm takes none for all
+	if topics := m.available(); len(topics) > 0 { // kadm treats an empty list as all topics
 		l.offsets, l.err = list(ctx, topics...)
 	}
 	return l

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxTogether and maxBytesTogether are what one entry of the Raft log has room for.
+	// maxTogether and maxBytesTogether limit the records that share one entry of the Raft log.
 	maxTogether      = 1_000
 	maxBytesTogether = 512 << 10
 )
@@ -21,23 +21,23 @@ const (
 type partition struct {
 	at place
 
-	// These are guarded by the session's mutex. Only the current run writes position.
+	// The session's mutex guards these fields. Only the current run writes position.
 	position  position // nowhere until the partition is located
 	committed position
 	run       *run // nil while the partition waits for records
-	doubtful  bool // it must be located before it is fetched again
-	seeking   bool // the client has yet to be moved to position
+	doubtful  bool // the partition must be located before it is fetched again
+	seeking   bool // the client has not been moved to position yet
 
-	// So are these.
-	end         int64 // of the committed records, when a broker last reported it
+	// The session's mutex also guards these fields.
+	end         int64 // the last stable offset that a broker reported
 	fetchFailed bool  // no records have arrived since a fetch failed
-	rechecked   int64 // the offset at which a record of an earlier epoch last had the partition located
+	rechecked   int64 // the offset of the last record whose earlier epoch caused the partition to be located again
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the record at position cannot be delivered or dead-lettered yet
 	unlocated  atomic.Bool // the last attempt to locate the partition failed
 
-	// These belong to the current run.
+	// Only the current run uses these fields.
 	mark         *mark // nil if the cluster or Kafka cannot support one
 	reportedUpTo int64 // deleted records below this offset have been counted
 }
@@ -45,10 +45,10 @@ type partition struct {
 func (p *partition) moved() bool { return p.position != p.committed }
 
 // run processes the records of one poll, locates the partition if necessary, or does both. The
-// partition is not fetched meanwhile.
+// client does not fetch the partition during a run.
 type run struct {
 	*partition
-	going      context.Context // when it ends, no further record is begun and nothing is waited for
+	going      context.Context // when it ends, the run starts no further record and stops waiting
 	delivering context.Context // when it ends, the delivery in progress is canceled
 	leave, cut context.CancelFunc
 	done       chan struct{}
@@ -73,8 +73,8 @@ func (s *session) begin(p *partition, records []*kgo.Record) {
 	}()
 }
 
-// conclude ends a run and has its partition fetched again, or reports false if the partition
-// must be located first.
+// conclude ends a run and arranges for its partition to be fetched again. It reports false, and
+// leaves the run active, if the partition must be located first.
 func (s *session) conclude(r *run, finished, located bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,15 +93,16 @@ func (s *session) conclude(r *run, finished, located bool) bool {
 	return true
 }
 
-// doubt has a partition located again, after its current run if it has one. The caller holds
-// the session's mutex.
+// relocate causes a partition to be located again, after its current run if it has one. The
+// caller holds the session's mutex.
 func (s *session) doubt(p *partition) {
 	if p.doubtful = true; p.run == nil {
 		s.begin(p, nil)
 	}
 }
 
-// processAll reports whether the partition can continue after the batch.
+// processAll processes a batch of records, and reports whether the partition can continue after
+// it.
 func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 	for saved := time.Now(); len(batch) > 0; {
 		n, finished := s.processSome(r, batch)
@@ -111,7 +112,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// The mark has yet to pass what did not move it: steps, dead letters and transaction markers.
+		// Only an exactly-once enqueue moves the mark by itself. This moves it past all other
+		// records, including dead letters and transaction markers.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.going, r.position)) {
 				return false
@@ -122,8 +124,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 	return true
 }
 
-// processSome processes the first records of a batch. It returns how many have an outcome, and
-// whether that is all that it tried.
+// processSome processes the first records of a batch. It returns how many of them have an
+// outcome, and whether every record that it tried has one.
 func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool) {
 	if batch[0].Attrs.IsControl() || batch[0].Offset < r.position.Offset {
 		return 1, true
@@ -143,7 +145,7 @@ func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool
 	return n, n > 0
 }
 
-// stored reports whether a write to a mark succeeded, and logs why not.
+// stored reports whether a write to a mark succeeded, and logs an unexpected error.
 func (s *session) stored(r *run, err error) bool {
 	if err != nil && r.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 		s.warn(err, "cannot store the position of a Kafka partition; retrying", "topic", r.at.topic, "partition", r.at.partition)
@@ -176,7 +178,8 @@ func together(batch []*kgo.Record) []*kgo.Record {
 	return batch
 }
 
-// deliver returns the outcomes of the first of these records, or none if the run ends first.
+// deliver delivers records and returns their results, up to the first failure. It returns nil
+// if the run ends before its turn.
 func (s *session) deliver(r *run, records []*kgo.Record) []error {
 	if !s.turns.take(r.going) {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// partitionLog asks the leader of one partition about its log. Unlike package kadm, it does not
-// wait for the topic's other partitions, and it names the leader epoch that it expects, so that
-// a broker with another view refuses the request.
+// partitionLog queries the leader of one partition about its log. Unlike package kadm, it does
+// not wait for the topic's other partitions. Each request names the expected leader epoch, so
+// that a broker with a different view rejects it.
 type partitionLog struct {
 	client      *kgo.Client
 	at          place
@@ -31,7 +31,7 @@ func (i *ingress) partitionLog(m metadata, at place) (*partitionLog, error) {
 	return &partitionLog{client: i.client, at: at, topicID: topic.ID, leaderEpoch: details.LeaderEpoch}, nil
 }
 
-// The timestamps by which Kafka lists the bounds of a log.
+// These special timestamps make Kafka list the bounds of a log.
 const (
 	logEnd   = -1
 	logStart = -2
@@ -62,7 +62,7 @@ func (l *partitionLog) endOfEpoch(ctx context.Context, epoch int32) (position, e
 	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = l.at.partition, l.leaderEpoch, epoch
 	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	request.ReplicaID = -1 // a consumer
+	request.ReplicaID = -1 // identifies the client as a consumer
 	request.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: l.at.topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
 	response, err := request.RequestWith(ctx, l.client)
 	if err != nil {
@@ -97,7 +97,8 @@ func (l *partitionLog) epochOf(ctx context.Context, offset int64) (int32, error)
 	return high, nil
 }
 
-// lacks reports whether the brokers do not implement a request, as in some Kafka-compatible services.
+// lacks reports whether the brokers do not support a request, which is the case in some
+// Kafka-compatible services.
 func (l *partitionLog) lacks(ctx context.Context, request kmsg.Request) bool {
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, l.client)
 	if err != nil || versions.ErrorCode != 0 {

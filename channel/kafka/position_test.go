@@ -41,7 +41,8 @@ func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *k
 	return newQueue(newTopic(t, partitions, broker.ListenAddrs())), broker
 }
 
-// hold, if there is to be a backlog, blocks deliveries once the queue has this many messages.
+// hold creates a backlog if the case needs one. It blocks deliveries once the queue has the
+// given number of messages.
 func (q *queue) hold(backlog bool, room int) (release func()) {
 	if !backlog {
 		return func() {}
@@ -65,7 +66,8 @@ func (q *queue) awaitRoom(ctx context.Context) {
 	}
 }
 
-// awaitBegun waits for "a b", or for "a b c d" and its commit if there is no backlog.
+// awaitBegun waits until the queue holds "a b" if there is a backlog. Otherwise it waits for "a
+// b c d" and its commit.
 func (q *queue) awaitBegun(backlog bool) {
 	q.Helper()
 	if backlog {
@@ -92,7 +94,7 @@ func (q *queue) awaitMark(offset uint64) {
 	})
 }
 
-// backup returns another cluster with this one's present state.
+// backup returns another cluster that has a copy of this one's current state.
 func (q *queue) backup() *queue {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -103,7 +105,8 @@ func (q *queue) backup() *queue {
 	return restored
 }
 
-// recreate returns once the broker has the new topic. Until then it accepts records for the old one.
+// recreate deletes and creates the topic, and waits until the broker has the new one. Until
+// then, the broker accepts records for the old one.
 func (w *world) recreate() {
 	w.Helper()
 	if _, err := w.admin.DeleteTopic(w.Context(), w.topic); err != nil {
@@ -146,7 +149,8 @@ func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 	})
 }
 
-// The client refuses some commits for a recreated topic, so this test makes the one that gets through.
+// The client itself rejects some commits for a recreated topic, so this test writes such a
+// commit directly.
 func TestACommitForAnEarlierTopicIsIgnored(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
@@ -177,7 +181,7 @@ func newLossyBroker(t *testing.T) *lossyBroker {
 	return b
 }
 
-// flush makes the records so far survive.
+// flush makes the existing records survive a crash.
 func (b *lossyBroker) flush() {
 	b.broker.Close()
 	if err := os.CopyFS(b.flushed, os.DirFS(filepath.Join(b.dir, "partitions"))); err != nil {
@@ -217,7 +221,7 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 		b.crash(true, "1", "2", "3", "4", "5")
 		release()
 		await.Until(b, "the last record", func() bool { return slices.Contains(b.stored(), "5") })
-		// A backlog that Kafka has lost is stored or not, depending on when the node notices.
+		// Whether the lost backlog is stored depends on when the node notices the truncation.
 		if got := strings.Join(b.stored(), " "); !slices.Contains([]string{"a b 1 2 3 4 5", "a b c 1 2 3 4 5", "a b c d 1 2 3 4 5"}, got) {
 			t.Errorf("the queue holds %s; status %+v", got, i.Status())
 		}
@@ -284,7 +288,7 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	old.Stop(t.Context())
 	restored := q.backup()
 	q.produce(0, "b", "c")
-	q.commit(2) // as a reset to the time of the backup can
+	q.commit(2) // a reset to the time of the backup can give an earlier offset
 	first := restored.consume()
 	restored.awaitStored("a b c")
 	first.Stop(t.Context())
@@ -294,7 +298,8 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	restored.awaitStored("a b c d")
 }
 
-// The previous release recognizes only its own metadata, and would store records again after any other.
+// The previous release recognizes only its own commit metadata. After any other, it would store
+// records again.
 func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	const released = "spoolraft: the cluster's log has the position"
@@ -396,7 +401,8 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })
 }
 
-// The group keeps a member with the previous configuration, so Kafka accepts no outsider's commit.
+// The group keeps a member with the previous configuration, so Kafka rejects commits from
+// non-members.
 func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)

@@ -6,10 +6,11 @@ import (
 )
 
 const (
-	// quorumTimeout is how long a node keeps its partitions without reaching a quorum. It
-	// outlasts an ordinary election.
+	// quorumTimeout is how long a node keeps its partitions without reaching a quorum. It is
+	// longer than an ordinary election.
 	quorumTimeout = 10 * time.Second
-	// probeEvery is the pause between two checks for a quorum, and probeTimeout bounds one.
+	// probeEvery is the pause between two checks for a quorum, and probeTimeout bounds each
+	// check.
 	probeEvery   = time.Second
 	probeTimeout = 3 * time.Second
 )
@@ -20,7 +21,8 @@ func (i *ingress) probe(ctx context.Context) error {
 	return i.in.Quorum(ctx)
 }
 
-// awaitQuorum returns once this node reaches a quorum, or false if the ingress stops first.
+// awaitQuorum waits until this node reaches a quorum. It reports false if the ingress stops
+// first.
 func (i *ingress) awaitQuorum() bool {
 	for since, reported := time.Now(), false; ; {
 		err := i.probe(i.going)
@@ -51,7 +53,7 @@ func (s *session) watchQuorum() {
 	}
 }
 
-// sleep reports whether ctx outlasts the pause.
+// sleep waits for the given time, and reports false if ctx ends first.
 func sleep(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-time.After(pause):

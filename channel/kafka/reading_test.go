@@ -18,20 +18,20 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// queue is where the records of a topic go: a cluster whose nodes are consumers of this
-// process.
+// queue is a fake spoolraft cluster that stores the records of a topic. Its nodes are consumers
+// in this process.
 type queue struct {
 	*world
 	mu    sync.Mutex
 	m     *fsm.Machine
 	calls int
-	flaky bool // each fifth call gets through in part, and nobody hears how far
+	flaky bool // every fifth request is applied in part, and its outcome is unknown
 
-	steps    bool          // records are delivered one by one, as to any other steps
-	cluster  string        // its ID
-	commands []fsm.Command // all that were applied
-	room     int           // messages that it stores before deliveries block
-	unblock  chan struct{} // nil: there is no such limit
+	steps    bool          // records are delivered one by one, as for a channel that is not exactly-once
+	cluster  string        // the cluster's ID
+	commands []fsm.Command // every command that was applied
+	room     int           // the number of messages after which deliveries block
+	unblock  chan struct{} // nil if deliveries never block
 }
 
 func newQueue(w *world) *queue {
@@ -54,7 +54,7 @@ func (q *queue) do(c fsm.Command) fsm.Result {
 	return q.m.Apply(q.m.AppliedIndex()+1, fsm.Batch{NowMs: time.Now().UnixMilli(), Commands: []fsm.Command{c}})[0]
 }
 
-// adopt has the cluster know of sources.
+// adopt makes the cluster adopt the latest log version, which supports marks.
 func (q *queue) adopt() *queue { q.do(fsm.AdoptRules(fsm.LastVersion, false)); return q }
 
 func (q *queue) rules() fsm.Version {
@@ -112,7 +112,7 @@ func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
 	for _, change := range changes {
 		change(&in)
 	}
-	copied := *q.config // tests change it for the next node
+	copied := *q.config // tests change the configuration for the next node
 	i, err := start(&copied, in, new(clock).after)
 	if err != nil {
 		q.Fatal(err)
@@ -121,7 +121,7 @@ func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
 	return i
 }
 
-// kill ends a node that has yet to commit what it did.
+// kill ends a node before it can commit its progress.
 func (q *queue) kill(i *ingress) {
 	q.Helper()
 	q.forget(i)
@@ -129,7 +129,7 @@ func (q *queue) kill(i *ingress) {
 	i.Stop(over())
 }
 
-// stored are the records of the queue, in their order.
+// stored returns the queue's records in order.
 func (q *queue) stored() (all []string) {
 	q.mu.Lock()
 	image := q.m.Image()
@@ -152,8 +152,8 @@ func (q *queue) awaitStored(want string) {
 	}
 }
 
-// TestEachRecordIsStoredOnceAndInItsOrder without any key, while nodes die, the broker does,
-// and answers of the cluster get lost.
+// The records have no keys. Nodes and the broker die during the test, and responses from the
+// cluster are lost.
 func TestEachRecordIsStoredOnceAndInItsOrder(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)
@@ -201,7 +201,7 @@ func TestEachRecordIsStoredOnceAndInItsOrder(t *testing.T) {
 	}
 }
 
-// commit is an operator's, as that of kafka-consumer-groups.sh --reset-offsets.
+// commit resets the group as an operator does with kafka-consumer-groups.sh --reset-offsets.
 func (q *queue) commit(offset int64) {
 	q.Helper()
 	to := kadm.Offsets{}
@@ -256,7 +256,7 @@ func TestATopicThatIsMadeAnewIsStoredFromItsBeginning(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// TestAClusterThatIsUpgradedGoesOn: until it knows of sources, records come one by one.
+// Until the cluster supports marks, records are delivered one by one.
 func TestAClusterThatIsUpgradedGoesOn(t *testing.T) {
 	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b")
@@ -268,7 +268,7 @@ func TestAClusterThatIsUpgradedGoesOn(t *testing.T) {
 	q.awaitCommitted(0, 4)
 }
 
-// TestANodeThatLostItsPartitionUnnoticedStoresNothing of what the next one has.
+// The node must store none of the records that belong to the partition's next reader.
 func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	q.produce(0, "a", "b")
@@ -289,7 +289,7 @@ func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// TestAllOfARecordGoesIntoTheQueue, whether the cluster knows of sources or not yet.
+// The test runs both before and after the cluster supports marks.
 func TestAllOfARecordGoesIntoTheQueue(t *testing.T) {
 	for name, adopt := range map[string]func(*queue) *queue{"before": func(q *queue) *queue { return q }, "since": (*queue).adopt} {
 		t.Run(name, func(t *testing.T) {

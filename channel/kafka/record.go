@@ -15,8 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// finish retries a record whose first delivery ended with err, and reports whether it reached
-// an outcome. If not, the position must not pass it.
+// finish handles a record whose first delivery returned err, and retries it if necessary. It
+// reports whether the record reached an outcome. If it did not, the position must not pass the
+// record.
 func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 	wait := s.newBackoff()
 	for failures, reported := 0, false; ; {
@@ -28,7 +29,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 		case r.delivering.Err() != nil:
 			return false
 		case errors.Is(err, channel.ErrReplaced):
-			wait.pause(r.going, firstWait) // one of the two nodes is about to lose the partition
+			wait.pause(r.going, firstWait) // two nodes read the partition, and one is about to lose it
 			return false
 		case outcome == channel.FailedDelivery:
 			if failures++; failures >= s.config.Attempts || hopeless(err) {
@@ -40,7 +41,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 			reported = true
 		}
 		if when == 0 || outcome == channel.RefusedForNow && when >= firstWait {
-			when = lastWait // there is no telling when it will succeed
+			when = lastWait // the time of recovery is unknown, so use the full backoff
 		}
 		if !wait.pause(r.going, when) {
 			return false
@@ -59,13 +60,14 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 
 const partitionWaits = "a Kafka partition is waiting because its next record cannot be delivered yet; retrying"
 
-// throttled reports whether the channel's own limits refused a delivery, which is routine.
+// throttled reports whether the channel's rate or concurrency limit rejected a delivery, which
+// is routine.
 func throttled(err error) bool {
 	refusal, ok := errors.AsType[*channel.Refusal](err)
 	return ok && (refusal.Kind == channel.KindRateLimited || refusal.Kind == channel.KindOverloaded)
 }
 
-// hopeless reports whether the channel never takes the delivery.
+// permanent reports whether the channel would reject the delivery on every attempt.
 func hopeless(err error) bool {
 	var refusal *channel.Refusal
 	return errors.As(err, &refusal) && refusal.Status < 500
@@ -75,7 +77,7 @@ func (s *session) delivery(r *kgo.Record) *channel.Delivery {
 	return s.deliveryTo(s.cluster, s.config.Group, r)
 }
 
-// deliveryTo is what the channel gets of a record that a group of a Kafka cluster reads.
+// deliveryTo converts a record, which a group read from a Kafka cluster, to a delivery.
 func (i *ingress) deliveryTo(cluster, group string, r *kgo.Record) *channel.Delivery {
 	identity := fmt.Sprintf("%q %q %q %d %d", cluster, group, r.Topic, r.Partition, r.Offset)
 	key, _ := i.keyOf(r)
@@ -94,14 +96,14 @@ func (i *ingress) deliveryTo(cluster, group string, r *kgo.Record) *channel.Deli
 	return d
 }
 
-// keyOf is what a record's repeats are told by, nil for nothing, and whether that is its
-// own key, for want of the header.
+// keyOf returns a record's idempotency key, or nil if it has none. The result own is true if
+// the header is missing and the record's own key is used instead.
 func (i *ingress) keyOf(r *kgo.Record) (key []byte, own bool) {
 	if i.in.KeyHeader == "" {
 		return nil, false
 	}
 	if value, ok := lastHeader(r, i.in.KeyHeader); ok {
-		return append([]byte{}, value...), false // one without a value is no missing one
+		return append([]byte{}, value...), false // a header without a value gives an empty key, which is not nil
 	}
 	if len(r.Key) == 0 || i.config.HeaderOnly {
 		return nil, false
@@ -132,21 +134,21 @@ func passedOn(r *kgo.Record, forwarded []string) http.Header {
 const (
 	firstWait = time.Second
 	lastWait  = time.Minute
-	// awayWait is the longest between attempts at a Kafka that does not answer.
+	// outageWait is the longest pause between attempts while Kafka is unavailable.
 	awayWait = 10 * time.Second
 )
 
-// backoff waits for firstWait, and then for twice as long each time, up to
-// lastWait.
+// backoff waits for firstWait at first, and then doubles the wait each time, up to lastWait.
 type backoff struct {
 	after func(time.Duration) <-chan time.Time
 	next  time.Duration
-	last  time.Duration // what it waited for
+	last  time.Duration // the duration of the latest wait
 }
 
 func (i *ingress) newBackoff() *backoff { return &backoff{after: i.after, next: firstWait} }
 
-// pause waits, for at most as long as is said, and reports whether ctx goes on.
+// pause waits for the next interval, but no longer than limit. It reports false if ctx ends
+// first.
 func (b *backoff) pause(ctx context.Context, most time.Duration) bool {
 	b.last = min(b.next, most)
 	b.next = min(2*b.next, lastWait)

@@ -18,28 +18,30 @@ import (
 )
 
 const (
-	// replaySuffix makes the name of the group that remembers which dead letters were
-	// brought back. It also shares them out between replays at several nodes.
+	// replaySuffix is appended to the channel's group to name the replay group. That group
+	// records which dead letters were replayed, and divides the partitions among concurrent
+	// replays.
 	replaySuffix = ".replay"
-	// replayWait is for a dead letter; then another replay may have had the last.
+	// replayWait is how long a replay waits for a dead letter before it counts again. Another
+	// replay may have taken the last one.
 	replayWait = time.Second
 )
 
-// replay is one pass over the dead letters that there were at its beginning. Those that fail
-// it puts behind them, so that it ends.
+// replay is one pass over the dead letters that existed when it began. A letter that fails
+// again is appended after those, so the pass always ends.
 type replay struct {
 	*ingress
 	group    string
 	metadata metadata
-	ends     map[place]int64 // nil until they are listed
+	ends     map[place]int64 // the end of each partition when the replay began; nil until they are listed
 	left     int64           // letters that remained at the last count
-	advanced bool            // that number has fallen, through this replay or another
+	advanced bool            // left has decreased, through this replay or another
 	told     channel.Replayed
 
-	mu      sync.Mutex // the member locates partitions in its own goroutine
+	mu      sync.Mutex // guards the fields below, because the member locates partitions in its own goroutine
 	member  *kgo.Client
 	marks   map[place]*mark
-	refused map[string]error // the topics that are left out, with the reason
+	refused map[string]error // the topics that the replay skips, each with the reason
 }
 
 // Replay implements [channel.Ingress].
@@ -68,7 +70,7 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.told.Remaining = r.left
-		} else { // only now, so that a caller repeats the replay until the other topics are done
+		} else { // a forbidden topic is reported last, so that the caller first completes the other topics
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -120,7 +122,7 @@ func (r *replay) listEnds(ctx context.Context) (err error) {
 	}
 	listed, ends := r.metadata.list(ctx, r.admin.ListEndOffsets), map[place]int64{}
 	for _, topic := range r.metadata.topics {
-		if topic.Err != nil && !missing(topic.Err) { // it is missing until a record fails
+		if topic.Err != nil && !missing(topic.Err) { // a dead-letter topic is missing until a record fails
 			r.refused[topic.Topic] = topic.Err
 		}
 		for n := range topic.Partitions {
@@ -175,8 +177,8 @@ func (r *replay) countLeft(ctx context.Context) error {
 	return nil
 }
 
-// next replays the next dead letter, if one arrives, and reports whether it has an outcome. A
-// delivery that has begun is completed even if ctx ends.
+// next replays the next dead letter, if one arrives, and reports whether that letter has an
+// outcome. A delivery that has begun is completed even if ctx ends.
 func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	polling, cancel := context.WithTimeout(ctx, replayWait)
 	defer cancel()
@@ -184,7 +186,7 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	fetches := r.member.PollRecords(polling, 1)
 	for _, letter := range fetches.Records() {
 		if letter.Offset >= r.ends[place{letter.Topic, letter.Partition}] {
-			continue // it arrived or failed again during this replay
+			continue // the letter arrived or failed again during this replay
 		}
 		if err := r.pass(context.WithoutCancel(ctx), letter); err != nil {
 			return false, fmt.Errorf("dead letter %s: %w", originOf(letter), err)
@@ -203,7 +205,7 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	return passed, ctx.Err()
 }
 
-// pass replays a letter if it is this channel's, and moves the position past it.
+// pass replays a letter if it belongs to this channel, and moves the position past it.
 func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 	at := place{letter.Topic, letter.Partition}
 	r.mu.Lock()
@@ -214,25 +216,27 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 			return err
 		}
 	}
-	// Either of the two keeps the next replay from repeating the letter, so both are tried.
+	// The mark and the commit each keep the next replay from repeating the letter, so both are
+	// tried even if one fails.
 	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
 		return fmt.Errorf("cannot store the position after it: %w", err)
 	}
 	return nil
 }
 
-// isOurs reports whether this group gave the record up, and not another that has the same
-// topic for its dead letters.
+// isOurs reports whether a letter came from this channel's group. Other groups may use the same
+// dead-letter topic.
 func (r *replay) isOurs(letter *kgo.Record) bool {
 	if group, ok := lastHeader(letter, groupHeader); ok {
 		return string(group) == r.config.Group
 	}
-	origin, ok := lastHeader(letter, originHeader) // all that the first release says
+	origin, ok := lastHeader(letter, originHeader) // the first release wrote no group header
 	topic, _, _ := strings.Cut(string(origin), "/")
 	return !ok || slices.Contains(r.config.Topics, topic)
 }
 
-// bring delivers a dead letter. An error says that it has to wait.
+// redeliver delivers a dead letter. An error means that the letter must wait for a later
+// replay.
 func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.buryAgain(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
@@ -269,7 +273,8 @@ func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 	return nil
 }
 
-// buryAgain puts a dead letter behind the others, with the new reason if there is room.
+// requeue appends a dead letter to its topic again. The copy has the new error, unless that
+// makes it too large.
 func (r *replay) buryAgain(ctx context.Context, letter *kgo.Record, why error) error {
 	headers := slices.Clone(letter.Headers)
 	for n := range headers {

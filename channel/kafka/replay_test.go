@@ -17,12 +17,12 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// mendable is a channel that fails the records with some bodies.
+// mendable is a channel that fails records with certain bodies until the test repairs it.
 type mendable struct {
 	mu     sync.Mutex
 	fails  []string
 	err    error
-	bodies []string // that succeeded
+	bodies []string // the bodies of the successful deliveries
 }
 
 func (m *mendable) deliver(_ context.Context, d *channel.Delivery) ([]byte, error) {
@@ -57,16 +57,16 @@ func TestDeadLettersAreBroughtBackOnce(t *testing.T) {
 	i, _ := w.consume(m.deliver)
 	w.produce(0, "good")
 	w.awaitCommitted(0, 1)
-	m.replays(t, i, "0 0 0 0 false") // there is not even a topic
+	m.replays(t, i, "0 0 0 0 false") // the dead-letter topic does not exist yet
 	w.create(w.config.DeadLetterOf(w.topic), 1, nil)
 	w.produce(0, "a", "b", "c")
 	w.awaitCommitted(0, 4)
 
-	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // it has to wait
+	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // the letter must wait
 	m.replays(t, i, "1 0 0 2 true")
 	m.mend([]string{"value of b"}, broken)
 	m.replays(t, i, "1 0 1 0 false")
-	m.replays(t, i, "0 0 1 0 false") // the one that failed again, and again it ends
+	m.replays(t, i, "0 0 1 0 false") // the letter fails again, and the replay still ends
 	m.mend([]string{"value of b"}, &channel.Refusal{Status: 409, Kind: channel.KindDuplicate})
 	m.replays(t, i, "0 1 0 0 false")
 	m.replays(t, i, "0 0 0 0 false")
@@ -94,7 +94,7 @@ func TestADeadLetterWithoutItsBodyStaysOne(t *testing.T) {
 	}
 }
 
-// TestAReplayPassesOverWhatAnotherGroupGaveUp, where both have the same topic for it.
+// Both groups use the same dead-letter topic.
 func TestAReplayPassesOverWhatAnotherGroupGaveUp(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.DeadLetter = w.topic + ".shared"
@@ -124,8 +124,7 @@ func TestAReplayPassesOverWhatAnotherGroupGaveUp(t *testing.T) {
 	}
 }
 
-// TestADeadLetterIsStoredOnce without a key, also where a replay ends with an answer of the
-// cluster that got lost.
+// The letter has no key, and a replay may end with a lost response from the cluster.
 func TestADeadLetterIsStoredOnce(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	letters := q.config.DeadLetterOf(q.topic)
@@ -168,7 +167,7 @@ func (q *queue) replayAll(i *ingress) {
 	}
 }
 
-// letters returns the dead-letter topic, which it creates.
+// letters creates and returns the dead-letter topic.
 func (q *queue) letters() *world {
 	letters := *q.world
 	letters.topic = q.config.DeadLetterOf(q.topic)

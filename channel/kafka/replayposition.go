@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// assigned locates the partitions that a replay is given. It leaves out those of a forbidden topic.
+// assigned locates the partitions that are assigned to a replay. It leaves out those of a
+// forbidden topic.
 func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -32,8 +33,9 @@ func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.
 	return offsets, nil
 }
 
-// locate continues at an operator's reset, or else at the later of the commit and the mark. Kafka
-// forgets the commit of a group that has no members, as this one has between replays.
+// locate returns where a replay continues: at an operator's reset, or else at the later of the
+// commit and the mark. The mark is needed because Kafka expires the commits of a group without
+// members, and this group has none between replays.
 func (r *replay) locate(ctx context.Context, at place) (position, error) {
 	log, err := r.logOf(ctx, at)
 	if err != nil {
@@ -62,7 +64,7 @@ func (r *replay) locate(ctx context.Context, at place) (position, error) {
 		return nowhere, err
 	}
 	r.marks[at] = mark
-	return to, r.commit(ctx, at, to) // replaces an operator's commit, so that it takes effect once
+	return to, r.commit(ctx, at, to) // replaces an operator's commit, so that a reset takes effect only once
 }
 
 // logOf returns a partition's log with its current leader epoch.
@@ -78,9 +80,9 @@ func (r *replay) commit(ctx context.Context, at place, to position) error {
 	return commitAs(ctx, r.member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
 }
 
-// saveReplayed copies the replay group's commits to its marks before Kafka forgets them. They are
-// ahead after a replay by an earlier release, and in a channel that was deleted and recreated. It
-// reports false if it must be repeated.
+// saveReplayed copies the replay group's commits to its marks before Kafka expires them. The
+// commits are ahead of the marks after a replay by an earlier release, and in a channel that
+// was deleted and recreated. It reports false if the caller must try again.
 func (i *ingress) saveReplayed(ctx context.Context) bool {
 	group := i.config.Group + replaySuffix
 	commits, err := i.fetchCommits(ctx, group)

@@ -11,8 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
 )
 
-// TestARestartOfTheBrokerStopsNoPartition: each partition has records that fail, also
-// while nobody can take their dead letters.
+// Every partition has failing records, including while no broker can accept their dead letters.
 func TestARestartOfTheBrokerStopsNoPartition(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)
@@ -34,7 +33,7 @@ func TestARestartOfTheBrokerStopsNoPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.awaitAllCommitted()
-	// A letter comes twice where the answer to its first was lost.
+	// A letter is written twice if the response to the first write was lost.
 	origins := func(letters []*kgo.Record) int {
 		at := map[string]bool{}
 		for _, letter := range letters {

@@ -27,7 +27,7 @@ func TestRule9TheKeyIsTheLastSuchHeaderElseTheRecordsKeyElseNone(t *testing.T) {
 	for _, c := range []struct {
 		name, header string
 		record       kgo.Record
-		want         string // "-": not checked
+		want         string // "-" if the record has no key
 	}{
 		{"the header", "Idempotency-Key", kgo.Record{Key: []byte("r"), Headers: headers("Idempotency-Key", "h")}, "h"},
 		{"the last one", "Idempotency-Key", kgo.Record{Headers: headers("Idempotency-Key", "a", "Idempotency-Key", "b", "x", "c")}, "b"},
@@ -48,8 +48,7 @@ func TestRule9TheKeyIsTheLastSuchHeaderElseTheRecordsKeyElseNone(t *testing.T) {
 	}
 }
 
-// checked is a channel that remembers keys in a store, and whose step is the
-// test's.
+// checked returns a channel that keeps its keys in the store and runs the given step.
 func (w *world) checked(store channel.Store, step func(body string) error) deliver {
 	w.Helper()
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Idempotency-Key", "window_secs": 3600}, "steps": [{"http": {"url": "http://server/"}}]}`))
@@ -121,7 +120,7 @@ func TestRule9TheSameRecordKnowsItsOwnClaimAfterACrash(t *testing.T) {
 			t.Error(err)
 		}
 		hasClaimed()
-		<-t.Context().Done() // it never settles and never releases
+		<-t.Context().Done() // this delivery never settles or releases its key
 		return nil, t.Context().Err()
 	})
 	<-claimed
@@ -197,7 +196,7 @@ func TestRule9ARecordThatTheChannelNeverTakesIsNotRetried(t *testing.T) {
 	}
 }
 
-// settling tells the test of each settle, before it happens.
+// settling notifies the test before each settlement.
 type settling struct {
 	channel.Store
 	before func()

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// secret puts a value into the environment and returns what stands for it.
+// secret stores a value in an environment variable and returns a reference to it.
 func secret(t *testing.T, name, value string) channel.Secret {
 	t.Helper()
 	t.Setenv(channel.SecretPrefix+name, value)

@@ -18,13 +18,14 @@ import (
 const (
 	// sessionTimeout is how long Kafka waits before it reassigns a dead node's partitions.
 	sessionTimeout = 10 * time.Second
-	// grace is how long a delivery may continue once its partition is revoked. The group
-	// waits for a minute.
+	// grace is how long a delivery may continue once its partition is revoked. It is shorter
+	// than the group's rebalance timeout of one minute.
 	grace = 30 * time.Second
-	// fetchWait is how long a resumed partition may have to wait for a fetch of the others.
+	// fetchWait is how long a broker may hold a fetch. A resumed partition must wait until the
+	// current fetch returns.
 	fetchWait = 100 * time.Millisecond
-	// fetchBytes is how much a broker sends at a time. The client's default of 50 MB for each
-	// would be too much for a small node.
+	// fetchBytes limits the size of one fetch. The client's default of 50 MB per broker would
+	// be too much for a small node.
 	fetchBytes = 8 << 20
 	// metadataAge is how long it can take to notice new partitions.
 	metadataAge = time.Minute
@@ -35,13 +36,14 @@ const (
 	reportEvery = time.Minute
 )
 
-// session is one membership in the consumer group. It ends when the ingress stops, when the
-// node loses its quorum, or when a topic is recreated, which its client would never read.
+// session is one membership in the consumer group. It ends when the ingress stops or the node
+// loses its quorum. It also ends when a topic is recreated, because its client would never read
+// the new topic.
 type session struct {
 	*ingress
 	cluster string // Kafka's cluster ID
 	member  *kgo.Client
-	kill    context.CancelFunc // ends the client, whatever it is waiting for
+	kill    context.CancelFunc // cancels the client, including any request in progress
 
 	active     context.Context
 	end        context.CancelFunc
@@ -49,9 +51,9 @@ type session struct {
 	committing turns
 
 	mu         sync.Mutex
-	partitions map[place]*partition // those that are assigned
+	partitions map[place]*partition // the partitions that are assigned to this node
 	topicIDs   map[string]kadm.TopicID
-	dropped    map[place]bool     // the client gave up on these before it offered them to assigned
+	dropped    map[place]bool     // the partitions that failed before the client passed them to assigned
 	wake       context.CancelFunc // interrupts a poll
 }
 
@@ -63,10 +65,10 @@ type place struct {
 
 func (p place) String() string { return fmt.Sprintf("%s/%d", p.topic, p.partition) }
 
-// named is the form in which the client takes a partition.
+// named returns a partition in the form that the client's methods accept.
 func named(p place) map[string][]int32 { return map[string][]int32{p.topic: {p.partition}} }
 
-// groupOptions are those of a client that reads topics as a member of a group.
+// groupOptions returns the options of a client that reads topics as a member of a group.
 func (i *ingress) groupOptions(group string, topics []string) []kgo.Opt {
 	return append(slices.Clone(i.options),
 		kgo.ConsumeTopics(topics...),
@@ -74,17 +76,17 @@ func (i *ingress) groupOptions(group string, topics []string) []kgo.Opt {
 		kgo.SessionTimeout(sessionTimeout),
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMaxBytes(fetchBytes),
-		kgo.KeepControlRecords(), // to commit past the end of a transaction
+		kgo.KeepControlRecords(), // lets a commit pass the end of a transaction
 		kgo.BlockRebalanceOnPoll(),
 		kgo.DisableAutoCommit(),
 	)
 }
 
-// memberOptions are those of the client that is in the channel's group.
+// memberOptions returns the options of the client that joins the channel's group.
 func (i *ingress) memberOptions() []kgo.Opt {
 	return append(i.groupOptions(i.config.Group, i.config.Topics),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // locate decides
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // locate chooses the offset instead
 	)
 }
 
@@ -114,7 +116,8 @@ func (i *ingress) join(m metadata) (*session, error) {
 	return s, nil
 }
 
-// leave returns when no delivery is in progress. It cancels them once ctx ends.
+// leave ends the session and leaves the group. It waits for the running deliveries, and cancels
+// them when ctx ends.
 func (s *session) leave(ctx context.Context) {
 	s.end()
 	s.stopRuns(ctx, everyPartition)
@@ -125,7 +128,7 @@ func (s *session) leave(ctx context.Context) {
 	s.forget(everyPartition)
 }
 
-// poll hands records to a run for each partition, until the session ends.
+// poll fetches records and starts a run for each partition's records, until the session ends.
 func (s *session) poll() {
 	reported, since, rules := map[string]bool{}, time.Now(), s.in.Rules()
 	for s.active.Err() == nil {
@@ -146,7 +149,8 @@ func (s *session) poll() {
 	}
 }
 
-// nextPoll returns a context that ends when there is other work than waiting for records.
+// nextPoll returns the context for one poll. It ends early if a partition must be moved to a
+// new position.
 func (s *session) nextPoll() (context.Context, context.CancelFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +193,7 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.doubt(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
-			p.rechecked = records[0].Offset // epochs only ascend, unless Kafka was rolled back
+			p.rechecked = records[0].Offset // epochs never decrease, unless Kafka was rolled back
 			s.doubt(p)
 		default:
 			p.outOfRange.Store(false)
@@ -224,7 +228,7 @@ func (s *session) doubtAll() {
 	}
 }
 
-// report logs the fetch errors that are not among those reported, and adds them.
+// report logs each fetch error that is not in reported, and adds it there.
 func (s *session) report(fetches kgo.Fetches, reported map[string]bool) {
 	for _, e := range fetches.Errors() {
 		text := e.Topic + " " + e.Err.Error()
@@ -240,13 +244,13 @@ func (s *session) report(fetches kgo.Fetches, reported map[string]bool) {
 	}
 }
 
-// pollEnded reports whether a fetch error only says that the poll's context is over.
+// pollEnded reports whether a fetch error only means that the poll's context has ended.
 func pollEnded(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// seek resumes the partitions that have been located. Offsets may only be set between a poll
-// and the next rebalance.
+// seek moves the client to the positions of the located partitions, and resumes them. The
+// client allows that only between a poll and the next rebalance.
 func (s *session) seek() {
 	offsets, located := map[string]map[int32]position{}, map[string][]int32{}
 	s.mu.Lock()
@@ -273,7 +277,7 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 	defer s.mu.Unlock()
 	for topic, numbers := range offsets {
 		for n := range numbers {
-			numbers[n] = kgo.NewOffset().At(0) // needs no lookup, and is never fetched
+			numbers[n] = kgo.NewOffset().At(0) // a placeholder that needs no lookup and is never fetched
 			if at := (place{topic, n}); s.partitions[at] == nil {
 				s.partitions[at] = &partition{at: at, position: nowhere, committed: nowhere, rechecked: -1}
 				delete(s.dropped, at)
@@ -284,8 +288,8 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 	return offsets, nil
 }
 
-// revoked hands partitions to other nodes, after their deliveries and a commit. It is called in
-// every rebalance, usually with no partitions.
+// revoked waits for the deliveries of the given partitions, commits their positions and gives
+// them up. The client calls it in every rebalance, usually with no partitions.
 func (s *session) revoked(ctx context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	s.count(func(told *channel.KafkaStatus) { told.Rebalances++ })
 	if len(partitions) == 0 {
@@ -300,7 +304,7 @@ func (s *session) revoked(ctx context.Context, _ *kgo.Client, partitions map[str
 	s.forget(among(partitions))
 }
 
-// lost drops partitions that other nodes may already have.
+// lost drops partitions that other nodes may already be reading.
 func (s *session) lost(ctx context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	over, cancel := context.WithCancel(ctx)
 	cancel()

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// bodies is a channel that passes on what it is given.
+// bodies returns a delivery function and a Go channel that receives the body of each delivery.
 func bodies() (chan string, deliver) {
 	all := make(chan string, 100)
 	return all, func(_ context.Context, d *channel.Delivery) ([]byte, error) {
@@ -85,15 +85,14 @@ func TestWhatIsBehindTransactionsIsCommitted(t *testing.T) {
 	}
 	got, deliver := bodies()
 	w.consume(deliver)
-	w.awaitCommitted(0, 4) // two records, each with an end of its transaction, which a broker may write later than it says
+	w.awaitCommitted(0, 4) // two records and their transaction markers, which a broker may write after it responds
 	w.expect(got, fmt.Sprint(kgo.TryCommit))
 	if len(got) > 0 {
 		t.Errorf("processed %q too", <-got)
 	}
 }
 
-// TestATopicThatIsMadeAnewWhileARecordIsProcessedIsReadFromItsBeginning: where the old one
-// was read to says nothing of it.
+// The position in the old topic must not apply to the new one.
 func TestATopicThatIsMadeAnewWhileARecordIsProcessedIsReadFromItsBeginning(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "b")

@@ -13,15 +13,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// beginNewest begins every topic before the node joins the group, except those that it may not
-// read yet. It reports false if the ingress stops first.
+// beginNewest records the start of every topic before the node joins the group. It skips the
+// topics that the user may not read yet. It reports false if the ingress stops first.
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.going, i.config.Topics...)
-		if err == nil || forbidden(err) { // such a topic is begun when one of its partitions is located
+		if err == nil || forbidden(err) { // the start of a forbidden topic is recorded when one of its partitions is located
 			return true
 		}
-		if i.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) { // all nodes do this at the same time
+		// ErrReplaced is normal, because all nodes do this at the same time
+		if i.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 			i.warn(err, "cannot record where the Kafka topics end; retrying")
 		}
 		if !wait.pause(i.going, awayWait) {
@@ -30,9 +31,10 @@ func (i *ingress) beginNewest() bool {
 	}
 }
 
-// beginTopics records where the partitions end of each topic that the channel has not read
-// before. Records that arrive later are then never taken for old ones, on any node, even if the
-// topic is recreated or gains partitions. A forbidden topic is reported after the others are done.
+// beginTopics records the current partition ends of each topic that the channel has not read
+// before. No node then mistakes a later record for an old one, even if the topic is recreated
+// or gains partitions. The error for a forbidden topic is returned only after the other topics
+// are done.
 func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused error) {
 	if !i.beginning.take(ctx) {
 		return ctx.Err()
@@ -46,8 +48,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// The ends are listed first, so they predate the moment when any node begins to read. They
-	// lie before the records of open transactions.
+	// The ends are listed first, so they predate the moment when any node begins to read. Each
+	// end lies before the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -66,8 +68,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is what earlier releases store in place of [ingress.brokersTag]. They take any
-// value above 0 to mean that the topic has been begun.
+// unknownBrokers is the value that earlier releases store in place of [ingress.brokersTag]. For
+// them, any value above 0 means that the topic's start has been recorded.
 const unknownBrokers = 1
 
 // brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
@@ -76,8 +78,9 @@ func (i *ingress) brokersTag() int64 {
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
 }
 
-// beginTopic stores a topic's starts, unless the channel has begun it in this Kafka cluster or
-// at these brokers. Another cluster at the same brokers is a rebuilt one, whose records are all new.
+// beginTopic stores a topic's starts, unless the channel has already done so for this Kafka
+// cluster or these brokers. A different cluster at the same brokers has been rebuilt, so all of
+// its records are new.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -107,8 +110,8 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 	return set(ctx, atBrokers, i.brokersTag())
 }
 
-// startsOf returns where a topic's partitions begin: at their ends if the group has never read
-// the topic, and at the commits of another spoolraft cluster if that one has.
+// startsOf returns where a topic's partitions begin. They begin at their ends if the group has
+// never read the topic, and at the commits of another spoolraft cluster if there are any.
 func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) (kadm.Offsets, error) {
 	if topic.Err != nil && !missing(topic.Err) { // a missing topic has no old records
 		return nil, fmt.Errorf("%s: %w", topic.Topic, topic.Err)
@@ -129,8 +132,8 @@ func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.Of
 	return starts, nil
 }
 
-// storeStart keeps a start in the Raft log, because Kafka refuses an outsider's commit while
-// the group has members. The first node's value stays.
+// storeStart stores a start in the Raft log, because Kafka rejects a non-member's commit while
+// the group has members. It keeps a start that another node has already stored.
 func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicID, start kadm.Offset) error {
 	offset, epoch, err := i.takeStart(ctx, cluster, id, place{start.Topic, start.Partition})
 	if epoch == nil || offset.Next() > 0 {
@@ -142,8 +145,8 @@ func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicI
 	return set(ctx, offset, start.At)
 }
 
-// takeStart returns the offset of a partition's start, and its leader epoch plus one. The
-// epoch is nil unless both could be taken.
+// takeStart takes the two numbers that store a partition's start: its offset, and its leader
+// epoch plus one. The epoch is nil unless both could be taken.
 func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
 	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
 	if offset, err = i.take(ctx, source); offset != nil {
@@ -152,7 +155,7 @@ func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID
 	return offset, epoch, err
 }
 
-// firstPosition returns where a partition begins that has neither a commit nor a mark.
+// firstPosition returns where a partition begins if it has neither a commit nor a mark.
 func (s *session) firstPosition(ctx context.Context, log *partitionLog) (position, error) {
 	if !s.config.Newest {
 		return nowhere, nil
@@ -162,6 +165,6 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 		return nowhere, err
 	}
 	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})
-	start.Epoch = noEpoch // it was the leader's epoch, which can be later than that of the last record
+	start.Epoch = noEpoch // the stored epoch was the leader's, which can be later than that of the last record
 	return start, err
 }

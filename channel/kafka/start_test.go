@@ -32,8 +32,8 @@ func TestANewGroupBeginsWithTheOldestRecordOrBehindTheNewest(t *testing.T) {
 	}
 }
 
-// TestANewGroupBeginsWithNothingOld, also where a partition's leader was just elected and
-// can't say yet where it ends.
+// This must also hold if a partition's leader has just been elected and cannot report its end
+// yet.
 func TestANewGroupBeginsWithNothingOld(t *testing.T) {
 	t.Parallel()
 	broker := newFake(t)

@@ -49,7 +49,8 @@ func (i *ingress) count(change func(s *channel.KafkaStatus)) {
 	change(&i.status.told)
 }
 
-// warn logs a problem and makes it the last error. The args are pairs of a name and a value.
+// warn logs a problem and records it as the last error. The args are pairs of a name and a
+// value.
 func (i *ingress) warn(err error, what string, args ...any) {
 	i.in.Logger.Warn(what, append(args, "error", err)...)
 	var details []string

@@ -29,7 +29,7 @@ func TestTheStatusTellsWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestRecordsThatNobodyReadsAreTold: an outsider is in the group that no node can be with.
+// The group has a member from another program, which keeps every node from joining.
 func TestRecordsThatNobodyReadsAreTold(t *testing.T) {
 	w := newWorld(t, 1)
 	outsider, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.ConsumerGroup(w.config.Group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()))
@@ -47,7 +47,7 @@ func TestRecordsThatNobodyReadsAreTold(t *testing.T) {
 	})
 }
 
-// TestRecordsThatKafkaDeletedUnreadAreTold, as its retention does.
+// The test deletes records as Kafka's retention does.
 func TestRecordsThatKafkaDeletedUnreadAreTold(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "read", "deleted", "there")
@@ -59,7 +59,7 @@ func TestRecordsThatKafkaDeletedUnreadAreTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	i, _ := w.consume(func(ctx context.Context, _ *channel.Delivery) ([]byte, error) {
-		<-ctx.Done() // nothing is committed meanwhile
+		<-ctx.Done() // nothing is committed while the delivery blocks
 		return nil, ctx.Err()
 	})
 	await.Until(w, "a status that says so", func() bool {

@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	// tokenTimeout bounds the wait for a token, which connections may begin with.
+	// tokenTimeout bounds a token request, which a new connection may have to wait for.
 	tokenTimeout = 10 * time.Second
-	// tokenRest is what a token must have left, for it to be used. Of one that does not last
-	// long it is a fifth.
+	// tokenMargin is how long before its expiry a token is replaced. For a short-lived token,
+	// the margin is a fifth of its lifetime.
 	tokenRest = time.Minute
-	// rejectedPause is the least time between two token requests while they fail or brokers reject the tokens.
+	// rejectedPause is the minimum time between two token requests while the requests fail or
+	// brokers reject the tokens.
 	rejectedPause = 5 * time.Second
 )
 
@@ -39,9 +40,9 @@ type tokens struct {
 	client   *http.Client
 	rejected atomic.Bool
 
-	turn         turns // guards the rest, and is held during a request
+	turn         turns // guards the fields below, and is held during a request
 	token        string
-	failure      error // of the last request
+	failure      error // the error of the last request
 	asked, until time.Time
 }
 
@@ -64,7 +65,7 @@ func (t *tokens) get(ctx context.Context) (oauth.Auth, error) {
 	if now := time.Now(); !now.Before(t.until) || t.rejected.Load() && now.Sub(t.asked) >= rejectedPause {
 		token, lasts, err := t.ask(ctx)
 		if err != nil {
-			if ctx.Err() == nil { // otherwise the failure is only this connection's
+			if ctx.Err() == nil { // a canceled request must not fail other connections
 				t.failure, t.asked = err, time.Now()
 			}
 			return oauth.Auth{}, err
@@ -98,7 +99,7 @@ func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, er
 	if err != nil {
 		return "", 0, err
 	}
-	q.Close = true // the next request is far off
+	q.Close = true // the next request is too far off to keep the connection open
 	q.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	q.SetBasicAuth(url.QueryEscape(t.sasl.Username), url.QueryEscape(t.password))
 	response, err := t.client.Do(q)
@@ -108,7 +109,7 @@ func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, er
 	defer response.Body.Close()
 	var given struct {
 		Token       string      `json:"access_token"`
-		Seconds     json.Number `json:"expires_in"` // which some send as a string
+		Seconds     json.Number `json:"expires_in"` // some servers send a string
 		Error       string      `json:"error"`
 		Description string      `json:"error_description"`
 	}
@@ -117,12 +118,13 @@ func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, er
 		return "", 0, fmt.Errorf("cannot get an OAuth token: %s responded with status %d and %s",
 			t.sasl.TokenURL, response.StatusCode, t.explain(given.Error, given.Description))
 	}
-	const longest = 24 * time.Hour // by when a token may have been revoked
+	const longest = 24 * time.Hour // a token may be revoked, so none is kept for longer
 	seconds, _ := given.Seconds.Float64()
 	return given.Token, time.Duration(min(max(seconds, 0), longest.Seconds()) * float64(time.Second)), nil
 }
 
-// explain quotes an error response (RFC 6749, section 5.2), without the secret if it is echoed.
+// explain formats an error response (RFC 6749, section 5.2). It removes the secret if the
+// server echoed it.
 func (t *tokens) explain(code, description string) string {
 	if code == "" {
 		return "no access token"

@@ -18,10 +18,11 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// issuer gives tokens 1, 2, 3, each after a second.
+// issuer is a token endpoint that returns the tokens 1, 2, 3 and so on. Each request takes a
+// second.
 type issuer struct {
-	answer string // with a place for the number
-	asked  int    // never by two at once, as the race detector would tell
+	answer string // a format string with a verb for the token's number
+	asked  int    // unguarded, so that the race detector reports concurrent requests
 }
 
 func (i *issuer) RoundTrip(*http.Request) (*http.Response, error) {
@@ -45,7 +46,7 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 		}
 		get("")
 		from.answer = `{"access_token": "%d", "expires_in": "3600"}`
-		get("") // a failed endpoint is left alone for a while
+		get("") // the client does not ask a failed endpoint again immediately
 		time.Sleep(rejectedPause)
 		var connections sync.WaitGroup
 		for range 10 {
@@ -57,7 +58,7 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		from.answer = `{"access_token": "%d"}`
 		get("3")
-		get("4") // nobody knows how long these last
+		get("4") // these tokens have no known lifetime
 	})
 }
 

@@ -2,9 +2,9 @@ package kafka
 
 import "context"
 
-// turns has partitions deliver in turn, where the channel takes fewer deliveries at
-// once than there are partitions: else a busy one could leave the others out. Who
-// waits for a Go channel is served in order. Nil: there is no limit.
+// turns is a fair semaphore, because a Go channel serves its waiters in order. It keeps a busy
+// partition from starving the others if there are more partitions than the concurrency limit
+// allows. A nil value has no limit.
 type turns chan struct{}
 
 func newTurns(concurrency int) turns {
@@ -14,7 +14,7 @@ func newTurns(concurrency int) turns {
 	return make(turns, concurrency)
 }
 
-// take reports whether it is the caller's turn, until give. If not, ctx is over.
+// take waits for the caller's turn, which lasts until give. It reports false if ctx ends first.
 func (t turns) take(ctx context.Context) bool {
 	if t == nil || ctx.Err() != nil {
 		return ctx.Err() == nil

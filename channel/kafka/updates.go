@@ -10,13 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// updatesLogged is how often lost updates are logged at most.
+// updatesLogged is the minimum time between log lines about lost updates.
 const updatesLogged = time.Minute
 
-// updates remembers the bodies that were processed last under records' own keys. Most
-// topics are keyed by what their records are about: there the second record of a key is no
-// repeat of the first but an update, and is lost. A key has one place, and gives way to the
-// next one there.
+// updates detects updates that were skipped as duplicates. Most topics use an entity's ID as
+// the record key, so a second record with that key is an update and not a repeat. The table
+// holds a hash of the last processed body for each key. Keys that share a slot overwrite each
+// other.
 type updates struct {
 	seed maphash.Seed
 
@@ -25,8 +25,8 @@ type updates struct {
 	logged time.Time
 }
 
-// differs reports whether a repeat has another body than what was processed. What is no
-// repeat is what the next ones are held against.
+// differs reports whether a repeat has a different body from the record that was processed. For
+// a record that is not a repeat, it stores the body's hash for later comparisons.
 func (u *updates) differs(record *kgo.Record, repeat bool) bool {
 	key, body := maphash.Bytes(u.seed, record.Key), maphash.Bytes(u.seed, record.Value)
 	u.mu.Lock()
@@ -49,7 +49,8 @@ func (u *updates) due(now time.Time) bool {
 	return true
 }
 
-// noteUpdate looks at a record that was processed, or skipped as a repeat.
+// noteUpdate checks a processed or skipped record, and reports it if it is probably a lost
+// update.
 func (s *session) noteUpdate(record *kgo.Record, repeat bool) {
 	if _, own := s.keyOf(record); !own || !s.updates.differs(record, repeat) {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// events are of one order each time, in its key.
+// events produces one record for each name. All have the same record key, as the events of one
+// order do.
 func (w *world) events(names ...string) {
 	w.Helper()
 	for _, name := range names {

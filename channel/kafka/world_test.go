@@ -25,26 +25,26 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// patience is how long anything that is bound to happen may take.
+// waitTimeout bounds every wait. No wait is expected to take this long.
 const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // they mostly wait
+	_ = flag.Set("test.parallel", "8") // the tests spend most of their time waiting
 	kafkatest.Main(m)
 }
 
-// world is a topic, with a dead-letter topic.
+// world is a test's topic and its dead-letter topic.
 type world struct {
 	*testing.T
 	topic  string
 	config *channel.KafkaIngress
-	most   int         // deliveries at once; 0: any number
-	client *kgo.Client // the test's own
+	most   int         // the limit on concurrent deliveries; 0 for none
+	client *kgo.Client // the client that the test itself uses
 	admin  *kadm.Client
 }
 
-// newWorld has the topic at a real Kafka. Short tests, and those of a machine that can't
-// have one, take a stand-in within this process.
+// newWorld creates a topic on a real Kafka broker. In short mode, or if this machine cannot run
+// Kafka, it uses an in-process fake.
 func newWorld(t *testing.T, partitions int32) *world {
 	t.Parallel()
 	if testing.Short() || kafkatest.Missing() != nil {
@@ -60,7 +60,7 @@ func newTopic(t *testing.T, partitions int32, brokers []string) *world {
 	w.config = &channel.KafkaIngress{Brokers: brokers, Topics: []string{w.topic}, Group: w.topic, Attempts: 3}
 	var err error
 	w.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(2<<20),
-		kgo.UnknownTopicRetries(-1)) // a broker may hear late of a topic that was just made
+		kgo.UnknownTopicRetries(-1)) // a broker may learn late about a new topic
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func newFake(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	}
 	fake, err := start()
 	for end := time.Now().Add(patience); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); fake, err = start() {
-		time.Sleep(10 * time.Millisecond) // another test tries whether the port is free
+		time.Sleep(10 * time.Millisecond) // another test is checking whether the port is free
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func newFake(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	return fake
 }
 
-// create makes a topic, with settings as name, value, name, value.
+// create creates a topic. The settings are alternating names and values.
 func (w *world) create(topic string, partitions int32, settings []string) {
 	w.Helper()
 	all := map[string]*string{}
@@ -105,7 +105,7 @@ func (w *world) produce(partition int32, keys ...string) {
 		r := &kgo.Record{Topic: w.topic, Partition: partition, Key: []byte(key), Value: []byte("value of " + key)}
 		r.Headers = []kgo.RecordHeader{{Key: "trace", Value: []byte("t-" + key)}}
 		err := w.client.ProduceSync(w.Context(), r).FirstErr()
-		for errors.Is(err, kerr.UnknownTopicID) { // a broker told of the topic as it was before it was made anew
+		for errors.Is(err, kerr.UnknownTopicID) { // the client still has the metadata of the topic before it was recreated
 			w.client.PurgeTopicsFromClient(w.topic)
 			err = w.client.ProduceSync(w.Context(), r).FirstErr()
 		}
@@ -115,7 +115,7 @@ func (w *world) produce(partition int32, keys ...string) {
 	}
 }
 
-// deliver is what a test has for a channel.
+// deliver is the function that stands in for a channel in tests.
 type deliver = func(ctx context.Context, d *channel.Delivery) ([]byte, error)
 
 // consume starts a node's consumer, whose backoffs take a millisecond.
@@ -140,8 +140,7 @@ func over() context.Context {
 	return ctx
 }
 
-// committed is the next offset that the group would read, 0 where it never
-// committed.
+// committed returns the next offset that the group would read, or 0 if it has never committed.
 func (w *world) committed(partition int32) int64 {
 	w.Helper()
 	var offsets kadm.OffsetResponses
@@ -154,7 +153,7 @@ func (w *world) committed(partition int32) int64 {
 	return max(0, at.At)
 }
 
-// uncommitted fails the test if a commit now would pass over an offset.
+// uncommitted fails the test if an immediate commit would pass the given offset.
 func (w *world) uncommitted(i *ingress, partition int32, offset int64) {
 	w.Helper()
 	if err := i.session.Load().commit(context.Background(), everyPartition); err != nil {
@@ -179,7 +178,7 @@ func (w *world) awaitAllCommitted() {
 	ends.Each(func(end kadm.ListedOffset) { w.awaitCommitted(end.Partition, end.Offset) })
 }
 
-// members counts those who have partitions, 0 while the group shares them out.
+// members returns the number of members that have partitions, or 0 during a rebalance.
 func (w *world) members() (n int) {
 	w.Helper()
 	groups, err := w.admin.DescribeGroups(context.Background(), w.config.Group)
@@ -194,7 +193,7 @@ func (w *world) members() (n int) {
 	return n
 }
 
-// deadLetters reads as many as there are to be.
+// deadLetters waits for n dead letters and returns them.
 func (w *world) deadLetters(n int) []*kgo.Record {
 	w.Helper()
 	letters := w.lettersUntil(func(all []*kgo.Record) bool { return len(all) >= n })
@@ -232,11 +231,11 @@ func (w *world) forget(i *ingress) {
 	}
 }
 
-// clock is what backoffs wait for.
+// clock replaces the timer of backoffs, and records their durations.
 type clock struct {
 	mu     sync.Mutex
 	waits  []time.Duration
-	during func(n int) // called in the n-th wait, from 1
+	during func(n int) // called during the nth wait, counting from 1
 }
 
 func (c *clock) after(d time.Duration) <-chan time.Time {
@@ -256,7 +255,7 @@ func (c *clock) waited() string {
 	return strings.Trim(fmt.Sprint(c.waits), "[]")
 }
 
-// log collects what happens in its order.
+// log records events in order.
 type log struct {
 	mu    sync.Mutex
 	lines []string

@@ -14,16 +14,17 @@ import (
 	"time"
 )
 
-// User and Password sign in with PLAIN and SCRAM.
+// User and Password are the credentials for PLAIN and SCRAM.
 const (
 	User     = "spoolraft"
 	Password = "a-secret-of-tests"
 )
 
-// LimitedUser signs in with PLAIN and [Password]. Unlike all other users, it may do only what ACLs allow.
+// LimitedUser authenticates with PLAIN and [Password]. Unlike all other users, it may do only
+// what ACLs allow.
 const LimitedUser = "limited"
 
-// Token signs in with OAUTHBEARER.
+// Token returns a token for OAUTHBEARER.
 func Token() string {
 	encode := base64.RawURLEncoding.EncodeToString
 	now := time.Now()
@@ -33,7 +34,7 @@ func Token() string {
 
 // CA signs the certificates of a broker and its clients.
 type CA struct {
-	Certificate string // PEM
+	Certificate string // in PEM format
 
 	parsed *x509.Certificate
 	key    *ecdsa.PrivateKey
@@ -60,7 +61,7 @@ func newCA() (*CA, error) {
 	return &CA{Certificate: armored("CERTIFICATE", der), parsed: parsed, key: key}, err
 }
 
-// Issue makes an identity for an address, be it of a server or a client.
+// Issue returns an identity for an IP address. Both servers and clients can use it.
 func (c *CA) Issue(address string) (Identity, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -22,8 +22,8 @@ const (
 	installTimeout = 5 * time.Minute
 )
 
-// install returns the folder with the broker's packages, which come from Maven's
-// registry once a machine.
+// install returns the directory with the broker's JAR files. It downloads them with Maven once
+// per machine.
 var install = sync.OnceValues(func() (string, error) {
 	if _, err := testtool.Find(testtool.Java); err != nil {
 		return "", fmt.Errorf("there is no real Kafka to test with: %w", err)
@@ -39,8 +39,8 @@ var install = sync.OnceValues(func() (string, error) {
 	if err := os.MkdirAll(filepath.Dir(folder), 0o755); err != nil {
 		return "", err
 	}
-	// Several packages' tests may do this at once: each in a folder of its own, and the
-	// first one counts.
+	// The tests of several packages may do this at once. Each downloads to its own directory,
+	// and the first rename wins.
 	work, err := os.MkdirTemp(filepath.Dir(folder), "kafka-*")
 	if err != nil {
 		return "", err

@@ -1,5 +1,5 @@
-// Package kafkatest runs a real Apache Kafka for tests: brokers on loopback, from the
-// packages that Maven has.
+// Package kafkatest runs real Apache Kafka brokers on loopback for tests. It downloads them
+// with Maven.
 package kafkatest
 
 import (
@@ -23,33 +23,33 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// patience bounds how long a broker may take until it answers.
+// startTimeout bounds how long a broker may take to start responding.
 const patience = 5 * time.Minute
 
-// Broker is one of a cluster of its own.
+// Broker is a Kafka broker in a cluster that the tests started.
 type Broker struct {
-	Plain string // address for clients that neither encrypt nor sign in
-	TLS   string // for those that show a certificate of this broker's CA
-	SASL  string // for those that encrypt, and sign in as [User]
+	Plain string // the address for clients that use neither TLS nor SASL
+	TLS   string // the address for clients that present a certificate from this broker's CA
+	SASL  string // the address for clients that use TLS and authenticate as [User]
 	CA    *CA
 
 	id            int32
-	controllers   []string // of the whole cluster, in the order of their ids
+	controllers   []string // the addresses of the cluster's controllers, ordered by ID
 	packages, dir string
 
 	process *os.Process
-	alive   *os.File      // the broker ends when this is closed, be it by the end of the tests
-	ended   chan struct{} // closed when the process has
+	alive   *os.File      // closing it kills the broker, which also happens when the test process exits
+	ended   chan struct{} // closed when the process has exited
 }
 
-// Missing says why this machine has no Kafka, nil where it does. Root on Debian gets
-// what it takes.
+// Missing returns the reason why this machine cannot run Kafka, or nil if it can. It downloads
+// the broker if necessary.
 func Missing() error {
 	_, err := install()
 	return err
 }
 
-// Need skips a test where there is no Kafka.
+// Need skips a test in short mode, or if this machine cannot run Kafka.
 func Need(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -60,13 +60,13 @@ func Need(t testing.TB) {
 	}
 }
 
-// Start returns a broker of the test's own, which ends with it.
+// Start starts a broker for one test, and kills it when the test ends.
 func Start(t testing.TB) *Broker {
 	t.Helper()
 	return StartCluster(t, 1)[0]
 }
 
-// StartCluster returns brokers of the test's own, which are one cluster.
+// StartCluster starts a cluster of brokers for one test, and kills them when the test ends.
 func StartCluster(t testing.TB, size int) []*Broker {
 	t.Helper()
 	Need(t)
@@ -87,7 +87,8 @@ var shared struct {
 	err     error
 }
 
-// Shared returns the broker of all tests of a package, whose TestMain calls [Main].
+// Shared returns a broker that all tests of a package share. The package's TestMain must call
+// [Main].
 func Shared(t *testing.T) *Broker {
 	t.Helper()
 	shared.once.Do(func() {
@@ -101,7 +102,7 @@ func Shared(t *testing.T) *Broker {
 	return shared.brokers[0]
 }
 
-// Main runs the tests of a package, and then ends the broker that they shared.
+// Main runs the tests of a package, and then kills their shared broker.
 func Main(m *testing.M) {
 	code := m.Run()
 	for _, b := range shared.brokers {
@@ -111,7 +112,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// start returns the brokers also where one of them fails.
+// start starts a cluster. It returns the brokers even if one of them fails, so that the caller
+// can kill the others.
 func start(t testing.TB, dir string, size int) ([]*Broker, error) {
 	t.Helper()
 	packages, err := install()
@@ -144,9 +146,9 @@ func start(t testing.TB, dir string, size int) ([]*Broker, error) {
 	return brokers, errors.Join(errs...)
 }
 
-// java is how the broker runs: it is to be there soon, and small.
+// java returns a Java command line that is tuned for a fast start and little memory.
 func (b *Broker) java(args ...string) []string {
-	java, _ := testtool.Find(testtool.Java) // install has found it
+	java, _ := testtool.Find(testtool.Java) // install has already found Java
 	return append([]string{
 		java, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(b.packages, "*"),
@@ -182,14 +184,14 @@ func (b *Broker) format() error {
 	return nil
 }
 
-// Stop ends the broker as an operator does, who has others take over first.
+// Stop shuts the broker down gracefully, so that other brokers take over its partitions first.
 func (b *Broker) Stop() {
-	_ = b.process.Signal(syscall.SIGTERM) // it may have ended by itself
+	_ = b.process.Signal(syscall.SIGTERM) // the process may already have exited
 	<-b.ended
 	b.Kill()
 }
 
-// Kill ends the broker at once. It keeps what it has stored.
+// Kill ends the broker immediately. Its data stays on disk.
 func (b *Broker) Kill() {
 	if b.alive != nil {
 		b.alive.Close()
@@ -198,7 +200,8 @@ func (b *Broker) Kill() {
 	}
 }
 
-// Restart starts a broker that is down, where it was, and returns when it answers.
+// Restart starts a stopped broker with the same addresses and data, and waits until it
+// responds.
 func (b *Broker) Restart() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -214,12 +217,12 @@ func (b *Broker) Restart() error {
 		if ctx.Err() != nil {
 			said, _ := os.ReadFile(b.file("log"))
 			return fmt.Errorf("the Kafka broker does not respond: %w\n%s", err, said[max(0, len(said)-4_000):])
-		} // else another test was trying whether a port is free
+		} // otherwise try again, because another test may have held one of the ports briefly
 	}
 }
 
-// bound has a program end with whoever holds the other end of its third descriptor,
-// also where the tests are killed.
+// bound is a shell script that runs a program and kills it when the pipe on descriptor 3 is
+// closed. The program therefore ends even if the test process is killed.
 const bound = `(cat <&3 >/dev/null; kill -9 $$) & exec "$@" 3<&-`
 
 func (b *Broker) run() error {
@@ -248,7 +251,7 @@ func (b *Broker) run() error {
 	return nil
 }
 
-// await returns when the broker is one of its cluster.
+// await waits until the broker has joined its cluster.
 func (b *Broker) await(ctx context.Context) error {
 	for {
 		if c, err := net.Dial("tcp", b.Plain); err == nil {
@@ -269,7 +272,7 @@ func (b *Broker) await(ctx context.Context) error {
 	}
 	defer client.Close()
 	who := kmsg.NewPtrMetadataRequest()
-	who.Topics = []kmsg.MetadataRequestTopic{} // none; package kadm would keep the first answer for good
+	who.Topics = []kmsg.MetadataRequestTopic{} // no topics; package kadm is not used, because it would cache the first response
 	for {
 		m, err := who.RequestWith(ctx, client)
 		if err == nil && slices.ContainsFunc(m.Brokers, func(one kmsg.MetadataResponseBroker) bool { return one.NodeID == b.id }) {

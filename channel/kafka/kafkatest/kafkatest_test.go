@@ -2,5 +2,5 @@ package kafkatest
 
 import "testing"
 
-// TestKafkaIsThere gets it. With -v it says where there is none, and why.
+// This test downloads Kafka. With -v, it prints the reason if Kafka is unavailable.
 func TestKafkaIsThere(t *testing.T) { Need(t) }

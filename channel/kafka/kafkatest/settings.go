@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// settings are those of a broker that is a controller, too.
+// settings returns the configuration of a broker that is also a controller.
 func (b *Broker) settings() (string, error) {
 	identity, err := b.CA.Issue("127.0.0.1")
 	if err != nil {
@@ -21,7 +21,7 @@ func (b *Broker) settings() (string, error) {
 	return strings.Join([]string{
 		"process.roles=broker,controller",
 		fmt.Sprint("node.id=", b.id),
-		"broker.session.timeout.ms=4000", // for how long a broker that was killed can't come back
+		"broker.session.timeout.ms=4000", // a killed broker cannot rejoin for this long
 		"broker.heartbeat.interval.ms=500",
 		"controller.quorum.voters=" + strings.Join(controllers, ","),
 		"controller.listener.names=CONTROLLER",
@@ -57,7 +57,7 @@ func (b *Broker) settings() (string, error) {
 			User, Password, LimitedUser),
 		"listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
-		// It takes tokens that nobody has signed, see [Token].
+		// The broker accepts unsigned tokens; see [Token].
 		"listener.name.sasl.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;",
 	}, "\n") + "\n", nil
 }

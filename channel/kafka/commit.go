@@ -59,7 +59,7 @@ func (i *ingress) clusterTag() []byte {
 type author uint8
 
 const (
-	nobody       author = iota // there is no commit, or it was made for an earlier topic of this name
+	noAuthor     author = iota // there is no commit, or it was made for an earlier topic of this name
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit has another cluster's tag
 	someCluster                // the commit has plainTag
@@ -80,7 +80,7 @@ func (i *ingress) commitOf(all kadm.OffsetResponses, at place, id kadm.TopicID) 
 	tagged := strings.HasPrefix(stored.Metadata, tagPrefix)
 	switch {
 	case !ok, stored.At < 0, tagged && !sameTopic(stored.Metadata, id):
-		return commit{nowhere, nobody}
+		return commit{nowhere, noAuthor}
 	case strings.HasPrefix(stored.Metadata, fmt.Sprintf("%s%x ", tagPrefix, i.clusterTag())):
 		c.by = thisCluster
 	case tagged:

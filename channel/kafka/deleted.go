@@ -12,7 +12,7 @@ import (
 
 // countDeleted reports offsets that Kafka deleted before the channel read them.
 func (i *ingress) countDeleted(at place, from, end int64) {
-	i.count(func(told *channel.KafkaStatus) { told.DeletedRecords += uint64(end - from) })
+	i.count(func(stats *channel.KafkaStatus) { stats.DeletedRecords += uint64(end - from) })
 	i.warn(fmt.Errorf("offsets %d to %d of %v are gone", from, end-1, at),
 		"Kafka deleted records before they were read", "topic", at.topic, "partition", at.partition, "records", end-from)
 }
@@ -51,7 +51,7 @@ func (i *ingress) countLeftovers(m metadata) {
 			deleted[id.place] = l
 			return true
 		}
-		return time.Since(l.since) > lookEvery/2
+		return time.Since(l.since) > checkEvery/2
 	})
 	i.status.mu.Unlock()
 	for at, l := range deleted {

@@ -38,13 +38,13 @@ func newTraffic(w *world) *traffic {
 		return nil
 	})
 	x.deliver = func(ctx context.Context, d *channel.Delivery) ([]byte, error) {
-		answer, err := channelDeliver(ctx, d)
+		response, err := channelDeliver(ctx, d)
 		if outcome, _ := channel.OutcomeOf(err); outcome != channel.InFlightOther {
 			x.mu.Lock()
 			x.deliveries[d.Record.Owner]++
 			x.mu.Unlock()
 		}
-		return answer, err
+		return response, err
 	}
 	return x
 }
@@ -123,7 +123,7 @@ func TestABrokerThatRestartsLosesAndRepeatsNothing(t *testing.T) {
 	x.check()
 }
 
-func TestABrokerThatIsAwayAtTheStartIsTriedAgain(t *testing.T) {
+func TestABrokerThatIsDownAtTheStartIsRetried(t *testing.T) {
 	t.Parallel()
 	address, port := freePort(t)
 	w := &world{T: t, config: &channel.KafkaIngress{Brokers: []string{address}, Topics: []string{"t"}, Group: "g"}}
@@ -137,7 +137,7 @@ func TestABrokerThatIsAwayAtTheStartIsTriedAgain(t *testing.T) {
 	<-delivered
 }
 
-func TestStopCutsOffWhatTakesTooLongAndDoesNotCommitIt(t *testing.T) {
+func TestStopCancelsASlowDeliveryAndDoesNotCommitIt(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "b")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -157,11 +157,11 @@ func TestStopCutsOffWhatTakesTooLongAndDoesNotCommitIt(t *testing.T) {
 }
 
 func lagOf(i *ingress) int64 {
-	i.look()
+	i.check()
 	return i.Status().Lag
 }
 
-func TestLagIsWhatIsNotCommitted(t *testing.T) {
+func TestLagCountsUncommittedRecords(t *testing.T) {
 	w := newWorld(t, 2)
 	release := make(chan struct{})
 	i, _ := w.consume(func(context.Context, *channel.Delivery) ([]byte, error) { <-release; return nil, nil })

@@ -24,7 +24,7 @@ type ingress struct {
 	status  status
 	updates *updates
 
-	lastLook  lastLook
+	lastCheck lastCheck
 	replaying sync.RWMutex // each running replay holds the read lock
 
 	beginning turns           // guards begun
@@ -35,7 +35,7 @@ type ingress struct {
 	admin   *kadm.Client
 	made    sync.Map // the dead-letter topics that are known to exist
 
-	going   context.Context // ends when the ingress stops; no new work starts after that
+	working context.Context // ends when the ingress stops; no new work starts after that
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
 	session atomic.Pointer[session]
@@ -53,7 +53,7 @@ func Start(config *channel.KafkaIngress, in channel.Intake) (channel.Ingress, er
 func start(config *channel.KafkaIngress, in channel.Intake, after func(time.Duration) <-chan time.Time) (*ingress, error) {
 	i := &ingress{config: config, in: withDefaults(in), after: after, turns: newTurns(in.Concurrency), updates: &updates{seed: maphash.MakeSeed()}}
 	i.beginning, i.begun = newTurns(1), map[string]bool{}
-	i.status.leftovers, i.status.told = map[partitionID]leftover{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
+	i.status.leftovers, i.status.stats = map[partitionID]leftover{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
 	secured, err := security(config, in)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func start(config *channel.KafkaIngress, in channel.Intake, after func(time.Dura
 		return nil, err
 	}
 	i.client, i.admin = client, kadm.NewClient(client)
-	i.going, i.stop = context.WithCancel(context.Background())
+	i.working, i.stop = context.WithCancel(context.Background())
 	i.tasks.Go(i.run)
 	i.tasks.Go(i.watch)
 	return i, nil
@@ -102,14 +102,14 @@ func (i *ingress) run() {
 			return
 		}
 		i.session.Store(s)
-		if s.poll(); i.going.Err() != nil {
+		if s.poll(); i.working.Err() != nil {
 			return // Stop ends the session
 		}
-		patience, cancel := context.WithTimeout(i.going, grace)
-		s.leave(patience)
+		graceCtx, cancel := context.WithTimeout(i.working, grace)
+		s.leave(graceCtx)
 		cancel()
 		i.session.Store(nil)
-		if !sleep(i.going, metadataPause) { // the client serves cached metadata for this long
+		if !sleep(i.working, metadataPause) { // the client serves cached metadata for this long
 			return
 		}
 	}
@@ -119,14 +119,14 @@ func (i *ingress) run() {
 // until it succeeds, and reports false if the ingress stops first.
 func (i *ingress) identify() (metadata, bool) {
 	for wait := i.newBackoff(); ; {
-		m, err := i.describe(i.going, i.config.Topics...)
+		m, err := i.describe(i.working, i.config.Topics...)
 		if err == nil {
 			return m, true
 		}
-		if i.going.Err() == nil {
+		if i.working.Err() == nil {
 			i.warn(err, "cannot connect to Kafka; retrying", "brokers", i.config.Brokers)
 		}
-		if !wait.pause(i.going, awayWait) {
+		if !wait.pause(i.working, outageWait) {
 			return m, false
 		}
 	}

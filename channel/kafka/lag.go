@@ -16,10 +16,10 @@ import (
 )
 
 // checkEvery is the interval between checks of the brokers.
-const lookEvery = 10 * time.Second
+const checkEvery = 10 * time.Second
 
 // lastCheck holds the results of one check of the brokers that the next check needs.
-type lastLook struct {
+type lastCheck struct {
 	mu                  sync.Mutex // held during a check
 	brokers, partitions int        // the counts in Kafka's last response
 	unavailable         []string   // the topics that were missing or forbidden in that response
@@ -34,11 +34,11 @@ type lag struct {
 
 // check asks the brokers for the state of the topics and updates the status. If they do not
 // provide a figure, it becomes unknown and its partitions count as unread.
-func (i *ingress) look() {
-	last := &i.lastLook
+func (i *ingress) check() {
+	last := &i.lastCheck
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	ctx, cancel := context.WithTimeout(i.going, lookEvery)
+	ctx, cancel := context.WithTimeout(i.working, checkEvery)
 	defer cancel()
 	var l lag
 	m, err := i.describe(ctx, i.config.Topics...)
@@ -54,7 +54,7 @@ func (i *ingress) look() {
 	switch {
 	case err == nil:
 		last.reported = false
-	case last.reported, i.going.Err() != nil, kerr.IsRetriable(err) && !last.failed: // a leader election causes one such failure
+	case last.reported, i.working.Err() != nil, kerr.IsRetriable(err) && !last.failed: // a leader election causes one such failure
 	default:
 		i.warn(err, "cannot measure the lag in Kafka, so records may be waiting", "group", i.config.Group)
 		last.reported = true
@@ -64,7 +64,7 @@ func (i *ingress) look() {
 
 // noteTopics records the unavailable brokers and topics in the status.
 func (i *ingress) noteTopics(m metadata) {
-	last := &i.lastLook
+	last := &i.lastCheck
 	away := map[int32]bool{}
 	last.partitions = 0
 	m.topics.EachPartition(func(p kadm.PartitionDetail) {
@@ -99,7 +99,7 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 	commits, noCommits := i.fetchCommits(ctx, i.config.Group)
 	readers, noReaders := i.readers(ctx)
 	if err := cmp.Or(noCommits, noReaders); err != nil {
-		return lag{own: -1, all: -1, unread: max(1, i.lastLook.partitions)}, err
+		return lag{own: -1, all: -1, unread: max(1, i.lastCheck.partitions)}, err
 	}
 	s, self := i.session.Load(), ""
 	if s != nil {

@@ -41,7 +41,7 @@ const (
 	// large.
 	maxLetterBytes = 64 << 20
 	// letterOverhead is the allowance for the headers that a dead letter adds to its record.
-	letterRoom = 64 << 10
+	letterOverhead = 64 << 10
 	// maxBytesSetting is the topic setting that limits the size of a batch of records.
 	maxBytesSetting = "max.message.bytes"
 )
@@ -59,19 +59,19 @@ func letterOptions() []kgo.Opt {
 
 // deadLetter writes a failed record to its dead-letter topic. It retries until it succeeds or
 // the run ends, and reports whether it succeeded.
-func (s *session) bury(r *run, record *kgo.Record, why error) bool {
+func (s *session) deadLetter(r *run, record *kgo.Record, why error) bool {
 	topic := s.config.DeadLetterOf(record.Topic)
 	for wait := s.newBackoff(); ; {
 		dropped, err := s.send(r.delivering, topic, record, why)
 		if err == nil {
 			s.warn(why, "a Kafka record failed and was moved to the dead-letter topic", "record", originOf(record), "topic", topic, "without", dropped)
-			s.count(func(told *channel.KafkaStatus) { told.DeadLetters++ })
+			s.count(func(stats *channel.KafkaStatus) { stats.DeadLetters++ })
 			return true
 		}
 		s.warn(err, "cannot write a failed Kafka record to the dead-letter topic; its partition is waiting", "record", originOf(record), "topic", topic)
-		s.count(func(told *channel.KafkaStatus) { told.DeadLetterFailures++ })
+		s.count(func(stats *channel.KafkaStatus) { stats.DeadLetterFailures++ })
 		r.waiting.Store(true)
-		if !wait.pause(r.going, awayWait) {
+		if !wait.pause(r.working, outageWait) {
 			return false
 		}
 	}
@@ -130,7 +130,7 @@ func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	}
 	var settings []map[string]*string
 	if limit := i.maxBytes(ctx, of); limit > 0 {
-		text := strconv.Itoa(min(limit+letterRoom, math.MaxInt32))
+		text := strconv.Itoa(min(limit+letterOverhead, math.MaxInt32))
 		settings = append(settings, map[string]*string{maxBytesSetting: &text})
 	}
 	for _, s := range append(settings, nil) { // some Kafka services do not let users set the limit

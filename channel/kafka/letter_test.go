@@ -30,7 +30,7 @@ func headerOf(r *kgo.Record, name string) string {
 	return ""
 }
 
-func TestADeadLetterThatIsRefusedIsMadeAnew(t *testing.T) {
+func TestARejectedDeadLetterIsRetriedAsANewRecord(t *testing.T) {
 	w := newWorld(t, 1)
 	letters := w.config.DeadLetterOf(w.topic)
 	w.create(letters, 1, []string{maxBytesSetting, "1"})
@@ -54,7 +54,7 @@ func TestADeadLetterThatIsRefusedIsMadeAnew(t *testing.T) {
 	}
 }
 
-func TestADeadLetterFitsItsTopicOrGoesWithoutItsBody(t *testing.T) {
+func TestADeadLetterFitsItsTopicOrOmitsItsBody(t *testing.T) {
 	for _, c := range []struct{ limit, dropped, key string }{
 		{"", dropNothing, "k"}, // the topic is created with a limit that fits the records of the source topic
 		{"1000", dropBody, "k"},
@@ -84,7 +84,7 @@ func TestADeadLetterFitsItsTopicOrGoesWithoutItsBody(t *testing.T) {
 	}
 }
 
-func TestADeadLetterNeverGoesWhereItCameFrom(t *testing.T) {
+func TestADeadLetterNeverGoesToItsSourceTopic(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.DeadLetter = w.topic
 	w.produce(0, "a")
@@ -96,7 +96,7 @@ func TestADeadLetterNeverGoesWhereItCameFrom(t *testing.T) {
 	}
 }
 
-func TestADeadLetterTopicIsMadeWhereItsLimitIsNotTheUsersToSet(t *testing.T) {
+func TestADeadLetterTopicIsCreatedEvenIfItsLimitIsRejected(t *testing.T) {
 	t.Parallel()
 	broker := newFake(t)
 	w := newTopic(t, 1, broker.ListenAddrs())
@@ -108,9 +108,9 @@ func TestADeadLetterTopicIsMadeWhereItsLimitIsNotTheUsersToSet(t *testing.T) {
 		}
 		topic := kmsg.NewCreateTopicsResponseTopic()
 		topic.Topic, topic.ErrorCode = asked.Topics[0].Topic, kerr.PolicyViolation.Code
-		answer := asked.ResponseKind().(*kmsg.CreateTopicsResponse)
-		answer.Topics = append(answer.Topics, topic)
-		return answer, nil, true
+		response := asked.ResponseKind().(*kmsg.CreateTopicsResponse)
+		response.Topics = append(response.Topics, topic)
+		return response, nil, true
 	})
 	w.produce(0, "a")
 	w.consume(fail)
@@ -118,7 +118,7 @@ func TestADeadLetterTopicIsMadeWhereItsLimitIsNotTheUsersToSet(t *testing.T) {
 	w.deadLetters(1)
 }
 
-func TestADeadLetterTopicThatIsMadeAnewIsWrittenTo(t *testing.T) {
+func TestARecreatedDeadLetterTopicReceivesLetters(t *testing.T) {
 	w := newWorld(t, 1)
 	letters := w.config.DeadLetterOf(w.topic)
 	// state returns the topic's ID, which changes when it is recreated, and its number of

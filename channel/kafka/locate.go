@@ -22,10 +22,10 @@ const unverifiedCommit = "continuing at a Kafka offset that an earlier release c
 // Kafka before any record is processed. It retries until it succeeds or the run ends.
 func (s *session) locate(r *run) {
 	for wait := s.newBackoff(); ; {
-		err := s.tryLocate(r.going, r.partition)
+		err := s.tryLocate(r.working, r.partition)
 		r.unlocated.Store(err != nil)
 		switch {
-		case err == nil, r.going.Err() != nil:
+		case err == nil, r.working.Err() != nil:
 			return
 		case errors.Is(err, errRecreated), errors.Is(err, kerr.UnknownTopicID):
 			s.topicDeleted(err, r.at.topic)
@@ -33,7 +33,7 @@ func (s *session) locate(r *run) {
 		case !errors.Is(err, channel.ErrReplaced) && !errors.Is(err, kerr.RebalanceInProgress): // both are normal in a rebalance
 			s.warn(err, "cannot determine where a Kafka partition continues; retrying", "topic", r.at.topic, "partition", r.at.partition)
 		}
-		if !wait.pause(r.going, awayWait) {
+		if !wait.pause(r.working, outageWait) {
 			return
 		}
 	}
@@ -90,7 +90,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *mark) (position, error) {
 	marked := m.position()
 	switch {
-	case c.by == nobody:
+	case c.by == noAuthor:
 	case c.by == otherCluster && m != nil, m.restored() && c.by != thisCluster && c.Offset > marked.Offset:
 		// The records up to the commit were processed for a cluster whose messages this one lacks.
 		s.in.Logger.Warn("ignoring a Kafka offset that was committed for another spoolraft cluster",

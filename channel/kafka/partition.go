@@ -22,11 +22,11 @@ type partition struct {
 	at place
 
 	// The session's mutex guards these fields. Only the current run writes position.
-	position  position // nowhere until the partition is located
-	committed position
-	run       *run // nil while the partition waits for records
-	doubtful  bool // the partition must be located before it is fetched again
-	seeking   bool // the client has not been moved to position yet
+	position   position // nowhere until the partition is located
+	committed  position
+	run        *run // nil while the partition waits for records
+	mustLocate bool // the partition must be located before it is fetched again
+	seeking    bool // the client has not been moved to position yet
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
@@ -48,7 +48,7 @@ func (p *partition) moved() bool { return p.position != p.committed }
 // client does not fetch the partition during a run.
 type run struct {
 	*partition
-	going      context.Context // when it ends, the run starts no further record and stops waiting
+	working    context.Context // when it ends, the run starts no further record and stops waiting
 	delivering context.Context // when it ends, the delivery in progress is canceled
 	leave, cut context.CancelFunc
 	done       chan struct{}
@@ -59,7 +59,7 @@ func (s *session) begin(p *partition, records []*kgo.Record) {
 	s.member.PauseFetchPartitions(named(p.at))
 	r := &run{partition: p, done: make(chan struct{})}
 	r.delivering, r.cut = context.WithCancel(context.Background())
-	r.going, r.leave = context.WithCancel(s.active)
+	r.working, r.leave = context.WithCancel(s.active)
 	p.run, p.seeking = r, false
 	go func() {
 		defer close(r.done)
@@ -79,9 +79,9 @@ func (s *session) conclude(r *run, finished, located bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case r.going.Err() != nil:
-	case !finished || r.doubtful:
-		r.doubtful = false
+	case r.working.Err() != nil:
+	case !finished || r.mustLocate:
+		r.mustLocate = false
 		return false
 	case located:
 		r.seeking = true
@@ -95,8 +95,8 @@ func (s *session) conclude(r *run, finished, located bool) bool {
 
 // relocate causes a partition to be located again, after its current run if it has one. The
 // caller holds the session's mutex.
-func (s *session) doubt(p *partition) {
-	if p.doubtful = true; p.run == nil {
+func (s *session) relocate(p *partition) {
+	if p.mustLocate = true; p.run == nil {
 		s.begin(p, nil)
 	}
 }
@@ -115,7 +115,7 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		// Only an exactly-once enqueue moves the mark by itself. This moves it past all other
 		// records, including dead letters and transaction markers.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
-			if !s.stored(r, r.mark.moveTo(r.going, r.position)) {
+			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false
 			}
 			saved = time.Now()
@@ -132,7 +132,7 @@ func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool
 	}
 	records := batch[:1]
 	if s.readsOnce(r) {
-		if records = together(batch); !s.stored(r, r.mark.enter(r.going, batch[0].LeaderEpoch)) {
+		if records = together(batch); !s.stored(r, r.mark.enter(r.working, batch[0].LeaderEpoch)) {
 			return 0, false
 		}
 	}
@@ -147,7 +147,7 @@ func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool
 
 // stored reports whether a write to a mark succeeded, and logs an unexpected error.
 func (s *session) stored(r *run, err error) bool {
-	if err != nil && r.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
+	if err != nil && r.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 		s.warn(err, "cannot store the position of a Kafka partition; retrying", "topic", r.at.topic, "partition", r.at.partition)
 	}
 	return err == nil
@@ -181,7 +181,7 @@ func together(batch []*kgo.Record) []*kgo.Record {
 // deliver delivers records and returns their results, up to the first failure. It returns nil
 // if the run ends before its turn.
 func (s *session) deliver(r *run, records []*kgo.Record) []error {
-	if !s.turns.take(r.going) {
+	if !s.turns.take(r.working) {
 		return nil
 	}
 	defer s.turns.give()

@@ -42,7 +42,7 @@ func (w *world) revoke(acl *kadm.ACLBuilder) {
 func (w *world) awaitStatus(i *ingress, what string, holds func(channel.KafkaStatus) bool) {
 	w.Helper()
 	await.UntilState(w, what, func() (bool, any) {
-		i.look()
+		i.check()
 		s := i.Status()
 		return holds(s), s
 	})

@@ -43,22 +43,22 @@ func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *k
 
 // hold creates a backlog if the case needs one. It blocks deliveries once the queue has the
 // given number of messages.
-func (q *queue) hold(backlog bool, room int) (release func()) {
+func (q *queue) hold(backlog bool, capacity int) (release func()) {
 	if !backlog {
 		return func() {}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	unblock := make(chan struct{})
-	q.room, q.unblock = room, unblock
+	q.capacity, q.unblock = capacity, unblock
 	return func() { close(unblock) }
 }
 
-func (q *queue) awaitRoom(ctx context.Context) {
+func (q *queue) awaitCapacity(ctx context.Context) {
 	q.mu.Lock()
-	room, unblock := q.room, q.unblock
+	capacity, unblock := q.capacity, q.unblock
 	q.mu.Unlock()
-	if unblock != nil && len(q.stored()) >= room {
+	if unblock != nil && len(q.stored()) >= capacity {
 		select {
 		case <-unblock:
 		case <-ctx.Done():
@@ -242,8 +242,8 @@ func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 	b.crash(true, "1", "2", "3", "4", "5")
 	i := restored.consume()
 	restored.awaitStored("a b c d 1 2 3 4 5")
-	if said := i.Status().LastError; !strings.Contains(said, "Kafka lost records") {
-		t.Errorf("the last error is %q", said)
+	if lastError := i.Status().LastError; !strings.Contains(lastError, "Kafka lost records") {
+		t.Errorf("the last error is %q", lastError)
 	}
 }
 
@@ -394,8 +394,8 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	q.produce(0, "a")
 	q.produce(1, "a")
 	q.awaitStored("a a")
-	if said := i.Status().LastError; !strings.Contains(said, "cannot reach a quorum") {
-		t.Errorf("the last error is %q", said)
+	if lastError := i.Status().LastError; !strings.Contains(lastError, "cannot reach a quorum") {
+		t.Errorf("the last error is %q", lastError)
 	}
 	isolated.Store(false)
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })

@@ -25,15 +25,15 @@ func (i *ingress) probe(ctx context.Context) error {
 // first.
 func (i *ingress) awaitQuorum() bool {
 	for since, reported := time.Now(), false; ; {
-		err := i.probe(i.going)
+		err := i.probe(i.working)
 		if err == nil {
 			return true
 		}
-		if !reported && i.going.Err() == nil && time.Since(since) >= quorumTimeout {
+		if !reported && i.working.Err() == nil && time.Since(since) >= quorumTimeout {
 			i.warn(err, "this node cannot reach a quorum, so it reads no Kafka partitions until it can")
 			reported = true
 		}
-		if !sleep(i.going, probeEvery) {
+		if !sleep(i.working, probeEvery) {
 			return false
 		}
 	}

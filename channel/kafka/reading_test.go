@@ -30,7 +30,7 @@ type queue struct {
 	steps    bool          // records are delivered one by one, as for a channel that is not exactly-once
 	cluster  string        // the cluster's ID
 	commands []fsm.Command // every command that was applied
-	room     int           // the number of messages after which deliveries block
+	capacity int           // the number of messages after which deliveries block
 	unblock  chan struct{} // nil if deliveries never block
 }
 
@@ -76,7 +76,7 @@ func (q *queue) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	q.mu.Unlock()
 	for n, c := range cs {
 		if c.Op != fsm.OpMoveMark {
-			q.awaitRoom(ctx)
+			q.awaitCapacity(ctx)
 		}
 		switch {
 		case ctx.Err() != nil, lost && n > len(cs)/2:
@@ -209,7 +209,7 @@ func (q *queue) commit(offset int64) {
 	await.Until(q, "a reset of the group", func() bool { return q.admin.CommitAllOffsets(q.Context(), q.config.Group, to) == nil })
 }
 
-func TestAResetOfTheGroupHasRecordsReadAgainOnce(t *testing.T) {
+func TestAGroupResetRereadsRecordsOnce(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	q.produce(0, "a", "b", "c", "d")
 	first := q.consume()
@@ -224,7 +224,7 @@ func TestAResetOfTheGroupHasRecordsReadAgainOnce(t *testing.T) {
 	q.awaitStored("a b c d c d e")
 }
 
-func TestAGroupThatKafkaForgotGoesOnWhereItWas(t *testing.T) {
+func TestAnExpiredGroupContinuesAtItsMark(t *testing.T) {
 	for start, newest := range map[string]bool{"oldest": false, "newest": true} {
 		t.Run(start, func(t *testing.T) {
 			q := newQueue(newWorld(t, 1)).adopt()
@@ -246,7 +246,7 @@ func TestAGroupThatKafkaForgotGoesOnWhereItWas(t *testing.T) {
 	}
 }
 
-func TestATopicThatIsMadeAnewIsStoredFromItsBeginning(t *testing.T) {
+func TestARecreatedTopicIsStoredFromItsBeginning(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	q.produce(0, "a", "b")
 	q.consume()
@@ -257,7 +257,7 @@ func TestATopicThatIsMadeAnewIsStoredFromItsBeginning(t *testing.T) {
 }
 
 // Until the cluster supports marks, records are delivered one by one.
-func TestAClusterThatIsUpgradedGoesOn(t *testing.T) {
+func TestAnUpgradedClusterContinues(t *testing.T) {
 	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b")
 	q.consume()
@@ -290,7 +290,7 @@ func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 }
 
 // The test runs both before and after the cluster supports marks.
-func TestAllOfARecordGoesIntoTheQueue(t *testing.T) {
+func TestAWholeRecordGoesIntoTheQueue(t *testing.T) {
 	for name, adopt := range map[string]func(*queue) *queue{"before": func(q *queue) *queue { return q }, "since": (*queue).adopt} {
 		t.Run(name, func(t *testing.T) {
 			q := adopt(newQueue(newWorld(t, 1)))

@@ -29,11 +29,11 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 		case r.delivering.Err() != nil:
 			return false
 		case errors.Is(err, channel.ErrReplaced):
-			wait.pause(r.going, firstWait) // two nodes read the partition, and one is about to lose it
+			wait.pause(r.working, firstWait) // two nodes read the partition, and one is about to lose it
 			return false
 		case outcome == channel.FailedDelivery:
-			if failures++; failures >= s.config.Attempts || hopeless(err) {
-				return s.bury(r, record, err)
+			if failures++; failures >= s.config.Attempts || permanent(err) {
+				return s.deadLetter(r, record, err)
 			}
 		case outcome == channel.RefusedForNow && !reported && !throttled(err):
 			s.warn(err, partitionWaits, "record", originOf(record))
@@ -43,7 +43,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 		if when == 0 || outcome == channel.RefusedForNow && when >= firstWait {
 			when = lastWait // the time of recovery is unknown, so use the full backoff
 		}
-		if !wait.pause(r.going, when) {
+		if !wait.pause(r.working, when) {
 			return false
 		}
 		if outcome != channel.FailedDelivery && wait.last == lastWait {
@@ -68,7 +68,7 @@ func throttled(err error) bool {
 }
 
 // permanent reports whether the channel would reject the delivery on every attempt.
-func hopeless(err error) bool {
+func permanent(err error) bool {
 	var refusal *channel.Refusal
 	return errors.As(err, &refusal) && refusal.Status < 500
 }
@@ -122,20 +122,20 @@ func lastHeader(r *kgo.Record, name string) (value []byte, ok bool) {
 
 // passedOn returns a record's content type, its trace context and the headers to forward.
 func passedOn(r *kgo.Record, forwarded []string) http.Header {
-	along := http.Header{}
+	headers := http.Header{}
 	for _, name := range append([]string{"Content-Type", "Traceparent", "Tracestate"}, forwarded...) {
 		if value, ok := lastHeader(r, name); ok {
-			along.Set(name, string(value))
+			headers.Set(name, string(value))
 		}
 	}
-	return along
+	return headers
 }
 
 const (
 	firstWait = time.Second
 	lastWait  = time.Minute
 	// outageWait is the longest pause between attempts while Kafka is unavailable.
-	awayWait = 10 * time.Second
+	outageWait = 10 * time.Second
 )
 
 // backoff waits for firstWait at first, and then doubles the wait each time, up to lastWait.
@@ -149,8 +149,8 @@ func (i *ingress) newBackoff() *backoff { return &backoff{after: i.after, next: 
 
 // pause waits for the next interval, but no longer than limit. It reports false if ctx ends
 // first.
-func (b *backoff) pause(ctx context.Context, most time.Duration) bool {
-	b.last = min(b.next, most)
+func (b *backoff) pause(ctx context.Context, limit time.Duration) bool {
+	b.last = min(b.next, limit)
 	b.next = min(2*b.next, lastWait)
 	select {
 	case <-b.after(b.last):

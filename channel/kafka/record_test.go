@@ -76,8 +76,8 @@ func TestAMissingQueueIsReportedAtOnceAndCausesNoDeadLetters(t *testing.T) {
 		in.DeliverAll = func(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
 			switch attempts++; attempts {
 			case 2:
-				if said := node.Load().Status().LastError; !strings.Contains(said, partitionWaits) {
-					t.Errorf("the last error after one attempt is %q", said)
+				if lastError := node.Load().Status().LastError; !strings.Contains(lastError, partitionWaits) {
+					t.Errorf("the last error after one attempt is %q", lastError)
 				}
 			case 4 * q.config.Attempts:
 				if n := node.Load().Status().WaitingPartitions; n != 1 {
@@ -102,7 +102,7 @@ func TestStoppingBeforeKafkaHasRespondedIsNoError(t *testing.T) {
 	})
 	i := q.adopt().consume()
 	i.Stop(t.Context())
-	if said := i.Status().LastError; said != "" {
-		t.Errorf("the last error is %q", said)
+	if lastError := i.Status().LastError; lastError != "" {
+		t.Errorf("the last error is %q", lastError)
 	}
 }

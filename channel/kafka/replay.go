@@ -36,7 +36,7 @@ type replay struct {
 	ends     map[place]int64 // the end of each partition when the replay began; nil until they are listed
 	left     int64           // letters that remained at the last count
 	advanced bool            // left has decreased, through this replay or another
-	told     channel.Replayed
+	result   channel.Replayed
 
 	mu      sync.Mutex // guards the fields below, because the member locates partitions in its own goroutine
 	member  *kgo.Client
@@ -50,33 +50,33 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 	defer i.replaying.RUnlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(i.going, cancel)()
+	defer context.AfterFunc(i.working, cancel)()
 	r := &replay{ingress: i, group: i.config.Group + replaySuffix, marks: map[place]*mark{}, refused: map[string]error{}}
 	err := r.run(ctx)
 	switch {
 	case err == nil:
-	case i.going.Err() != nil:
+	case i.working.Err() != nil:
 		err = errors.New("the channel was changed, or this node is stopping")
 	case r.advanced && ctx.Err() != nil && pollEnded(err):
 		err = nil
 	case err == ctx.Err():
 		err = fmt.Errorf("no dead letter arrived in time; check the brokers, and the members of the consumer group %s", r.group)
 	}
-	r.told.Remaining = -1
+	r.result.Remaining = -1
 	if r.ends != nil {
 		counting, cancel := context.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
 		defer cancel()
 		if uncounted := r.countLeft(counting); uncounted != nil {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
-			r.told.Remaining = r.left
+			r.result.Remaining = r.left
 		} else { // a forbidden topic is reported last, so that the caller first completes the other topics
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
 	}
-	r.told.Stopped = err
-	return r.told
+	r.result.Stopped = err
+	return r.result
 }
 
 // letterTopics returns the channel's dead-letter topics.
@@ -212,7 +212,7 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 	m := r.marks[at]
 	r.mu.Unlock()
 	if !letter.Attrs.IsControl() && r.isOurs(letter) {
-		if err := r.bring(ctx, m, letter); err != nil {
+		if err := r.redeliver(ctx, m, letter); err != nil {
 			return err
 		}
 	}
@@ -237,9 +237,9 @@ func (r *replay) isOurs(letter *kgo.Record) bool {
 
 // redeliver delivers a dead letter. An error means that the letter must wait for a later
 // replay.
-func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
+func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) error {
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
-		return r.buryAgain(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
+		return r.requeue(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
 	once := r.in.Read != nil && m != nil // the letter is stored in the same log entry as the mark
 	if once {
@@ -247,8 +247,8 @@ func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 			return err
 		}
 	}
-	if !r.turns.take(r.going) {
-		return r.going.Err()
+	if !r.turns.take(r.working) {
+		return r.working.Err()
 	}
 	var err error
 	if d := r.deliveryTo(r.metadata.cluster, r.group, letter); once {
@@ -262,11 +262,11 @@ func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 	}
 	switch outcome, _ := channel.OutcomeOf(err); outcome {
 	case channel.Settled:
-		r.told.Processed++
+		r.result.Processed++
 	case channel.SettledBefore:
-		r.told.Repeats++
+		r.result.Repeats++
 	case channel.FailedDelivery:
-		return r.buryAgain(ctx, letter, err)
+		return r.requeue(ctx, letter, err)
 	default:
 		return err
 	}
@@ -275,7 +275,7 @@ func (r *replay) bring(ctx context.Context, m *mark, letter *kgo.Record) error {
 
 // requeue appends a dead letter to its topic again. The copy has the new error, unless that
 // makes it too large.
-func (r *replay) buryAgain(ctx context.Context, letter *kgo.Record, why error) error {
+func (r *replay) requeue(ctx context.Context, letter *kgo.Record, why error) error {
 	headers := slices.Clone(letter.Headers)
 	for n := range headers {
 		if headers[n].Key == errorHeader {
@@ -292,6 +292,6 @@ func (r *replay) buryAgain(ctx context.Context, letter *kgo.Record, why error) e
 	if err != nil {
 		return fmt.Errorf("it failed again and cannot be written back to its topic: %w", err)
 	}
-	r.told.Failed++
+	r.result.Failed++
 	return nil
 }

@@ -49,7 +49,7 @@ func (m *mendable) replays(t *testing.T, i *ingress, want string) {
 	}
 }
 
-func TestDeadLettersAreBroughtBackOnce(t *testing.T) {
+func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	w := newWorld(t, 1)
 	m := &mendable{}
 	broken := &channel.Refusal{Status: 400, Kind: channel.KindBadKey, Message: "for good"}
@@ -78,7 +78,7 @@ func TestDeadLettersAreBroughtBackOnce(t *testing.T) {
 	}
 }
 
-func TestADeadLetterWithoutItsBodyStaysOne(t *testing.T) {
+func TestADeadLetterWithoutItsBodyIsNotReplayed(t *testing.T) {
 	w := newWorld(t, 1)
 	letters := w.config.DeadLetterOf(w.topic)
 	w.create(letters, 1, nil)
@@ -95,7 +95,7 @@ func TestADeadLetterWithoutItsBodyStaysOne(t *testing.T) {
 }
 
 // Both groups use the same dead-letter topic.
-func TestAReplayPassesOverWhatAnotherGroupGaveUp(t *testing.T) {
+func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.DeadLetter = w.topic + ".shared"
 	w.create(w.config.DeadLetter, 1, nil)

@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestRule9TheKeyIsTheLastSuchHeaderElseTheRecordsKeyElseNone(t *testing.T) {
+func TestTheKeyIsTheLastKeyHeaderOrElseTheRecordKey(t *testing.T) {
 	headers := func(nameValues ...string) (all []kgo.RecordHeader) {
 		for i := 0; i < len(nameValues); i += 2 {
 			all = append(all, kgo.RecordHeader{Key: nameValues[i], Value: []byte(nameValues[i+1])})
@@ -70,7 +70,7 @@ type roundTripper func(q *http.Request) (*http.Response, error)
 
 func (r roundTripper) RoundTrip(q *http.Request) (*http.Response, error) { return r(q) }
 
-func TestRule9ASettledDuplicateIsSkippedAndCommitted(t *testing.T) {
+func TestASettledDuplicateIsSkippedAndCommitted(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "a", "b", "a")
 	var ran log
@@ -84,7 +84,7 @@ func TestRule9ASettledDuplicateIsSkippedAndCommitted(t *testing.T) {
 	}
 }
 
-func TestRule9AKeyInFlightElsewhereIsNotCommittedAndTriedAgain(t *testing.T) {
+func TestAKeyInFlightElsewhereIsRetriedAndNotCommitted(t *testing.T) {
 	w := newWorld(t, 1)
 	store := channel.NewMemoryStore(time.Now)
 	other := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("a"), Owner: fsm.Owner{1}}
@@ -108,7 +108,7 @@ func TestRule9AKeyInFlightElsewhereIsNotCommittedAndTriedAgain(t *testing.T) {
 	}
 }
 
-func TestRule9TheSameRecordKnowsItsOwnClaimAfterACrash(t *testing.T) {
+func TestARecordResumesItsOwnClaimAfterACrash(t *testing.T) {
 	w := newWorld(t, 1)
 	store := channel.NewMemoryStore(time.Now)
 	w.produce(0, "a")
@@ -133,7 +133,7 @@ func TestRule9TheSameRecordKnowsItsOwnClaimAfterACrash(t *testing.T) {
 	}
 }
 
-func TestRule9APassingRefusalIsNotCommittedAndWaitsFrom1To60SecondsThenRewinds(t *testing.T) {
+func TestATemporaryRefusalBacksOffAndThenRewinds(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "b", "c")
 	var got log
@@ -160,7 +160,7 @@ func TestRule9APassingRefusalIsNotCommittedAndWaitsFrom1To60SecondsThenRewinds(t
 	}
 }
 
-func TestRule9AFailingRecordIsRetriedThenDeadLetteredWithItsKeyAndHeadersThenCommitted(t *testing.T) {
+func TestAFailingRecordIsRetriedThenDeadLetteredThenCommitted(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "bad", "good")
 	attempts := 0
@@ -183,7 +183,7 @@ func TestRule9AFailingRecordIsRetriedThenDeadLetteredWithItsKeyAndHeadersThenCom
 	}
 }
 
-func TestRule9ARecordThatTheChannelNeverTakesIsNotRetried(t *testing.T) {
+func TestAPermanentlyRejectedRecordIsNotRetried(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "large")
 	_, clock := w.consume(func(context.Context, *channel.Delivery) ([]byte, error) {
@@ -207,7 +207,7 @@ func (s settling) Settle(ctx context.Context, c channel.Claim, window time.Durat
 	return s.Store.Settle(ctx, c, window)
 }
 
-func TestRule9SettleComesBeforeCommit(t *testing.T) {
+func TestSettleComesBeforeCommit(t *testing.T) {
 	w := newWorld(t, 1)
 	started := make(chan struct{})
 	var i *ingress
@@ -226,7 +226,7 @@ func TestRule9SettleComesBeforeCommit(t *testing.T) {
 	}
 }
 
-func TestRule9AFailedRecordIsProcessedByItsRepeat(t *testing.T) {
+func TestTheRepeatOfAFailedRecordIsProcessed(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.Attempts = 1
 	w.produce(0, "a", "a")
@@ -245,7 +245,7 @@ func TestRule9AFailedRecordIsProcessedByItsRepeat(t *testing.T) {
 	}
 }
 
-func TestRule9OrderWithinAPartitionIsKeptAndNoneWaitsForAnother(t *testing.T) {
+func TestPartitionsKeepTheirOrderAndDoNotBlockEachOther(t *testing.T) {
 	w := newWorld(t, 3)
 	for n := range 10 {
 		for p := range int32(3) {

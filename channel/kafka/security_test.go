@@ -21,7 +21,7 @@ func secret(t *testing.T, name, value string) channel.Secret {
 	return channel.Secret("${" + channel.SecretPrefix + name + "}")
 }
 
-func TestNodesEncryptAndSignIn(t *testing.T) {
+func TestNodesUseTLSAndSASL(t *testing.T) {
 	kafkatest.Need(t)
 	b := kafkatest.Shared(t)
 	identity, err := b.CA.Issue("127.0.0.1")

@@ -100,7 +100,7 @@ func (i *ingress) join(m metadata) (*session, error) {
 			s.topicIDs[name] = topic.ID
 		}
 	}
-	s.active, s.end = context.WithCancel(i.going)
+	s.active, s.end = context.WithCancel(i.working)
 	var life context.Context
 	life, s.kill = context.WithCancel(context.Background())
 	s.mu.Lock() // the callbacks need s.member
@@ -138,7 +138,7 @@ func (s *session) poll() {
 		s.dispatch(fetches)
 		if now := s.in.Rules(); now != rules { // an upgraded cluster stores more about each position
 			rules = now
-			s.doubtAll()
+			s.relocateAll()
 		}
 		s.seek()
 		s.member.AllowRebalance()
@@ -191,10 +191,10 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 		case err == nil && records == nil:
 		case err != nil || p.run != nil || p.seeking:
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
-			s.doubt(p)
+			s.relocate(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
 			p.rechecked = records[0].Offset // epochs never decrease, unless Kafka was rolled back
-			s.doubt(p)
+			s.relocate(p)
 		default:
 			p.outOfRange.Store(false)
 			p.end = ends[at]
@@ -220,11 +220,11 @@ func logChanged(err error) bool {
 	return truncated || errors.Is(err, kerr.OffsetOutOfRange)
 }
 
-func (s *session) doubtAll() {
+func (s *session) relocateAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.partitions {
-		s.doubt(p)
+		s.relocate(p)
 	}
 }
 
@@ -281,7 +281,7 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 			if at := (place{topic, n}); s.partitions[at] == nil {
 				s.partitions[at] = &partition{at: at, position: nowhere, committed: nowhere, rechecked: -1}
 				delete(s.dropped, at)
-				s.doubt(s.partitions[at])
+				s.relocate(s.partitions[at])
 			}
 		}
 	}
@@ -291,13 +291,13 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 // revoked waits for the deliveries of the given partitions, commits their positions and gives
 // them up. The client calls it in every rebalance, usually with no partitions.
 func (s *session) revoked(ctx context.Context, _ *kgo.Client, partitions map[string][]int32) {
-	s.count(func(told *channel.KafkaStatus) { told.Rebalances++ })
+	s.count(func(stats *channel.KafkaStatus) { stats.Rebalances++ })
 	if len(partitions) == 0 {
 		return
 	}
-	patience, cancel := context.WithTimeout(ctx, grace)
+	graceCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	s.stopRuns(patience, among(partitions))
+	s.stopRuns(graceCtx, among(partitions))
 	if err := s.commit(ctx, (*partition).moved); err != nil && !errors.Is(err, kerr.UnknownTopicID) { // a deleted topic is reported elsewhere
 		s.warn(err, "cannot commit Kafka offsets before a rebalance; the latest records may be read again")
 	}

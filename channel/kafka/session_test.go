@@ -31,7 +31,7 @@ func (w *world) expect(got <-chan string, want ...string) {
 	}
 }
 
-func TestATopicThatIsMadeAnewIsReadFromItsBeginning(t *testing.T) {
+func TestARunningSessionReadsARecreatedTopic(t *testing.T) {
 	w := newWorld(t, 1)
 	got, deliver := bodies()
 	w.consume(deliver)
@@ -44,7 +44,7 @@ func TestATopicThatIsMadeAnewIsReadFromItsBeginning(t *testing.T) {
 	w.awaitCommitted(0, 1)
 }
 
-func TestAKafkaThatIsBuiltAnewIsRead(t *testing.T) {
+func TestARebuiltKafkaClusterIsRead(t *testing.T) {
 	t.Parallel()
 	address, port := freePort(t)
 	broker := newFake(t, kfake.Ports(port), kfake.ClusterID("one"))
@@ -65,7 +65,7 @@ func TestAKafkaThatIsBuiltAnewIsRead(t *testing.T) {
 	}
 }
 
-func TestWhatIsBehindTransactionsIsCommitted(t *testing.T) {
+func TestCommitsPassTransactionMarkers(t *testing.T) {
 	w := newWorld(t, 1)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.TransactionalID(w.topic))
 	if err != nil {
@@ -93,7 +93,7 @@ func TestWhatIsBehindTransactionsIsCommitted(t *testing.T) {
 }
 
 // The position in the old topic must not apply to the new one.
-func TestATopicThatIsMadeAnewWhileARecordIsProcessedIsReadFromItsBeginning(t *testing.T) {
+func TestATopicRecreatedDuringADeliveryIsReadFromItsBeginning(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "b")
 	got, deliver := bodies()

@@ -17,15 +17,15 @@ import (
 // topics that the user may not read yet. It reports false if the ingress stops first.
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
-		err := i.beginTopics(i.going, i.config.Topics...)
+		err := i.beginTopics(i.working, i.config.Topics...)
 		if err == nil || forbidden(err) { // the start of a forbidden topic is recorded when one of its partitions is located
 			return true
 		}
 		// ErrReplaced is normal, because all nodes do this at the same time
-		if i.going.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
+		if i.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 			i.warn(err, "cannot record where the Kafka topics end; retrying")
 		}
-		if !wait.pause(i.going, awayWait) {
+		if !wait.pause(i.working, outageWait) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-func TestANewGroupBeginsWithTheOldestRecordOrBehindTheNewest(t *testing.T) {
+func TestANewGroupBeginsAtTheOldestRecordOrAfterTheNewest(t *testing.T) {
 	for name, newest := range map[string]bool{"oldest": false, "newest": true} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 1)
@@ -34,7 +34,7 @@ func TestANewGroupBeginsWithTheOldestRecordOrBehindTheNewest(t *testing.T) {
 
 // This must also hold if a partition's leader has just been elected and cannot report its end
 // yet.
-func TestANewGroupBeginsWithNothingOld(t *testing.T) {
+func TestNewestReadsNoOldRecords(t *testing.T) {
 	t.Parallel()
 	broker := newFake(t)
 	w := newTopic(t, 1, broker.ListenAddrs())
@@ -53,9 +53,9 @@ func TestANewGroupBeginsWithNothingOld(t *testing.T) {
 		partition.ErrorCode = kerr.OffsetNotAvailable.Code
 		topic := kmsg.NewListOffsetsResponseTopic()
 		topic.Topic, topic.Partitions = w.topic, append(topic.Partitions, partition)
-		answer := asked.ResponseKind().(*kmsg.ListOffsetsResponse)
-		answer.Topics = append(answer.Topics, topic)
-		return answer, nil, true
+		response := asked.ResponseKind().(*kmsg.ListOffsetsResponse)
+		response.Topics = append(response.Topics, topic)
+		return response, nil, true
 	})
 	got, deliver := bodies()
 	i, _ := w.consume(deliver)
@@ -95,7 +95,7 @@ func TestNewestBeginsBeforeAnOpenTransaction(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	q.config.Newest = true
 	q.produce(0, "old")
-	producer, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.TransactionalID(q.topic), kgo.TransactionTimeout(patience))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.TransactionalID(q.topic), kgo.TransactionTimeout(waitTimeout))
 	q.must(err)
 	defer producer.Close()
 	q.must(producer.BeginTransaction())

@@ -14,7 +14,7 @@ import (
 // status is what the ingress reports about itself.
 type status struct {
 	mu        sync.Mutex
-	told      channel.KafkaStatus
+	stats     channel.KafkaStatus
 	leftovers map[partitionID]leftover
 }
 
@@ -23,7 +23,7 @@ func (i *ingress) Status() channel.KafkaStatus {
 	waiting := i.waitingPartitions()
 	i.status.mu.Lock()
 	defer i.status.mu.Unlock()
-	s := i.status.told
+	s := i.status.stats
 	s.MissingTopics, s.ForbiddenTopics, s.WaitingPartitions = slices.Clone(s.MissingTopics), slices.Clone(s.ForbiddenTopics), waiting
 	return s
 }
@@ -46,7 +46,7 @@ func (i *ingress) waitingPartitions() (n int) {
 func (i *ingress) count(change func(s *channel.KafkaStatus)) {
 	i.status.mu.Lock()
 	defer i.status.mu.Unlock()
-	change(&i.status.told)
+	change(&i.status.stats)
 }
 
 // warn logs a problem and records it as the last error. The args are pairs of a name and a
@@ -67,18 +67,18 @@ func (i *ingress) warn(err error, what string, args ...any) {
 
 // watch keeps the status current until the ingress stops.
 func (i *ingress) watch() {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(checkEvery)
 	defer ticker.Stop()
 	for saved := false; ; {
-		i.look()
+		i.check()
 		if !saved {
-			ctx, cancel := context.WithTimeout(i.going, lookEvery)
+			ctx, cancel := context.WithTimeout(i.working, checkEvery)
 			saved = i.saveReplayed(ctx)
 			cancel()
 		}
 		select {
 		case <-ticker.C:
-		case <-i.going.Done():
+		case <-i.working.Done():
 			return
 		}
 	}

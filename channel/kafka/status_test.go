@@ -14,14 +14,14 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-func TestTheStatusTellsWhatIsWrong(t *testing.T) {
+func TestTheStatusReportsProblems(t *testing.T) {
 	w := newWorld(t, 2)
 	w.config.Topics = append(w.config.Topics, w.topic+"-missing")
 	w.produce(0, "a")
 	w.produce(1, "b")
 	i, _ := w.consume(fail)
 	w.awaitAllCommitted()
-	i.look()
+	i.check()
 	s := i.Status()
 	if s.TopicLag != 0 || s.UnreadPartitions != 0 || s.BrokersAway != 0 || s.DeadLetters != 2 || s.LastError == "" ||
 		!slices.Equal(s.MissingTopics, w.config.Topics[1:]) {
@@ -30,7 +30,7 @@ func TestTheStatusTellsWhatIsWrong(t *testing.T) {
 }
 
 // The group has a member from another program, which keeps every node from joining.
-func TestRecordsThatNobodyReadsAreTold(t *testing.T) {
+func TestRecordsWithoutAReaderAreReported(t *testing.T) {
 	w := newWorld(t, 1)
 	outsider, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.ConsumerGroup(w.config.Group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()))
 	if err != nil {
@@ -41,14 +41,14 @@ func TestRecordsThatNobodyReadsAreTold(t *testing.T) {
 	w.produce(0, "a", "b")
 	i, _ := w.consume(func(context.Context, *channel.Delivery) ([]byte, error) { return nil, nil })
 	await.Until(w, "a status that says so", func() bool {
-		i.look()
+		i.check()
 		s := i.Status()
 		return s.TopicLag == 2 && s.Lag == 0 && s.LastError != ""
 	})
 }
 
 // The test deletes records as Kafka's retention does.
-func TestRecordsThatKafkaDeletedUnreadAreTold(t *testing.T) {
+func TestDeletedUnreadRecordsAreReported(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "read", "deleted", "there")
 	committed, deleted := kadm.Offsets{}, kadm.Offsets{}
@@ -63,7 +63,7 @@ func TestRecordsThatKafkaDeletedUnreadAreTold(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	await.Until(w, "a status that says so", func() bool {
-		i.look()
+		i.check()
 		return strings.Contains(i.Status().LastError, "deleted records before they were read")
 	})
 	if n := i.Status().DeletedRecords; n != 1 {

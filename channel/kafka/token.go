@@ -25,7 +25,7 @@ const (
 	tokenTimeout = 10 * time.Second
 	// tokenMargin is how long before its expiry a token is replaced. For a short-lived token,
 	// the margin is a fifth of its lifetime.
-	tokenRest = time.Minute
+	tokenMargin = time.Minute
 	// rejectedPause is the minimum time between two token requests while the requests fail or
 	// brokers reject the tokens.
 	rejectedPause = 5 * time.Second
@@ -70,7 +70,7 @@ func (t *tokens) get(ctx context.Context) (oauth.Auth, error) {
 			}
 			return oauth.Auth{}, err
 		}
-		t.token, t.failure, t.asked, t.until = token, nil, now, now.Add(lasts-min(lasts/5, tokenRest))
+		t.token, t.failure, t.asked, t.until = token, nil, now, now.Add(lasts-min(lasts/5, tokenMargin))
 		t.rejected.Store(false)
 	}
 	return oauth.Auth{Token: t.token, Extensions: t.oauth.Extensions}, nil

@@ -21,17 +21,17 @@ import (
 // issuer is a token endpoint that returns the tokens 1, 2, 3 and so on. Each request takes a
 // second.
 type issuer struct {
-	answer string // a format string with a verb for the token's number
-	asked  int    // unguarded, so that the race detector reports concurrent requests
+	response string // a format string with a verb for the token's number
+	asked    int    // unguarded, so that the race detector reports concurrent requests
 }
 
 func (i *issuer) RoundTrip(*http.Request) (*http.Response, error) {
 	i.asked++
 	time.Sleep(time.Second)
-	if i.answer == "" {
+	if i.response == "" {
 		return nil, errors.New("refused")
 	}
-	return &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(fmt.Sprintf(i.answer, i.asked)))}, nil
+	return &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(fmt.Sprintf(i.response, i.asked)))}, nil
 }
 
 func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
@@ -45,7 +45,7 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 			}
 		}
 		get("")
-		from.answer = `{"access_token": "%d", "expires_in": "3600"}`
+		from.response = `{"access_token": "%d", "expires_in": "3600"}`
 		get("") // the client does not ask a failed endpoint again immediately
 		time.Sleep(rejectedPause)
 		var connections sync.WaitGroup
@@ -53,10 +53,10 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 			connections.Go(func() { get("2") })
 		}
 		connections.Wait()
-		time.Sleep(3600*time.Second - tokenRest - 2*time.Second)
+		time.Sleep(3600*time.Second - tokenMargin - 2*time.Second)
 		get("2")
 		time.Sleep(2 * time.Second)
-		from.answer = `{"access_token": "%d"}`
+		from.response = `{"access_token": "%d"}`
 		get("3")
 		get("4") // these tokens have no known lifetime
 	})
@@ -64,7 +64,7 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 
 func TestARejectedTokenIsReplacedAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := newTokens(&channel.KafkaSASL{TokenURL: "http://tokens/"}, "p", &http.Client{Transport: &issuer{answer: `{"access_token": "%d", "expires_in": 3600}`}})
+		all := newTokens(&channel.KafkaSASL{TokenURL: "http://tokens/"}, "p", &http.Client{Transport: &issuer{response: `{"access_token": "%d", "expires_in": 3600}`}})
 		var got []string
 		for _, failure := range []error{nil, kerr.SaslAuthenticationFailed, nil, io.EOF} {
 			all.OnBrokerConnect(kgo.BrokerMetadata{}, 0, nil, failure)
@@ -79,7 +79,7 @@ func TestARejectedTokenIsReplacedAfterAPause(t *testing.T) {
 }
 
 func TestATokenEndpointsErrorIsShownWithoutTheSecret(t *testing.T) {
-	from := &issuer{answer: `{"error": "invalid_client", "error_description": "%d: s3cret is wrong"}`}
+	from := &issuer{response: `{"error": "invalid_client", "error_description": "%d: s3cret is wrong"}`}
 	synctest.Test(t, func(t *testing.T) {
 		_, err := newTokens(&channel.KafkaSASL{TokenURL: "http://tokens/"}, "s3cret", &http.Client{Transport: from}).get(t.Context())
 		if err == nil || !strings.Contains(err.Error(), `"invalid_client: 1: [secret] is wrong"`) {
@@ -91,7 +91,7 @@ func TestATokenEndpointsErrorIsShownWithoutTheSecret(t *testing.T) {
 func TestExtensionsGoWithTheToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sasl := &channel.KafkaSASL{TokenURL: "http://tokens/", OAuth: &channel.KafkaOAuth{Extensions: map[string]string{"logicalCluster": "lkc-1"}}}
-		all := newTokens(sasl, "p", &http.Client{Transport: &issuer{answer: `{"access_token": "%d"}`}})
+		all := newTokens(sasl, "p", &http.Client{Transport: &issuer{response: `{"access_token": "%d"}`}})
 		_, sent, err := oauth.Oauth(all.get).Authenticate(t.Context(), "")
 		if want := "n,,\x01auth=Bearer 1\x01logicalCluster=lkc-1\x01\x01"; string(sent) != want {
 			t.Errorf("sent %q (%v), want %q", sent, err, want)

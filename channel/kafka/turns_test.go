@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-func TestWhoWaitsForATurnIsNextBeforeWhoHadOne(t *testing.T) {
+func TestTurnsAreServedInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns(1)
 		var order log
@@ -29,9 +29,9 @@ func TestWhoWaitsForATurnIsNextBeforeWhoHadOne(t *testing.T) {
 	})
 }
 
-func TestPartitionsDeliverNoMoreAtOnceThanTheChannelTakes(t *testing.T) {
+func TestPartitionsRespectTheConcurrencyLimit(t *testing.T) {
 	w := newWorld(t, 4)
-	w.most = 1
+	w.concurrency = 1
 	for p := range int32(4) {
 		w.produce(p, "a", "b")
 	}

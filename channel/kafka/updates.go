@@ -55,7 +55,7 @@ func (s *session) noteUpdate(record *kgo.Record, repeat bool) {
 	if _, own := s.keyOf(record); !own || !s.updates.differs(record, repeat) {
 		return
 	}
-	s.count(func(told *channel.KafkaStatus) { told.LostUpdates++ })
+	s.count(func(stats *channel.KafkaStatus) { stats.LostUpdates++ })
 	if s.updates.due(time.Now()) {
 		s.in.Logger.Warn("a Kafka record was skipped as a duplicate of its record key, but its value differs, so an update was probably lost. "+
 			"Put a unique key for each event in the deduplication header, or set use_record_key to false", "record", originOf(record))

@@ -21,7 +21,7 @@ func (w *world) events(names ...string) {
 	}
 }
 
-func TestAnUpdateThatIsTakenForARepeatIsTold(t *testing.T) {
+func TestAnUpdateThatIsSkippedAsARepeatIsReported(t *testing.T) {
 	w := newWorld(t, 1)
 	w.events("created", "created", "paid", "shipped")
 	var ran log
@@ -32,7 +32,7 @@ func TestAnUpdateThatIsTakenForARepeatIsTold(t *testing.T) {
 	}
 }
 
-func TestARecordsOwnKeyCanBeLeftAlone(t *testing.T) {
+func TestTheRecordKeyCanBeIgnored(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.HeaderOnly = true
 	w.events("created", "paid", "paid")

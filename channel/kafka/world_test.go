@@ -26,7 +26,7 @@ import (
 )
 
 // waitTimeout bounds every wait. No wait is expected to take this long.
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "8") // the tests spend most of their time waiting
@@ -36,11 +36,11 @@ func TestMain(m *testing.M) {
 // world is a test's topic and its dead-letter topic.
 type world struct {
 	*testing.T
-	topic  string
-	config *channel.KafkaIngress
-	most   int         // the limit on concurrent deliveries; 0 for none
-	client *kgo.Client // the client that the test itself uses
-	admin  *kadm.Client
+	topic       string
+	config      *channel.KafkaIngress
+	concurrency int         // the limit on concurrent deliveries; 0 for none
+	client      *kgo.Client // the client that the test itself uses
+	admin       *kadm.Client
 }
 
 // newWorld creates a topic on a real Kafka broker. In short mode, or if this machine cannot run
@@ -76,7 +76,7 @@ func newFake(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 		return kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1)}, options...)...)
 	}
 	fake, err := start()
-	for end := time.Now().Add(patience); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); fake, err = start() {
+	for end := time.Now().Add(waitTimeout); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); fake, err = start() {
 		time.Sleep(10 * time.Millisecond) // another test is checking whether the port is free
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ type deliver = func(ctx context.Context, d *channel.Delivery) ([]byte, error)
 func (w *world) consume(d deliver) (*ingress, *clock) {
 	w.Helper()
 	c := &clock{}
-	i, err := start(w.config, channel.Intake{Channel: "in", HTTP: http.DefaultClient, HTTPWith: httpWith, KeyHeader: "Idempotency-Key", Logger: slog.New(slog.DiscardHandler), Concurrency: w.most, Deliver: d}, c.after)
+	i, err := start(w.config, channel.Intake{Channel: "in", HTTP: http.DefaultClient, HTTPWith: httpWith, KeyHeader: "Idempotency-Key", Logger: slog.New(slog.DiscardHandler), Concurrency: w.concurrency, Deliver: d}, c.after)
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func (w *world) lettersUntil(enough func(letters []*kgo.Record) bool) (letters [
 		w.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(w.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.Context(), waitTimeout)
 	defer cancel()
 	for !enough(letters) && ctx.Err() == nil {
 		letters = append(letters, client.PollFetches(ctx).Records()...)

@@ -24,7 +24,7 @@ import (
 )
 
 // startTimeout bounds how long a broker may take to start responding.
-const patience = 5 * time.Minute
+const startTimeout = 5 * time.Minute
 
 // Broker is a Kafka broker in a cluster that the tests started.
 type Broker struct {
@@ -203,7 +203,7 @@ func (b *Broker) Kill() {
 // Restart starts a stopped broker with the same addresses and data, and waits until it
 // responds.
 func (b *Broker) Restart() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	for {
 		if err := b.run(); err != nil {
@@ -215,8 +215,8 @@ func (b *Broker) Restart() error {
 		}
 		b.Kill()
 		if ctx.Err() != nil {
-			said, _ := os.ReadFile(b.file("log"))
-			return fmt.Errorf("the Kafka broker does not respond: %w\n%s", err, said[max(0, len(said)-4_000):])
+			output, _ := os.ReadFile(b.file("log"))
+			return fmt.Errorf("the Kafka broker does not respond: %w\n%s", err, output[max(0, len(output)-4_000):])
 		} // otherwise try again, because another test may have held one of the ports briefly
 	}
 }
@@ -271,10 +271,10 @@ func (b *Broker) await(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	who := kmsg.NewPtrMetadataRequest()
-	who.Topics = []kmsg.MetadataRequestTopic{} // no topics; package kadm is not used, because it would cache the first response
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{} // no topics; package kadm is not used, because it would cache the first response
 	for {
-		m, err := who.RequestWith(ctx, client)
+		m, err := request.RequestWith(ctx, client)
 		if err == nil && slices.ContainsFunc(m.Brokers, func(one kmsg.MetadataResponseBroker) bool { return one.NodeID == b.id }) {
 			return nil
 		}

@@ -3,4 +3,4 @@ package kafkatest
 import "testing"
 
 // This test downloads Kafka. With -v, it prints the reason if Kafka is unavailable.
-func TestKafkaIsThere(t *testing.T) { Need(t) }
+func TestKafkaIsInstalled(t *testing.T) { Need(t) }

@@ -12,7 +12,7 @@ func (b *Broker) settings() (string, error) {
 		return "", err
 	}
 	size := len(b.controllers)
-	majority := size/2 + 1
+	quorum := size/2 + 1
 	controllers := make([]string, size)
 	for n, address := range b.controllers {
 		controllers[n] = fmt.Sprintf("%d@%s", n+1, address)
@@ -33,11 +33,11 @@ func (b *Broker) settings() (string, error) {
 		"log.cleaner.dedupe.buffer.size=4000000",
 
 		fmt.Sprint("default.replication.factor=", size),
-		fmt.Sprint("min.insync.replicas=", majority),
+		fmt.Sprint("min.insync.replicas=", quorum),
 		fmt.Sprint("offsets.topic.replication.factor=", size),
 		"offsets.topic.num.partitions=1",
 		fmt.Sprint("transaction.state.log.replication.factor=", size),
-		fmt.Sprint("transaction.state.log.min.isr=", majority),
+		fmt.Sprint("transaction.state.log.min.isr=", quorum),
 		"transaction.state.log.num.partitions=1",
 		"group.initial.rebalance.delay.ms=0",
 		"auto.create.topics.enable=false",

@@ -6,9 +6,12 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // echoServer starts a server that echoes every line, and returns its address.
@@ -175,7 +178,7 @@ func TestResetEndsTheConnection(t *testing.T) {
 func TestClosedPortResets(t *testing.T) {
 	m := New(1)
 	defer m.Close()
-	addr, err := m.Listen("b/peer", "b", "127.0.0.1:1", As("a")) // Port 1 is never assigned automatically.
+	addr, err := m.Listen("b/peer", "b", strings.TrimPrefix(parts.RefusingURL(t), "http://"), As("a"))
 	if err != nil {
 		t.Fatal(err)
 	}

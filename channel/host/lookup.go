@@ -10,6 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
+// switchGrace is how long a channel with a previous store waits after it is loaded. Another node may
+// have checked for a change of store just before the change, and be about to claim a key in the old one.
+const switchGrace = 500 * time.Millisecond
+
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
 
 // previousStore is a store that a channel has left, and checks until its keys have expired.
@@ -70,6 +74,9 @@ func probeLookup(ctx context.Context, s channel.Store) error {
 func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	if x.config.Deduplication.Deny {
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+			if len(x.previous) > 0 {
+				time.Sleep(time.Until(x.since.Add(switchGrace)))
+			}
 			return h.lookUpInCluster(ctx, x, c)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -93,6 +94,43 @@ func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 			t.Errorf("after the repair, the log still begins with entry %d: %v", first, err)
 		}
 		c.stopAll()
+	}
+}
+
+// TestAStartKeepsTheLastCopyBeforeDamagedEntries, and removes the damaged files after the repair.
+func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
+	t.Parallel()
+	for what, fromEnd := range map[string]int{"the last segment": 1, "a sealed segment": 2} {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 1, smallMemory)
+			stockBacklog(t, c, 400)
+			n := c.leader()
+			makeQueue(t, n, "other")
+			for i, size := range []int{n.cfg.tuning.Segment, n.cfg.tuning.Segment, 1} {
+				mustDo(t, n, keyed("other", key(i), strings.Repeat("x", size)))
+			}
+			if err := n.snapshots.take(0, maxTrailing); err != nil {
+				t.Fatal(err)
+			}
+			flipPayload(t, n, 0)
+			c.stop("a")
+			segments, _ := filepath.Glob(filepath.Join(n.store.Log.Path, "*.wal"))
+			if last, _ := marks(n.cfg.DataDir); last > n.store.Log.Snapshot().Index {
+				fromEnd = 2 // A timer has added an entry, so the start needs the last segment.
+			}
+			if err := os.Remove(segments[len(segments)-fromEnd]); err != nil {
+				t.Fatal(err)
+			}
+			n = c.start("a")
+			await.Until(t, "the log begins after the damage", func() bool {
+				first, _ := n.store.Log.FirstIndex()
+				return first > n.store.Log.Abandoned()
+			})
+			if got := receiveNext(t, c.leader()); got.Payload != payloadOf(0) {
+				t.Errorf("the first delivery is %.30q", got.Payload)
+			}
+		})
 	}
 }
 

@@ -288,20 +288,21 @@ func (s *snapshotter) awaited() bool {
 	})
 }
 
-// cutLog removes log entries that the last snapshot kept and the disk can no longer spare.
-// Raft would remove them only after another snapshot.
+// cutLog removes log entries that the last snapshot kept, if the disk can no longer spare them or
+// their files are damaged. Raft would remove them only after another snapshot.
 func (s *snapshotter) cutLog() {
-	if s.disk.spare() >= 0 {
-		return
-	}
-	s.mu.Lock()
-	trailing, covered := s.trailing(s.keep()), min(s.last.index, s.replica.index.Load())
-	s.mu.Unlock()
 	log := s.store.Cache
 	first, errFirst := log.FirstIndex()
 	last, errLast := log.LastIndex()
 	err := errors.Join(errFirst, errLast)
-	if upTo := min(covered, last-min(last, trailing)); err == nil && first > 0 && first <= upTo {
+	upTo := s.store.Log.Abandoned()
+	s.mu.Lock()
+	if s.disk.spare() < 0 {
+		upTo = max(upTo, last-min(last, s.trailing(s.keep())))
+	}
+	upTo = min(upTo, s.last.index, s.replica.index.Load(), max(last, 1)-1)
+	s.mu.Unlock()
+	if err == nil && first > 0 && first <= upTo {
 		err = log.DeleteRange(first, upTo)
 	}
 	if err != nil {

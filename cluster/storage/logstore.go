@@ -43,6 +43,7 @@ type checkedLog struct {
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
 	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
+	standIn                        atomic.Pointer[raft.Log]          // for a damaged last entry, until Raft has started; see GetLog
 	cut                            atomic.Bool                       // the log's end was cut off, and nothing came in its place yet
 	writeFailure                   atomic.Pointer[error]             // of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
@@ -128,6 +129,10 @@ func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 	last := s.abandoned.Load()
 	return s.Snapshot().Index < last && last <= applied
 }
+
+// Abandoned returns the last entry of the files that may be damaged, or 0. The log should be cut
+// there once a snapshot covers it.
+func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
 // refused reports to Raft that the disk had no space for entries. A leader's configuration entry
 // stops the node instead: Raft would adopt that configuration although it is in no log, and take it
@@ -225,6 +230,11 @@ const logOverheadBytes = 64
 // would panic over another. A damaged entry that the snapshot covers counts as missing, so a leader
 // sends its snapshot instead.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
+	// Raft starts only if it can read the last entry, of which it takes just the index and the term.
+	if last := s.standIn.Load(); last != nil && last.Index == index && s.standIn.CompareAndSwap(last, nil) {
+		*l = *last
+		return nil
+	}
 	err := s.Read(index, l)
 	if damage, ok := errors.AsType[DamagedError](err); ok && index <= s.base.Load().Index {
 		if s.reported.Swap(index) != index {
@@ -371,7 +381,7 @@ func logSum(l *raft.Log) uint32 {
 // dropBeforeGap removes the entries that earlier releases kept in Bolt when they installed a
 // snapshot; see [checkedLog.IsMonotonic]. It returns the new first index.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
-	if s.wal != nil { // The WAL cannot have a gap.
+	if s.wal != nil { // No release left a gap in the WAL.
 		return first, nil
 	}
 	for i := covered; i > first; i-- {
@@ -406,8 +416,19 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	if s.contradicts(newest) || last > 0 && last < newest.Index {
 		return s.DeleteRange(first, last) // the process ended before raft did it
 	}
-	if last > 0 && last <= newest.Index && errors.As(s.Read(last, new(raft.Log)), new(DamagedError)) {
-		return s.DeleteRange(first, last) // Raft starts only if it can read the last entry.
+	if s.wal != nil {
+		s.abandoned.Store(s.wal.gapEnd)
+	}
+	if last > 0 && last == newest.Index {
+		if err := s.Read(last, new(raft.Log)); errors.As(err, new(DiskError)) {
+			return err
+		} else if err != nil {
+			s.abandoned.Store(last)
+			s.standIn.Store(&raft.Log{Index: last, Term: newest.Term, Type: raft.LogNoop})
+		}
+	}
+	if s.abandoned.Load() > 0 {
+		s.log.Warn("a file of old log entries is damaged or missing; the snapshot covers it, so nothing is lost. Check the disk", "path", s.Path)
 	}
 	if first, err = s.dropBeforeGap(first, min(last, newest.Index)); err != nil {
 		return err

@@ -69,7 +69,7 @@ func (d *testDirectory) scrub() string {
 // TestAStartNeedsNoEntryThatTheSnapshotCovers, and refuses the same damage to any other entry.
 func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 	t.Parallel()
-	const last = fillsSegment + 5
+	const last = 2*fillsSegment + 5
 	flip := func(t *testing.T, path string, entry uint64) {
 		data, _ := os.ReadFile(path) // Bolt keeps old copies of its pages.
 		whole := walEntry(entry).Data
@@ -79,14 +79,14 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 	}
 	remove := func(_ *testing.T, path string, _ uint64) { os.Remove(path) }
 	for name, c := range map[string]struct {
-		store  string
-		entry  uint64
-		damage func(t *testing.T, path string, entry uint64)
+		store         string
+		entry, intact uint64
+		damage        func(t *testing.T, path string, entry uint64)
 	}{
-		"the last entry":         {WAL, last, flip},
-		"the last entry in Bolt": {Bolt, last, flip},
-		"the last segment":       {WAL, last, remove},
-		"a sealed segment":       {WAL, fillsSegment, remove},
+		"the last entry":         {WAL, last, last - 1, flip},
+		"the last entry in Bolt": {Bolt, last, last - 1, flip},
+		"the last segment":       {WAL, last, 1, remove},
+		"a sealed segment":       {WAL, 2 * fillsSegment, 1, remove},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -101,13 +101,17 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 					continue
 				}
 				if end, _ := d.Log.LastIndex(); end > 0 { // Raft begins by reading this entry.
-					d.must(d.Log.Read(end, new(raft.Log)))
+					d.must(d.Log.GetLog(end, new(raft.Log)))
+				}
+				if err := d.Log.GetLog(c.entry, new(raft.Log)); err != raft.ErrLogNotFound {
+					t.Errorf("a follower would be sent the damaged entry: %v", err)
 				}
 				d.must(d.Log.StoreLog(walEntry(last + 1)))
 				d.Close()
 				if d.must(d.open()); d.Held != last+1 {
 					t.Errorf("the log ends with entry %d", d.Held)
 				}
+				d.must(d.Log.Read(c.intact, new(raft.Log))) // It may have the last copy of a payload.
 			}
 		})
 	}

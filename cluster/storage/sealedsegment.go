@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/segment"
@@ -13,7 +14,35 @@ import (
 type segmentFiler struct {
 	*segment.Filer
 	staged *stagedEntries
+	lost   *lostSegments
 }
+
+// lostSegments lets a node start without sealed segments that its snapshot covers. They stay in the
+// log as a gap, because the entries before them may have the last good copy of a payload.
+type lostSegments struct {
+	dir     string
+	covered uint64 // the last entry of the newest snapshot
+	last    uint64 // the last entry of the segments that cannot be opened, or 0
+}
+
+// Open implements types.SegmentFiler. The WAL calls it only at the start, in the order of the log.
+func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) {
+	r, err := f.Filer.Open(info)
+	switch {
+	case err == nil:
+		return r, nil
+	case fromDisk(err) || info.MaxIndex > f.lost.covered:
+		return nil, asDamage(filepath.Join(f.lost.dir, segment.FileName(info)), "it cannot be opened", err)
+	}
+	f.lost.last = info.MaxIndex
+	return gap{}, nil
+}
+
+// gap is a segment without entries.
+type gap struct{}
+
+func (gap) GetLog(uint64) (*types.PooledBuffer, error) { return nil, types.ErrNotFound }
+func (gap) Close() error                               { return nil }
 
 // Create implements types.SegmentFiler.
 func (f segmentFiler) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
@@ -91,7 +120,7 @@ func (s *tailSegment) ForceSeal() (indexStart uint64, err error) {
 func (s *tailSegment) complete(w types.SegmentWriter, indexStart uint64) {
 	info := s.info
 	info.IndexStart, info.MaxIndex = indexStart, w.LastIndex()
-	if r, err := s.filer.Open(info); err == nil {
+	if r, err := s.filer.Filer.Open(info); err == nil {
 		s.info = info
 		s.now.Store(&segmentAccess{r, nil})
 	}

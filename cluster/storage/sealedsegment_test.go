@@ -13,7 +13,7 @@ import (
 // TestACompleteSegment is read as before, without its writer.
 func TestACompleteSegment(t *testing.T) {
 	staged := new(stagedEntries)
-	filer := segmentFiler{segment.NewFiler(t.TempDir(), fs.New()), staged}
+	filer := segmentFiler{Filer: segment.NewFiler(t.TempDir(), fs.New()), staged: staged}
 	info := types.SegmentInfo{ID: 1, BaseIndex: 5, MinIndex: 5, Codec: 1, SizeLimit: 64 << 10}
 	w, err := filer.Create(info)
 	if err != nil {

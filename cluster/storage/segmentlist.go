@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -25,7 +23,6 @@ type segmentList struct {
 	filer *segment.Filer
 	tail  tailKeeper
 	late  *lateFlush
-	log   hclog.Logger
 
 	mu    sync.Mutex // guards the file and the fields below
 	db    *bbolt.DB
@@ -40,18 +37,10 @@ func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 	if err := l.isLatest(state); err != nil {
 		return state, err
 	}
-	listed := len(state.Segments)
-	if state.Segments, err = l.usable(state.Segments); err != nil {
-		return state, err
-	}
 	if l.db, err = bbolt.Open(l.path, 0o600, boltOptions()); err != nil {
 		return state, err
 	}
-	defer func() {
-		if l.state = state; err == nil && len(state.Segments) < listed {
-			l.log.Warn("a file of old log entries is damaged or missing; the snapshot covers it, so nothing is lost. Check the disk", "dir", filepath.Dir(l.path))
-		}
-	}()
+	defer func() { l.state = state }()
 	return l.tail.settle(state, l.CommitState)
 }
 
@@ -78,28 +67,6 @@ func (l *segmentList) isLatest(state types.PersistentState) error {
 		}
 	}
 	return nil
-}
-
-// usable returns the segments after the last sealed one that cannot be opened. That is an error
-// unless the snapshot covers the segment. The WAL deletes the files that it is not given.
-func (l *segmentList) usable(segments []types.SegmentInfo) ([]types.SegmentInfo, error) {
-	for i, info := range slices.Backward(segments) {
-		if info.SealTime.IsZero() {
-			continue
-		}
-		path := filepath.Join(filepath.Dir(l.path), segment.FileName(info))
-		file, err := l.filer.Open(info)
-		if err != nil && !fromDisk(err) && info.MaxIndex <= l.tail.covered {
-			return segments[i+1:], nil
-		}
-		if err != nil {
-			return nil, asDamage(path, "it cannot be opened", err)
-		}
-		if err := file.Close(); err != nil {
-			return nil, asDamage(path, "it cannot be closed", err)
-		}
-	}
-	return segments, nil
 }
 
 // CommitState implements types.MetaStore. The list must not say of a segment that

@@ -31,8 +31,8 @@ type tailKeeper struct {
 
 var errLostEntries = errors.New("entries that were fsynced are missing")
 
-// settle returns the list of segments to continue with. It is empty if the last segment is damaged
-// and the snapshot covers the whole log.
+// settle returns the list of segments to continue with. If the last segment has lost entries that the
+// snapshot covers, it keeps the entries before them, and lists the rest as a segment without a file.
 func (t tailKeeper) settle(state types.PersistentState, commit func(types.PersistentState) error) (types.PersistentState, error) {
 	n := len(state.Segments) - 1
 	if n < 0 || !state.Segments[n].SealTime.IsZero() {
@@ -40,9 +40,13 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 	}
 	info := state.Segments[n]
 	last, indexStart, err := t.repair(info)
-	if marked, ok := t.mark.Get(); err != nil && !fromDisk(err) && ok && info.MinIndex <= marked && marked <= t.covered {
-		state.Segments = nil
-		return state, nil
+	marked, _ := t.mark.Get()
+	lost := !fromDisk(err) && max(last, info.MinIndex-1) < marked && marked <= t.covered
+	switch {
+	case lost && last < info.MinIndex:
+		last, indexStart, err = info.MinIndex-1, 0, nil
+	case lost && indexStart == 0:
+		indexStart, err = t.seal(info)
 	}
 	if errors.Is(err, os.ErrNotExist) || err == errLostEntries {
 		return state, nil // The WAL creates a missing file, and [checkedLog.verify] reports what is lost.
@@ -50,20 +54,41 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 	if err != nil {
 		return state, asDamage(filepath.Join(t.dir, segment.FileName(info)), "it cannot be opened", err)
 	}
-	if indexStart == 0 {
+	if indexStart == 0 && !lost {
 		return state, nil
 	}
-	info.MaxIndex, info.IndexStart, info.SealTime = last, indexStart, time.Now()
-	state.Segments = append(slices.Clone(state.Segments[:n]), info, types.SegmentInfo{
-		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1, Codec: info.Codec, CreateTime: time.Now(), SizeLimit: info.SizeLimit,
-	})
-	state.NextSegmentID++
+	state.Segments = slices.Clone(state.Segments[:n])
+	add := func(first, last uint64, sealed time.Time) {
+		state.Segments = append(state.Segments, types.SegmentInfo{
+			ID: state.NextSegmentID, BaseIndex: first, MinIndex: first, MaxIndex: last, Codec: info.Codec, CreateTime: time.Now(), SealTime: sealed, SizeLimit: info.SizeLimit,
+		})
+		state.NextSegmentID++
+	}
+	if indexStart > 0 {
+		info.MaxIndex, info.IndexStart, info.SealTime = last, indexStart, time.Now()
+		state.Segments = append(state.Segments, info)
+	}
+	if lost {
+		add(last+1, marked, time.Now())
+		last = marked
+	}
+	add(last+1, 0, time.Time{})
 	return state, commit(state)
+}
+
+// seal appends the index to a repaired segment, and returns where it begins.
+func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) {
+	tail, err := segment.NewFiler(t.dir, t.files).RecoverTail(info)
+	if err != nil {
+		return 0, err
+	}
+	indexStart, err = tail.ForceSeal()
+	return indexStart, errors.Join(err, tail.Close())
 }
 
 // repair erases what follows the last whole write of a segment. It returns the last entry and, if
 // that write filled the segment, where its index begins. A segment that lacks an entry which was
-// fsynced is damaged, and stays as it is.
+// fsynced is damaged, and stays as it is unless the snapshot covers that entry.
 func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err error) {
 	tail, err := segment.NewFiler(t.dir, readOnlyFS{t.files}).RecoverTail(info)
 	if err != nil {
@@ -73,7 +98,7 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	if err := tail.Close(); err != nil {
 		return 0, 0, err
 	}
-	if marked, ok := t.mark.Get(); ok && marked > max(last, info.MinIndex-1) {
+	if marked, ok := t.mark.Get(); ok && marked > max(last, info.MinIndex-1, t.covered) {
 		return 0, 0, errLostEntries
 	}
 	f, err := t.files.OpenWriter(t.dir, segment.FileName(info))

@@ -19,6 +19,7 @@ type stagingWAL struct {
 	*wal.WAL
 	staged *stagedEntries
 	list   *segmentList
+	gapEnd uint64 // see [lostSegments]
 }
 
 // stagedEntries holds the encoded entries of the write in progress.

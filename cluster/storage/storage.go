@@ -245,14 +245,14 @@ func openWAL(path string, t Tuning, late *lateFlush, mark *logMark, covered uint
 	}
 	files := &lateFS{VFS: t.Files, late: late, log: hlog}
 	filer := segment.NewFiler(path, files)
-	list := &segmentList{path: filepath.Join(path, metadb.FileName), filer: filer, tail: tailKeeper{path, files, mark, covered}, late: late, log: hlog}
-	staged := new(stagedEntries)
-	w, err := wal.Open(path, wal.WithSegmentSize(t.Segment), wal.WithLogger(hlog.Named("wal")), wal.WithSegmentFiler(segmentFiler{filer, staged}), wal.WithMetaStore(list))
+	list := &segmentList{path: filepath.Join(path, metadb.FileName), filer: filer, tail: tailKeeper{path, files, mark, covered}, late: late}
+	staged, lost := new(stagedEntries), &lostSegments{dir: path, covered: covered}
+	w, err := wal.Open(path, wal.WithSegmentSize(t.Segment), wal.WithLogger(hlog.Named("wal")), wal.WithSegmentFiler(segmentFiler{filer, staged, lost}), wal.WithMetaStore(list))
 	if err != nil {
 		list.Close()
 		return nil, err
 	}
-	return &stagingWAL{w, staged, list}, nil
+	return &stagingWAL{w, staged, list, lost.last}, nil
 }
 
 // asDamage is what a file is over which its reader stumbles, unless it is the

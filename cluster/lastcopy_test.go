@@ -244,23 +244,35 @@ func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 // behindOldVoter returns a stopped cluster with a backlog, whose old voter c needs a snapshot. It also
 // returns the file in which a has the first payload.
 func behindOldVoter(t *testing.T) (c *testCluster, file string) {
-	c = newCluster(t, 3, withOldVoter)
+	c = newCluster(t, 3, func(name string, cfg *Config) {
+		withOldVoter(name, cfg)
+		withoutTimeouts(cfg)
+	})
 	await.Until(t, "the cluster has adopted the old version", func() bool { return c.nodes["a"].Rules() == fsm.PayloadRepair })
 	c.stop("c")
 	stockBacklog(t, c, 400)
 	cutAllLogs(t, c)
 	file = firstFile(t, c.nodes["a"])
 	c.stopAll()
+	c.change = withOldVoter
 	return c, file
+}
+
+// awaitWrites waits until a node can create a queue, however often the leader changes before that.
+func awaitWrites(t *testing.T, n *Node) {
+	t.Helper()
+	await.UntilState(t, "a write succeeds", func() (bool, error) {
+		_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
+		return err == nil, err
+	})
 }
 
 func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
 	flip(t, file, []byte(payloadOf(0)))
-	c.start("a")
 	c.start("c")
-	makeQueue(t, c.leader(), "other")
+	awaitWrites(t, c.start("a"))
 }
 
 // TestAStrandedVoterIsNamed by the status and by errors, and its upgrade ends the outage.
@@ -283,7 +295,7 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	c.stop("c")
 	c.change = smallMemory
 	c.start("c")
-	makeQueue(t, c.leader(), "other")
+	awaitWrites(t, a)
 }
 
 func TestAnOldVoterGetsAnOutlineOnlyIfItIsNeeded(t *testing.T) {

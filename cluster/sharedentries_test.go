@@ -45,20 +45,28 @@ func TestSharedEntriesHaveALimit(t *testing.T) {
 // the request's body. It must not run in parallel with other tests.
 func TestPayloadsAreRarelyCopied(t *testing.T) {
 	const size, senders, each = 64 << 10, 12, 50
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.Segment = 32 << 20 })
+	c := newCluster(t, 3, func(_ string, cfg *Config) {
+		// The scrub allocates by time and not by payload, so it would count for more on a busy machine.
+		cfg.tuning.Segment, cfg.ScrubRate = 32<<20, -1
+		withoutTimeouts(cfg)
+	})
 	makeQueue(t, c.nodes["a"], "warm")
 	payload := func(n int) string { return strings.Repeat(fmt.Sprintf("%08d", n), size/8) }
+	// A follower that fell behind by more than the cached entries would be sent copies from the disk.
+	const step = 5
 	send := func(queue string, each int) {
-		var sending sync.WaitGroup
-		for s := range senders {
-			sending.Go(func() {
-				for i := s * each; i < (s+1)*each; i++ {
-					retryUntilKnown(t, c.nodes[c.names[s%3]], keyed(queue, key(i), payload(i)))
-				}
-			})
+		for first := 0; first < senders*each; first += senders * step {
+			var sending sync.WaitGroup
+			for s := range senders {
+				sending.Go(func() {
+					for i := first + s*step; i < first+(s+1)*step; i++ {
+						retryUntilKnown(t, c.nodes[c.names[s%3]], keyed(queue, key(i), payload(i)))
+					}
+				})
+			}
+			sending.Wait()
+			c.settled()
 		}
-		sending.Wait()
-		c.settled()
 	}
 	await.Until(t, "all nodes know each other's version", func() bool {
 		return !slices.ContainsFunc(c.others(), func(n *Node) bool {
@@ -69,8 +77,8 @@ func TestPayloadsAreRarelyCopied(t *testing.T) {
 	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		limit = 6.5 // Under the race detector, sync.Pool drops a quarter of its buffers.
 	}
-	send("warm", 5)
-	// An election or a timeout on a busy machine repeats work, so the best of a few rounds counts.
+	send("warm", step)
+	// A garbage collection empties the pools of buffers, so the best of a few rounds counts.
 	var perByte float64
 	for round := range 3 {
 		queue := fmt.Sprint("q", round)

@@ -116,6 +116,13 @@ func (c *testCluster) config(name string) Config {
 	return cfg
 }
 
+// withoutTimeouts keeps a pause of the whole process from causing an election or a repeated request.
+// It suits a cluster that keeps its first leader.
+func withoutTimeouts(cfg *Config) {
+	t := &cfg.tuning
+	t.heartbeat, t.lease, t.rpcTimeout, t.peerTimeout, t.confirmTimeout = patience, patience/2, patience, patience, patience
+}
+
 func (c *testCluster) start(name string) *Node {
 	c.t.Helper()
 	n, err := Start(c.t.Context(), c.config(name))

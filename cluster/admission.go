@@ -40,7 +40,12 @@ func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm
 // worthwhile reports whether a receive may find something.
 func (a *admission) worthwhile(c *fsm.Command) bool {
 	p, _ := a.replica.receivable(c.Spool, c.Queue)
-	return p.Code == fsm.CodeOK || a.replays(c)
+	return changes(c, p) || a.replays(c)
+}
+
+// changes reports whether a receive may grant messages or clear failed ones.
+func changes(c *fsm.Command, p fsm.Prospect) bool {
+	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
 
 // replays reports whether a receive's key has been granted messages already. Call it after
@@ -55,9 +60,9 @@ func (a *admission) answerReceive(i *item, leads bool) {
 	switch {
 	case !leads:
 		refuse([]*item{i}, errNotLeader)
-	case p.Code == fsm.CodeOK && !a.ration(i):
+	case changes(i.cmd, p) && !a.ration(i):
 		refuse([]*item{i}, errCritical)
-	case p.Code == fsm.CodeOK, a.replays(i.cmd):
+	case changes(i.cmd, p), a.replays(i.cmd):
 		a.batcher.submit(i)
 	case i.take():
 		i.settle(fsm.Result{Code: p.Code, RetryAfterMs: p.RetryAfterMs}, nil)
@@ -119,7 +124,13 @@ func (a *admission) ration(i *item) bool {
 		ration = a.replica.m.Ration
 	}
 	count := ration(a.replica.nowMs(), i.cmd)
+	moves := a.replica.m.Ration(a.replica.nowMs(), &fsm.Command{Op: fsm.OpDeadLetter, Spool: i.cmd.Spool, Queue: i.cmd.Queue})
 	a.replica.mu.RUnlock()
+	if i.cmd.NoFailedState && moves < fsm.MaxReceiveCount {
+		plain := *i.cmd
+		plain.NoFailedState = false // the leader's own moves keep to the ration
+		i.cmd = &plain
+	}
 	if count > 0 && count < i.cmd.Count && i.cmd.Count <= fsm.MaxReceiveCount {
 		fewer := *i.cmd
 		fewer.Count = count

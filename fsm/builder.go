@@ -28,7 +28,7 @@ func NewBuilder(h HeaderRecord) *Builder {
 	m := New()
 	m.spools = new(btree.Map[string, *spool])
 	m.index, m.nowMs, m.nextQueue, m.secret, m.clusterID = h.Index, h.NowMs, h.NextQueue, h.Secret, h.ClusterID
-	m.revision = h.Revision
+	m.revision, m.idOffset = h.Revision, h.IDOffset
 	if h.Rules > 0 {
 		m.rules, m.defaults = h.Rules, h.Defaults
 	}
@@ -70,7 +70,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	}
 	q := b.m.newQueue(r.Number, r.Spool, r.Name, r.CreatedAtMs)
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
-	q.changes, q.lastReceiveMs, q.gaps = r.Changes, r.LastReceiveMs, r.Gaps
+	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
 	q.setMetadata(r.Metadata)
 	q.retentionMs = retentionMs(sp, &q.settings)
 	for _, j := range r.Jobs {
@@ -117,6 +117,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	}
 	q.insert(r.Number, x, r.Payload, r.Placed, r.Origin)
 	q.addBirth(r.Number, r.Birth)
+	q.keepID(r.Number, r.KeptID)
 	q.setReason(r.Number, r.Reason)
 	if r.ReceiveKey != (Fingerprint{}) {
 		q.keyed.add(keyedLease{r.ReceiveKey, r.Position, r.Number})

@@ -1,10 +1,7 @@
 package fsm
 
-// deadLetter moves a queue's failed messages to its dead-letter queue, in the order in which
-// they failed. The result's ID has the number of that queue.
-//
-// The sweep never moves messages, because their new ids would depend on its progress. For the
-// same reason, overdue expiries come first: they may fail messages earlier than those known so far.
+// deadLetter moves a queue's failed messages to its dead-letter queue. The result's ID has the
+// number of that queue.
 func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {
@@ -17,17 +14,21 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return Result{Code: code}
 	}
+	work := receiveWork
+	moved := m.moveFailures(sp, q, to, c.Count, &work)
+	m.done(sp, q)
+	if !moved {
+		return Result{Code: CodeEmpty}
+	}
+	return Result{ID: MessageID{Queue: to.number}}
+}
+
+// moveFailures dead-letters at most count messages in the order in which they failed, and reports
+// whether there were any. The sweep never does this, because the new ids would depend on its progress.
+func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
 	moved := uint32(0)
-	for work := receiveWork; work > 0 && moved < c.Count; work-- {
-		if lease, ok := q.leases.Min(); ok && lease.atMs <= m.nowMs {
-			q.live(lease.number, m.nowMs)
-			continue
-		}
-		if number, x, ok := q.firstToExpire(); ok && q.settings.DeadLetterExpired && q.gone(x, m.nowMs) {
-			q.expireMessage(number, x, m.nowMs)
-			continue
-		}
-		first, ok := q.failures.Min()
+	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
+		first, ok := q.firstFailure()
 		if !ok {
 			break
 		}
@@ -37,12 +38,58 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 		}
 	}
 	q.totals.DeadLettered += uint64(moved)
-	m.done(sp, q)
 	m.done(sp, to)
-	if moved == 0 {
-		return Result{Code: CodeEmpty}
+	return moved > 0
+}
+
+// noticeFailures applies the overdue expiries that can fail a message, because those may precede
+// the failures that are known so far. It reports whether any work is left.
+func (q *queue) noticeFailures(nowMs int64, work *int) bool {
+	for ; *work > 0; *work-- {
+		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
+			q.live(lease.number, nowMs)
+		} else if number, x, ok := q.firstToExpire(); ok && q.settings.DeadLetterExpired && q.gone(x, nowMs) {
+			q.expireMessage(number, x, nowMs)
+		} else {
+			return true
+		}
 	}
-	return Result{ID: MessageID{Queue: to.number}}
+	return false
+}
+
+// clearFailures begins a receive with [Command.NoFailedState]. It returns the number of the queue
+// in which it has made messages visible, or 0.
+func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
+	work := m.workOfReceive()
+	if !q.noticeFailures(m.nowMs, work) || !m.hasFailuresToClear(q) {
+		return 0
+	}
+	if to, code := m.findTarget(sp, q.settings.DeadLetterQueue); code == CodeOK {
+		if m.moveFailures(sp, q, to, MaxReceiveCount, work) {
+			gained = to.number
+		}
+		return gained
+	}
+	for left := MaxReceiveCount; left > 0 && *work > 0 && q.exhausted.Len() > 0; *work-- {
+		first, _ := q.exhausted.Min()
+		if x, ok, _ := q.live(first.number, m.nowMs); ok {
+			after := x.returned(m.nowMs)
+			after.retries = min(x.retries, MaxMaxRetries-1) + 1
+			q.change(first.number, x, after)
+			gained, left = q.number, left-1
+		}
+	}
+	return gained
+}
+
+func (m *Machine) hasFailuresToClear(q *queue) bool {
+	return q.exhausted.Len() > 0 || q.failures.Len() > 0 && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
+}
+
+// retriesForever reports whether the command's lease must return its message even without a retry
+// left. Waiting consumers are then woken when it ends, which they are not for a failure.
+func (m *Machine) retriesForever(q *queue, c *Command) bool {
+	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
 
 // findTarget returns a queue that messages can be moved to, or the reason why they cannot.
@@ -61,11 +108,27 @@ func (m *Machine) findTarget(sp *spool, name string) (*queue, Code) {
 // the head of its group first, because a predecessor's retention can end later than its own.
 func (q *queue) indexFailure(number uint64, x *message) {
 	if x.failure() != FailedByExpiry || x.group == nil || q.groups.members.head(x.group) == number {
-		q.failures.Set(timed{x.dueMs, number})
+		q.failuresLike(x).Set(timed{x.dueMs, number})
 	}
+}
+
+// failuresLike returns the index that a failed message belongs in.
+func (q *queue) failuresLike(x *message) *timeline {
+	if x.failure() == FailedByLease {
+		return &q.exhausted
+	}
+	return &q.failures
+}
+
+func (q *queue) firstFailure() (timed, bool) {
+	first, ok := q.failures.Min()
+	if other, some := q.exhausted.Min(); some && (!ok || lessTimed(other, first)) {
+		return other, true
+	}
+	return first, ok
 }
 
 // hasDeadLetters reports whether failed messages are waiting to be moved.
 func (q *queue) hasDeadLetters() bool {
-	return q.settings.DeadLetterQueue != "" && q.failures.Len() > 0
+	return q.settings.DeadLetterQueue != "" && q.failures.Len()+q.exhausted.Len() > 0
 }

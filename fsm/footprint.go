@@ -32,6 +32,9 @@ func (c *Command) Footprint() int {
 		if c.ReceiveKey != (Fingerprint{}) {
 			size = max(1, int(c.Count))*keyedLeaseBytes + receiptBytes
 		}
+		if c.NoFailedState {
+			size += int(c.Count) * movedBytes // each delivery can lead to one move by a later receive
+		}
 	case c.Op == OpDeadLetter, c.Op == OpWork:
 		size = int(c.Count) * movedBytes
 	}

@@ -87,7 +87,7 @@ func (i *Image) Header() HeaderRecord {
 	m := i.m
 	return HeaderRecord{
 		Index: m.index, NowMs: m.nowMs, NextQueue: m.nextQueue, Secret: m.secret, ClusterID: m.clusterID, Hash: m.Hash(),
-		Revision: m.revision, Rules: m.rules, Defaults: m.defaults,
+		Revision: m.revision, Rules: m.rules, Defaults: m.defaults, IDOffset: m.idOffset,
 	}
 }
 
@@ -119,7 +119,7 @@ func (s SavedQueue) Record() QueueRecord {
 	return QueueRecord{
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
-		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata,
+		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
 	}
 }
 
@@ -159,7 +159,7 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 				Number: number, State: x.state, CreatedAtMs: x.createdAtMs, FirstVisibleMs: x.firstVisibleMs, DueMs: x.dueMs, Moves: x.moves,
 				Retries: uint32(x.retries), LeaseMaxRetries: uint32(x.leaseMaxRetries), Traced: x.payload.front() > 0, Origin: s.q.origin(number),
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
-				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number),
+				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number), KeptID: s.q.keptID(number),
 			}
 			if x.group != nil {
 				r.Group = *x.group

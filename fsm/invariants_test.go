@@ -1,6 +1,8 @@
 package fsm_test
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"testing"
 
@@ -10,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// The auditor checks invariants 1 to 10 of DELIVERY.md, and that jobs touch only what was
+// The auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md, and that jobs touch only what was
 // counted. It compares listings from before and after each command and predicts no result, so
 // it also finds a mistake that the machine and the model share. The model only helps to draw
 // meaningful commands.
@@ -54,8 +56,9 @@ type view struct {
 
 type seenMessage struct {
 	fsm.MessageInfo
-	queue   string
-	content content
+	queue    string
+	content  content
+	stableID fsm.StableID
 }
 
 type content struct {
@@ -80,7 +83,7 @@ func (a *auditor) look(atMs int64) view {
 			handle := fsm.Token{Sort: fsm.Handle, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
 			got := image.Read(fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: handle})
 			a.require(2, got.Load() == nil && got.Code == fsm.CodeOK, "message %v cannot be read", x.ID)
-			v.messages[x.ID] = seenMessage{x, q.Name, content{got.Payload, got.Envelope, got.Trace}}
+			v.messages[x.ID] = seenMessage{x, q.Name, content{got.Payload, got.Envelope, got.Trace}, got.StableID}
 		}
 		t := q.Stats.Totals
 		a.require(1, t.Added == q.Stats.Total+t.Acked+t.Discarded+t.Expired, "queue %s has %d messages after %+v", q.Name, q.Stats.Total, t)
@@ -141,6 +144,10 @@ func (a *auditor) step(nowMs int64, cs ...fsm.Command) (r fsm.Result) {
 		r.Deliveries = []fsm.Delivery{{ID: r.ID, Moves: r.Moves, Payload: r.Payload, Envelope: r.Envelope, Trace: r.Trace}}
 	}
 	a.auditStorage(before, after, &c, &r)
+	a.auditIDs(before, after, &c)
+	if c.Op == fsm.OpReceiveMany && c.NoFailedState {
+		before = a.auditClearing(before, after, &c, &r)
+	}
 	if c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany {
 		a.auditReceive(before, &c, &r)
 	}
@@ -183,7 +190,7 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 	for _, x := range gone {
 		switch {
 		case x.ExpiresAtMs <= after.atMs && !before.queues[x.queue].Settings.DeadLetterExpired, settled && x.ID == idOf(c.Token), c.Op == fsm.OpPurge && c.Queue == x.queue:
-		case c.Op == fsm.OpDeadLetter:
+		case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpReceiveMany && c.NoFailedState:
 			a.require(9, x.State == fsm.StateFailed, "message %v was dead-lettered in state %d", x.ID, x.State)
 			a.require(9, x.Failure != fsm.FailedByExpiry || len(after.predecessors(x)) == 0, "expired message %v overtook its group", x.ID)
 			expected[x.content]++
@@ -210,6 +217,48 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 		was, ok := before.messages[id]
 		a.require(2, !ok || was.content == x.content, "message %v changed from %+v to %+v", id, was.content, x.content)
 	}
+}
+
+// auditIDs checks that stable ids differ, and that neither a move nor the adoption changes one.
+func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
+	known, seen := map[fsm.StableID]content{}, map[fsm.StableID]bool{}
+	for _, x := range before.messages {
+		known[cmp.Or(x.stableID, fsm.EarlierID(x.ID, x.Origin))] = x.content
+	}
+	for id, x := range after.messages {
+		if x.stableID == (fsm.StableID{}) {
+			continue
+		}
+		_, stayed := before.messages[id]
+		sent := !stayed && (c.Op == fsm.OpSend || c.Op == fsm.OpSendInOrder || c.Op == fsm.OpAckAndSend)
+		was, ok := known[x.stableID]
+		a.require(14, !seen[x.stableID] && ok != sent && (sent || was == x.content), "message %v has the stable id %v", id, x.stableID)
+		seen[x.stableID] = true
+	}
+}
+
+// auditClearing checks that a receive with NoFailedState left no message failed that it could
+// move or retry. It returns the messages as the receive then found them.
+func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
+	settings, cleared := before.queues[c.Queue].Settings, before
+	cleared.messages = maps.Clone(before.messages)
+	_, hasTarget := before.queues[settings.DeadLetterQueue]
+	_, mayReplay := a.grants[queueKey{c.Queue, c.ReceiveKey}]
+	ran := (r.Code == fsm.CodeOK || r.Code == fsm.CodeEmpty) && !settings.Paused && !mayReplay
+	for id, x := range before.messages {
+		switch now, stored := after.messages[id]; {
+		case x.queue != c.Queue || x.State != fsm.StateFailed:
+		case !stored:
+			delete(cleared.messages, id)
+		case now.Moves != x.Moves:
+			a.require(13, x.Failure == fsm.FailedByLease && !hasTarget, "failed message %v was retried", id)
+			x.State, x.Retries, x.Moves, a.notBefore[id] = fsm.StateVisible, x.Retries+1, x.Moves+1, 0
+			cleared.messages[id] = x
+		default:
+			a.require(13, !ran || x.Failure != fsm.FailedByLease && (!hasTarget || x.Failure == fsm.FailedByExpiry), "message %v is still failed", id)
+		}
+	}
+	return cleared
 }
 
 func (a *auditor) auditReceive(before view, c *fsm.Command, r *fsm.Result) {
@@ -257,7 +306,10 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		named, backoff := r.Code == fsm.CodeOK && id == idOf(c.Token), before.queues[x.queue].Settings.RetryBackoff
 		if named && c.Op == fsm.OpRenew {
-			a.backoff[id] = backoff
+			if was.State == fsm.StateVisible || was.State == fsm.StateDelayed { // a late renewal continues the last delivery
+				was.Retries -= min(was.Retries, 1)
+			}
+			was.State, a.backoff[id], a.notBefore[id] = fsm.StatePending, backoff, 0
 		}
 		retry := func(atMs int64, b fsm.Backoff) {
 			if x.State != fsm.StateFailed {
@@ -392,6 +444,7 @@ func TestInvariants(t *testing.T) {
 			notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
 			receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{},
 		}
+		a.author.adapter = oneOf(t, "adapter", false, false, true)
 		a.machine.lean = oneOf(t, "lean", 0, 2)
 		for _, c := range append(firstCommands(), deliverySetup(t)...) {
 			a.step(1_000_000, c)

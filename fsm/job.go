@@ -72,6 +72,8 @@ type Job struct {
 	// Skipped counts the messages that a move left in place, because their origin was
 	// unavailable or an earlier message of their group stayed. A redrive also counts leased ones.
 	Skipped uint64 `json:",omitempty"`
+	// Blocked counts those of them that had a target, since [FirstOrigins].
+	Blocked uint64 `json:",omitempty"`
 	// Credit is the token bucket of PerSecond at CreditAtMs, in thousandths of a message. Like
 	// Through, both are zero in an [Answer].
 	Credit     uint64 `json:",omitempty"`
@@ -104,6 +106,9 @@ func (j *Job) digest() uint64 {
 	if j.AsOf.Changes > 0 || j.ToOrigin || j.PerSecond > 0 || j.RestartRetention || j.Skipped > 0 {
 		h = h.word(j.AsOf.Changes).flag(j.ToOrigin).word(uint64(j.PerSecond)).flag(j.RestartRetention).
 			word(j.Skipped).word(j.Credit).word(uint64(j.CreditAtMs))
+	}
+	if j.Blocked > 0 {
+		h = h.word(j.Blocked)
 	}
 	return uint64(h)
 }
@@ -277,7 +282,7 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 // where it is.
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.payloads.get(number, x.payload)
-	birth := q.birth(number, &x)
+	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
 	origin := q.originAfterMove(number, &x, deadLetter)
 	q.remove(number, x, nowMs)
 	q.totals.Discarded++
@@ -291,6 +296,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
 		to.addBirth(to.nextMessage, birth)
 	}
+	to.keepID(to.nextMessage, stableID)
 	to.nextMessage++
 	to.totals.Added++
 }

@@ -73,3 +73,16 @@ func (x message) delivered(untilMs int64) message {
 	x.moves++
 	return x
 }
+
+// renewed returns x under a lease that ends at untilMs. If its last lease has ended, the new one
+// continues that delivery, so the retry that was counted for it is taken back.
+func (x message) renewed(untilMs int64) message {
+	if x.state == StatePending {
+		x.dueMs = untilMs
+		return x
+	}
+	if x.state == StateVisible && x.retries > 0 {
+		x.retries--
+	}
+	return x.delivered(untilMs)
+}

@@ -55,6 +55,7 @@ func everyCargo() []cargo {
 		{"RestartRetention", 27, []fsm.Op{fsm.OpRecover, fsm.OpOpenJob}, func(c *fsm.Command) { c.RestartRetention = true }},
 		{"SettledAs", 27, []fsm.Op{fsm.OpSettleClaim}, func(c *fsm.Command) { c.SettledAs = bob }},
 		{"Late", 27, []fsm.Op{fsm.OpAck}, func(c *fsm.Command) { c.Late = true }},
+		{"NoFailedState", 28, []fsm.Op{fsm.OpReceiveMany, fsm.OpRenew}, func(c *fsm.Command) { c.NoFailedState = true }},
 		{"Attempt", 27, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt = true, 1 }},
 		{"Metadata", 27, []fsm.Op{fsm.OpCreateQueue, fsm.OpUpdateThisQueue}, func(c *fsm.Command) { c.Metadata = &fsm.Metadata{} }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},

@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// Origin is where a message failed before it was moved to its queue, and why: nothing else
-// tells once it is there. It stays with the message, until that fails and is moved again.
-// It is a value: a change makes another.
+// Origin says where and why a message failed before it was moved to its queue. It is replaced if
+// the message fails and is moved again, but since [FirstOrigins] not while that is a dead letter.
+// An Origin is never modified.
 type Origin struct {
 	Queue      string // its name
 	FailedAtMs int64  // 0: not known
@@ -45,25 +45,24 @@ func (o *Origin) digest(number uint64) uint64 {
 // originAfterMove returns the origin that a message has in the queue that it is moved to.
 func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Origin {
 	was := q.origin(number)
-	if x.state != StateFailed {
-		if was == nil || !was.DeadLettered {
-			return was
+	letter := was != nil && was.DeadLettered
+	if x.state != StateFailed && !letter {
+		return was
+	}
+	var o *Origin
+	if letter && (x.state != StateFailed || q.rules >= FirstOrigins) {
+		first := *was
+		first.DeadLettered, first.Receives, first.FirstReceivedAtMs = false, 0, 0
+		o = &first
+	} else {
+		o = &Origin{Queue: q.name, FailedAtMs: x.dueMs, Retries: uint32(x.retries), Failure: x.failure()}
+		if q.rules >= DeliveryOptions {
+			o.Reason, o.ID, o.CreatedAtMs = q.reason(number), MessageID{q.number, number}, x.createdAtMs
 		}
-		o := *was
-		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = false, 0, 0
-		return &o
-	}
-	expired := x.failure() == FailedByExpiry
-	if expired && deadLetter && x.firstReceivedMs == 0 && was != nil && was.DeadLettered {
-		return was // a dead letter that nobody has received still belongs to the queue where it failed
-	}
-	o := &Origin{Queue: q.name, FailedAtMs: x.dueMs, Retries: uint32(x.retries), Failure: x.failure()}
-	if q.rules >= DeliveryOptions {
-		o.Reason, o.ID, o.CreatedAtMs = q.reason(number), MessageID{q.number, number}, x.createdAtMs
 	}
 	if deadLetter {
-		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, o.Retries+1, x.firstReceivedMs
-		if expired {
+		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, uint32(x.retries)+1, x.firstReceivedMs
+		if x.failure() == FailedByExpiry {
 			o.Receives-- // no delivery failed it
 		}
 		if was != nil {

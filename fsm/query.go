@@ -65,6 +65,9 @@ type Stats struct {
 	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
 	LastReceiveMs      int64  `json:",omitempty"` // when a message was last granted
 
+	// Exhausted counts the failed messages whose last lease expired, since [VisibilityTimeouts].
+	Exhausted uint64 `json:",omitempty"`
+
 	// WaitingConsumers counts long polls. They are not replicated, so the leader fills it in.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
@@ -132,7 +135,9 @@ const (
 
 	QueryClaim QueryKind = 13 // no Spool; Name, Key -> Claim, Documents (the channel's KeyStoresDocument, if any)
 
-	lastQuery = QueryClaim
+	QueryFindStable QueryKind = 14 // Message (a StableID) -> Found
+
+	lastQuery = QueryFindStable
 )
 
 // Query asks for a part of the state.
@@ -168,6 +173,8 @@ func (q *Query) Needs() Version {
 		return LastVersion + 1
 	case q.Kind == QueryClaim, q.Document == KeyStoresDocument:
 		return KeyStores
+	case q.Kind == QueryFindStable:
+		return StableIDs
 	case q.Kind >= QueryJobs, q.Message != MessageID{}, q.Key != Fingerprint{}:
 		return Jobs
 	case q.Kind >= QuerySpool:
@@ -184,7 +191,9 @@ type Answer struct {
 	QueueCount   uint64
 	Sum          Stats
 	Queues       []QueueStats
-	QueueNumber  uint64 // QueryMessages, and QueryQueue since [DeliveryOptions]
+	QueueNumber  uint64   // QueryMessages, and QueryQueue since [DeliveryOptions]
+	IDs          IDSpace  `json:",omitzero"` // QueryQueue
+	StableID     StableID `json:",omitzero"` // QueryInspect, since [StableIDs]
 	Messages     []MessageInfo
 	Trace        TraceContext `json:",omitzero"` // as Payload
 	Envelope     Envelope     `json:",omitzero"` // as Payload

@@ -16,6 +16,7 @@ type queue struct {
 	state       QueueState
 	settings    Settings
 	nextMessage uint64
+	ids         IDSpace
 	rateMicros  int64 // see allowance
 	retentionMs int64 // in effect: the setting, or the spool's limit
 	totals      Totals
@@ -35,11 +36,13 @@ type queue struct {
 
 	origins origins
 	births  births
+	keptIDs keptIDs
 	reasons *btree.Map[uint64, string] // by message, of those that have one
 	groups  groups
 	keyed   keyedLeases
 
-	failures   timeline // failed messages that may move, by when they failed: see indexFailure
+	exhausted  timeline // messages that failed because a lease expired, by when they failed
+	failures   timeline // the same for other failed messages that may move: see indexFailure
 	failedKept timeline // failed messages by the start of their retention
 
 	changes       uint64 // see [Point]
@@ -93,6 +96,7 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 		rules:       m.rules,
 		state:       QueueActive,
 		nextMessage: 1,
+		ids:         IDSpace{Offset: m.idOffset},
 		counted:     queueCounts{dueMs: never},
 	}
 	q.clearMessages()
@@ -104,7 +108,8 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 func (q *queue) clearMessages() {
 	q.messages, q.payloads = newMessages(q.epoch), newPayloads(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
-	q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch)
+	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
+	q.keptIDs = keptIDs{epoch: q.epoch}
 	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, new(btree.Map[uint64, string])
 	q.groups, q.keyed = newGroups(q.epoch), newKeyedLeases()
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
@@ -124,6 +129,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.late = q.late.fork(epoch)
 	c.origins, c.births, c.reasons = q.origins.fork(epoch), q.births.fork(epoch), q.reasons.Copy()
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
+	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.fork(epoch)
 	c.groups, c.keyed = q.groups.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c
@@ -145,6 +151,9 @@ func (q *queue) digest() uint64 {
 	}
 	if t.FailedByExpiry > 0 {
 		h = h.word(t.FailedByExpiry)
+	}
+	if q.ids.From > 0 {
+		h = h.word(q.ids.From)
 	}
 	for _, gap := range q.gaps {
 		h = h.word(gap.From).word(gap.To)
@@ -208,6 +217,7 @@ func (q *queue) remove(number uint64, x message, atMs int64) {
 	q.payloads.remove(number, x.payload, q.messages.has)
 	q.removeOrigin(number)
 	q.removeBirth(number)
+	q.removeKeptID(number)
 	q.removeReason(number)
 	q.keyed.remove(number)
 	q.dataBytes -= uint64(x.payload.size())
@@ -241,7 +251,7 @@ func (q *queue) unindex(number uint64, x message) {
 	}
 	switch x.state {
 	case StateFailed:
-		q.failures.Delete(timed{x.dueMs, number})
+		q.failuresLike(&x).Delete(timed{x.dueMs, number})
 		q.failedKept.Delete(timed{x.firstVisible(), number})
 	case StatePending:
 		q.pending.Delete(timed{x.firstVisible(), number})

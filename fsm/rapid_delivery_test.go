@@ -57,6 +57,9 @@ func addOptions(t *rapid.T, c *fsm.Command) {
 	if c.Op == fsm.OpNack && oneOf(t, "own delay", false, false, true) {
 		c.HasDelay, c.DelaySeconds = true, delay(t)
 	}
+	if c.Op == fsm.OpReceiveMany || c.Op == fsm.OpRenew {
+		c.NoFailedState = seldom(t, "no failed state", 4)
+	}
 	if c.Op == fsm.OpAck {
 		c.Late = oneOf(t, "late", false, true)
 	}
@@ -78,13 +81,24 @@ func someMetadata(t *rapid.T) *fsm.Metadata {
 
 // adapterCommand draws one of the commands that exist for protocol adapters.
 func (a *author) adapterCommand(t *rapid.T, c fsm.Command) fsm.Command {
-	switch oneOf(t, "kind", "attempt", "late ack", "attempt", "attempt", "late ack", "attempt", "metadata", "window", "purge") {
+	switch oneOf(t, "kind", "attempt", "late ack", "attempt", "attempt", "late ack", "attempt", "metadata", "window", "purge",
+		"receive", "receive", "receive", "late renewal", "late renewal", "policy") {
 	case "attempt":
 		c = aSend(t, c)
 		c.Keyed, c.Key, c.Attempt = true, oneOf(t, "key", keys[:2]...), oneOf[uint8](t, "attempt", 1, 2, 1, 2, 3, 3, 16, 17)
 	case "late ack":
 		c.Op, c.Queue, c.Late, c.Token = fsm.OpAck, "", true, a.living(t, fsm.OpAck, false)
 		c.Token.Moves -= oneOf[uint32](t, "moves since", 1, 1, 0, 2)
+	case "late renewal":
+		c.Op, c.Queue, c.Late, c.Token = fsm.OpRenew, "", true, a.living(t, fsm.OpRenew, false)
+		c.Token.Moves -= oneOf[uint32](t, "moves since", 1, 2, 0)
+		c.NoFailedState, c.HasLease, c.LeaseSeconds = true, true, oneOf[uint32](t, "lease", 3, 0)
+	case "receive":
+		c.Op, c.Count, c.MaxBytes = fsm.OpReceiveMany, oneOf[uint32](t, "count", 10, 1), 1000
+		c.NoFailedState, c.HasLease, c.LeaseSeconds = oneOf(t, "no failed state", true, true, false), true, oneOf[uint32](t, "lease", 0, 0, 3)
+	case "policy":
+		c.Op, c.Patch = fsm.OpUpdateQueue, fsm.Patch{Set: fsm.FieldDeadLetterQueue | fsm.FieldMaxRetries}
+		c.Patch.To.DeadLetterQueue = oneOf(t, "dead-letter queue", "", "b", "a")
 	case "metadata":
 		c.Op, c.Metadata = fsm.OpUpdateThisQueue, someMetadata(t)
 		if found := a.preview.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues; len(found) > 0 {

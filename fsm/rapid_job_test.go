@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
 // jobCommand is one about a job, or has the next piece of one done.
@@ -59,8 +60,9 @@ func TestMovesAreLikeTheModel(t *testing.T) {
 			}
 			r.apply(t, fsm.Batch{NowMs: r.model.NowMs() + afterMs, Commands: cs})
 		}
-		do(0, fsm.AdoptRules(oneOf(t, "rules", fsm.Jobs, fsm.LastVersion), false), fsm.Command{Op: fsm.OpCreateQueue, Queue: "b"})
+		do(0, fsm.Command{Op: fsm.OpCreateQueue, Queue: "b"})
 		for round := range 5 {
+			do(0, fsm.AdoptRules(oneOf(t, "rules", fsm.Jobs, fsm.DeliveryOptions, fsm.LastVersion), false))
 			from, to := "a", "b"
 			if oneOf(t, "back", true, false) {
 				from, to = to, from
@@ -69,6 +71,10 @@ func TestMovesAreLikeTheModel(t *testing.T) {
 			for _, x := range r.model.Read(fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: from, State: fsm.StatePending, Limit: 10}).Messages {
 				lease := fsm.Token{Sort: fsm.Lease, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
 				do(1, fsm.Command{Op: oneOf(t, "settled", fsm.OpFail, fsm.OpNack, fsm.OpRelease, fsm.OpRenew), Token: lease})
+			}
+			if oneOf(t, "dead-letter", true, false) {
+				do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: from, Patch: fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: to}}},
+					fsm.Command{Op: fsm.OpDeadLetter, Queue: from, Count: 9})
 			}
 			move := &fsm.JobOrder{Action: fsm.ActionMove, State: oneOf(t, "state", fsm.AnyState, fsm.StateFailed), To: to}
 			do(oneOf[int64](t, "pause", 0, 5_000), fsm.Command{Op: fsm.OpOpenJob, Queue: from, Name: strconv.Itoa(round), JobOrder: move}, fsm.Command{Op: fsm.OpWork, Queue: from, Count: 9})
@@ -94,6 +100,20 @@ func searchesByKey() (queries []fsm.Query) {
 		for _, after := range []string{"", "a", "b"} {
 			queries = append(queries, fsm.Query{Kind: fsm.QueryFindKey, Spool: fsm.DefaultSpool, Key: key, Limit: 2, After: after})
 		}
+	}
+	return queries
+}
+
+func searchesByStableID(m *model.Model) (queries []fsm.Query) {
+	ids := m.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "a"}).IDs
+	if ids == (fsm.IDSpace{}) {
+		return nil
+	}
+	for _, q := range searchesByID() {
+		q.Kind = fsm.QueryFindStable
+		queries = append(queries, q)
+		q.Message = fsm.MessageID(fsm.IDSpace{Offset: ids.Offset}.Of(q.Message))
+		queries = append(queries, q)
 	}
 	return queries
 }

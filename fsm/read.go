@@ -43,6 +43,8 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 			m.findMessage(nowMs, &q, &a)
 		case QueryFindKey:
 			m.findKey(nowMs, &q, &a)
+		case QueryFindStable:
+			m.findStable(nowMs, &q, &a)
 		default:
 			a.Code = CodeInvalidCommand
 		}
@@ -58,7 +60,7 @@ func (m *Machine) readQueue(nowMs int64, q *Query, a *Answer) {
 	}
 	a.Queues = []QueueStats{{QueueInfo: *found.info(), Metadata: found.metadata}}
 	if m.rules >= DeliveryOptions {
-		a.QueueNumber = found.number
+		a.QueueNumber, a.IDs = found.number, found.ids
 	}
 }
 
@@ -125,6 +127,9 @@ func (q *queue) stats(nowMs int64) Stats {
 	if q.rules >= DeliveryOptions {
 		q.deliveryStats(&s, nowMs)
 	}
+	if q.rules >= VisibilityTimeouts {
+		s.Exhausted = uint64(q.exhausted.Len())
+	}
 	return s
 }
 
@@ -161,6 +166,7 @@ func (s *Stats) Add(o *Stats) {
 	s.Visible += o.Visible
 	s.Pending += o.Pending
 	s.Failed += o.Failed
+	s.Exhausted += o.Exhausted
 	s.Unavailable += o.Unavailable
 	s.DedupKeys += o.DedupKeys
 	s.Groups += o.Groups
@@ -233,7 +239,7 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 		a.Code = CodeStaleToken
 		return
 	}
-	a.Messages = []MessageInfo{found.describe(q.Token.Message, x, nowMs)}
+	a.Messages, a.StableID = []MessageInfo{found.describe(q.Token.Message, x, nowMs)}, found.stableID(q.Token.Message, &x)
 	a.Trace, a.Envelope, a.Payload, a.placed = found.payloads.read(q.Token.Message, x.payload)
 }
 

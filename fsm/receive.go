@@ -57,15 +57,21 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	if _, waitMicros := q.allowance(m.nowMs); waitMicros > 0 {
 		return nil, Result{Code: CodeRateLimited, RetryAfterMs: wholeMs(waitMicros)}
 	}
-	all = q.deliver(all, c, count, m.nowMs, m.workOfReceive())
+	var gained uint64
+	if c.options()&optNoFailedState != 0 {
+		gained = m.clearFailures(sp, q)
+	}
+	all = q.deliver(all, c, count, m.nowMs, m.retriesForever(q, c), m.workOfReceive())
 	if len(all) > 0 && c.ReceiveKey != (Fingerprint{}) {
 		m.recordGrant(q, c.ReceiveKey, all)
 	}
 	m.done(sp, q)
-	if len(all) == 0 {
-		return nil, Result{Code: CodeEmpty}
+	r := Result{Code: CodeEmpty}
+	if len(all) > 0 {
+		r = q.granted(m.nowMs)
 	}
-	return all, q.granted(m.nowMs)
+	r.ID.Queue = gained
+	return all, r
 }
 
 // granted returns the result of a successful receive, without its messages.
@@ -78,7 +84,7 @@ func (q *queue) granted(nowMs int64) Result {
 
 // deliver leases at most count messages, within the queue's rate limit. The first is
 // delivered whatever its size, the others while they fit into the command's MaxBytes.
-func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, work *int) []Delivery {
+func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever bool, work *int) []Delivery {
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
@@ -105,7 +111,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, work
 		if all == nil {
 			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))
 		}
-		all = append(all, q.lease(number, x, nowMs, untilMs))
+		all = append(all, q.lease(number, x, nowMs, untilMs, forever))
 		q.rateMicros = nextMicros
 	}
 	if instant {
@@ -114,9 +120,10 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, work
 	return all
 }
 
-func (q *queue) lease(number uint64, x message, nowMs, untilMs int64) Delivery {
+func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bool) Delivery {
 	after := x.delivered(untilMs)
 	q.capturePolicy(number, &after)
+	after.unlimitedRetries = after.unlimitedRetries || forever
 	if q.rules >= DeliveryOptions {
 		q.lastReceiveMs, after.firstReceivedMs = nowMs, cmp.Or(x.firstReceivedMs, nowMs)
 	}
@@ -155,6 +162,7 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	if q.rules >= DeliveryOptions {
 		d.Reason, d.Origin, d.FirstReceivedAtMs = q.reason(number), q.origin(number), x.firstReceivedMs
 	}
+	d.StableID = q.stableID(number, x)
 	return d
 }
 
@@ -230,6 +238,7 @@ type Prospect struct {
 	Queue    uint64 // the queue's number, 0 where there is none
 
 	RetryAfterMs int64 // CodeRateLimited: for how long
+	Failures     bool  // CodeEmpty: a receive with [Command.NoFailedState] would change something
 }
 
 // Receivable says what a receive would find at nowMs, without changing anything.
@@ -261,7 +270,9 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 			wakeAtMs = min(wakeAtMs, first.atMs)
 		}
 	}
-	return q.emptyUntil(wakeAtMs)
+	p := q.emptyUntil(wakeAtMs)
+	p.Failures = m.hasFailuresToClear(q) || q.settings.DeadLetterExpired && q.counted.dueMs <= nowMs
+	return p
 }
 
 func (q *queue) emptyUntil(wakeAtMs int64) Prospect {

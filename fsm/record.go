@@ -14,6 +14,7 @@ type HeaderRecord struct {
 	Revision  uint64   // see [Machine.Revision]
 	Rules     Version  // see [Machine.Rules]
 	Defaults  Settings // of a queue that is created without any, where Rules isn't 0
+	IDOffset  StableID // see [IDSpace]
 }
 
 // SpoolRecord is a spool without its queues.
@@ -40,6 +41,7 @@ type QueueRecord struct {
 	LastReceiveMs int64
 	Gaps          []Gap
 	Metadata      Metadata
+	OffsetFrom    uint64 // see [IDSpace]
 }
 
 // MessageRecord is one stored message.
@@ -72,6 +74,8 @@ type MessageRecord struct {
 	// Birth is set since [PayloadIdentity], and only if the other fields do not imply it. See
 	// [MessageRecord.BirthIn].
 	Birth Birth
+	// KeptID is the [EarlierID] of a message that was stored before [StableIDs] and moved since.
+	KeptID StableID
 }
 
 // ReceiptRecord is a remembered settlement or receive key. Receipts are recorded in the

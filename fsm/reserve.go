@@ -24,7 +24,7 @@ func (q *queue) reserve() int64 {
 	n := all.len()
 	charged := n*chargedBytes + q.groups.members.count*groupedBytes + queueBytes + min(n, startMessages)*startBytes
 	used := (n-all.others.Len())*untouchedBytes + all.others.bytes + all.ready.bytes + all.queued.bytes + all.failed.bytes +
-		q.leases.bytes + q.late.bytes + q.pending.bytes + q.failures.bytes + q.failedKept.bytes
+		q.leases.bytes + q.late.bytes + q.pending.bytes + q.exhausted.bytes + q.failures.bytes + q.failedKept.bytes
 	return int64(max(0, charged-used))
 }
 

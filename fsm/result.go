@@ -169,7 +169,8 @@ type Result struct {
 // Delivery is one message of several that a command leased.
 type Delivery struct {
 	ID                MessageID
-	Moves             uint32 // for its lease
+	StableID          StableID // since [StableIDs]
+	Moves             uint32   // for its lease
 	Retries           uint32
 	LeaseExpiresAtMs  int64 // 0: never
 	CreatedAtMs       int64 // see [Result]

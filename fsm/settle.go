@@ -32,9 +32,9 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		q.totals.Discarded++
 		m.receipts.repay()
 	case OpRenew:
-		after := x
-		after.dueMs = q.leaseEndMs(c, m.nowMs)
+		after := x.renewed(q.leaseEndMs(c, m.nowMs))
 		q.capturePolicy(number, &after)
+		after.unlimitedRetries = after.unlimitedRetries || m.retriesForever(q, c)
 		q.change(number, x, after)
 		result.LeaseExpiresAtMs = after.dueMs
 		if m.rules >= DeliveryOptions {
@@ -75,10 +75,24 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	switch {
 	case code == CodeOK && x.state != StatePending:
 		code = CodeStaleToken
-	case c.Op == OpAck && c.Late && q != nil && x.state != StatePending && x.moves == c.Token.Moves+1:
+	case c.options()&optLate != 0 && q != nil && m.acceptsLate(c, &x):
 		code = CodeOK
 	}
 	return q, x, code
+}
+
+// acceptsLate reports whether a command with [Command.Late] takes effect with an earlier lease of x.
+func (m *Machine) acceptsLate(c *Command, x *message) bool {
+	switch {
+	case m.rules < VisibilityTimeouts:
+		return x.state != StatePending && x.moves == c.Token.Moves+1
+	case x.moves <= c.Token.Moves:
+		return false
+	case c.Op == OpAck, x.state == StatePending:
+		return true
+	}
+	// A new lease in a group could overtake a predecessor.
+	return x.group == nil && (x.state == StateVisible || x.failure() == FailedByLease)
 }
 
 // refuseToken returns the result of a command whose token was not accepted. x is what

@@ -106,3 +106,19 @@ func TestIDsInAGapAreNotReportedAsGone(t *testing.T) {
 		}
 	}
 }
+
+func TestStableIDsDifferBetweenClustersAndSurviveARestore(t *testing.T) {
+	first := func(secret fsm.Secret, restore bool) fsm.StableID {
+		r := &rig{t: t, m: fsm.New(), nowMs: startMs}
+		r.ok(fsm.Command{Op: fsm.OpInit, ClusterID: "c", Secret: secret})
+		r.ok(fsm.AdoptRules(fsm.LastVersion, true))
+		r.create("q", nil)
+		if r.ok(send("q", "x")); restore {
+			r.m.Succeed("next", fsm.Secret{9})
+		}
+		return r.ok(recvMany("q", 1)).Deliveries[0].StableID
+	}
+	if id, other, restored := first(fsm.Secret{1}, false), first(fsm.Secret{2}, false), first(fsm.Secret{1}, true); id == other || id != restored {
+		t.Errorf("the id is %v, in another cluster %v, and after a restore %v", id, other, restored)
+	}
+}

@@ -44,6 +44,16 @@ func partFor[T any](parts []part[T], k rowKey) (i int) {
 	return i
 }
 
+// firstColumn yields the first field of each row, in order.
+func (t *table[R, V]) firstColumn(yield func(uint64) bool) {
+	var r R
+	for c := t.seek(rowKey{}); ; {
+		if _, ok := c.next(&r); !ok || !yield(r[0]) {
+			return
+		}
+	}
+}
+
 // fork returns a copy that can change while t stays as it is.
 func (t *table[R, V]) fork(epoch uint64) table[R, V] {
 	c := *t

@@ -63,6 +63,16 @@ const (
 	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also gives each channel_call its own
 	// key in a forwarded key header.
 	KeyStores Version = 28
+
+	// StableIDs gives each message a [StableID].
+	StableIDs Version = 28
+
+	// FirstOrigins makes a dead letter that fails again keep its [Origin], and adds [Job.Blocked].
+	FirstOrigins Version = 28
+
+	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted], and extends
+	// [Command.Late] to renewals and to all earlier leases.
+	VisibilityTimeouts Version = 28
 )
 
 // laterOps has the version that brought each command since [BaseVersion].
@@ -99,6 +109,9 @@ func (c *Command) Needs() Version {
 	}
 	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
 		v = max(v, KeyStores)
+	}
+	if c.options()&optNoFailedState != 0 {
+		v = max(v, VisibilityTimeouts)
 	}
 	switch c.Op {
 	case OpSendInOrder:
@@ -141,12 +154,19 @@ func (m *Machine) adoptRules(c *Command) Result {
 		return Result{}
 	}
 	m.sweep(never) // what was due by the old rules stays due
+	startsIDs := m.rules < StableIDs && c.Rules >= StableIDs
+	if startsIDs {
+		m.idOffset = m.secret.IDOffset()
+	}
 	m.rules = c.Rules
 	m.defaults = c.Patch.apply(m.defaults)
 	for _, q := range m.queues.Values() {
 		sp, _ := m.spools.Get(q.spool)
 		q = m.own(q)
 		q.rules = m.rules
+		if startsIDs {
+			q.ids = IDSpace{m.idOffset, q.nextMessage}
+		}
 		m.done(m.ownSpool(sp), q)
 	}
 	return Result{}

@@ -26,6 +26,7 @@ const (
 	optLate
 	optAttempt
 	optMetadata
+	optNoFailedState
 
 	allOptions = 1<<iota - 1
 )
@@ -50,9 +51,11 @@ func (c *Command) options() optionSet {
 	case OpAckAndSend:
 		return optEnvelope.when(c.Envelope.Len() > 0) | optRepeatable.when(c.Repeatable)
 	case OpReceive, OpReceiveMany:
-		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) | optPerGroup.when(c.Op == OpReceiveMany && c.PerGroup > 1)
+		many := c.Op == OpReceiveMany
+		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
+			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState)
 	case OpRenew:
-		return optLease.when(c.HasLease)
+		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
 	case OpAck, OpRelease, OpDiscard:
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)
 	case OpNack, OpFail:
@@ -140,7 +143,7 @@ func (d *decoder) options(c *Command) {
 	if set&optSettledAs != 0 {
 		copy(c.SettledAs[:], d.fixed(len(c.SettledAs)))
 	}
-	c.Late = set&optLate != 0
+	c.Late, c.NoFailedState = set&optLate != 0, set&optNoFailedState != 0
 	if set&optAttempt != 0 {
 		c.Attempt = d.byte()
 	}
@@ -173,7 +176,7 @@ func (r *Result) extended() bool {
 		return true
 	}
 	for i := range r.Deliveries {
-		if x := &r.Deliveries[i]; x.Envelope.Len() > 0 || x.Reason != "" || x.Origin != nil || x.FirstReceivedAtMs != 0 {
+		if x := &r.Deliveries[i]; x.Envelope.Len() > 0 || x.Reason != "" || x.Origin != nil || x.FirstReceivedAtMs != 0 || x.StableID != (StableID{}) {
 			return true
 		}
 	}
@@ -192,10 +195,27 @@ func appendExtension(dst []byte, r *Result) []byte {
 	for _, s := range r.Sent {
 		dst = appendBool(appendID(dst, s.ID), s.Duplicate)
 	}
-	if dst = appendBool(dst, r.Holder != Owner{}); r.Holder != (Owner{}) {
-		dst = append(dst, r.Holder[:]...)
+	switch {
+	case r.Holder != Owner{}:
+		return append(append(dst, endsWithHolder), r.Holder[:]...)
+	case r.hasStableIDs():
+		dst = append(dst, endsWithStableIDs)
+		for i := range r.Deliveries {
+			dst = appendID(dst, MessageID(r.Deliveries[i].StableID))
+		}
+		return dst
 	}
-	return dst
+	return append(dst, 0)
+}
+
+// What an extended result can end with. No result has both.
+const (
+	endsWithHolder    = 1
+	endsWithStableIDs = 2
+)
+
+func (r *Result) hasStableIDs() bool {
+	return len(r.Deliveries) > 0 && r.Deliveries[0].StableID != StableID{}
 }
 
 func (d *decoder) extension(r *Result) {
@@ -210,9 +230,17 @@ func (d *decoder) extension(r *Result) {
 	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
 		r.Sent = append(r.Sent, Sent{d.id(), d.bool()})
 	}
-	if d.bool() {
+	switch end := d.byte(); end {
+	case endsWithHolder:
 		copy(r.Holder[:], d.fixed(len(r.Holder)))
 		d.expect(r.Holder != Owner{})
+	case endsWithStableIDs:
+		for i := range r.Deliveries {
+			r.Deliveries[i].StableID = StableID(d.id())
+		}
+		d.expect(r.hasStableIDs())
+	default:
+		d.expect(end == 0)
 	}
 	d.expect(r.extended())
 }

@@ -83,8 +83,10 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 	if origin := q.origin(number); j.ToOrigin && origin != nil {
 		name = origin.Queue
 	}
-	if blocked || x.state == StatePending || name == q.name || !m.acceptsMoves(sp.name, name) {
-		j.Skipped++
+	if hasTarget := name != q.name && m.acceptsMoves(sp.name, name); blocked || x.state == StatePending || !hasTarget {
+		if j.Skipped++; hasTarget && m.rules >= FirstOrigins {
+			j.Blocked++
+		}
 		return true
 	}
 	if j.PerSecond > 0 {

@@ -85,6 +85,9 @@ func appendHeader(dst []byte, h fsm.HeaderRecord, version uint32) []byte {
 	if version >= 3 {
 		dst = fsm.AppendSettings(append(dst, byte(h.Rules)), h.Defaults, settingsV1)
 	}
+	if version >= 5 {
+		dst = appendUvarints(dst, h.IDOffset.Queue, h.IDOffset.Message)
+	}
 	return dst
 }
 
@@ -125,6 +128,10 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	}
 	if version >= 5 {
 		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV5), t.FailedByExpiry)
+		dst = appendUvarints(dst, q.OffsetFrom)
+		for i := range q.Jobs {
+			dst = appendUvarints(dst, q.Jobs[i].Blocked)
+		}
 	}
 	return dst
 }
@@ -144,10 +151,12 @@ const traced = 64
 // Version 3 has such.
 const moved = 128
 
-// appendMessage adds a message, and where its payload is if that is not in it.
-// born is added to the state of a message whose birth is recorded, from version 5 on.
+// born is added to the state of a message whose birth or kept id is recorded, from version 5 on.
 const born = 8
 
+func isBorn(m *fsm.MessageRecord) bool { return m.Birth != fsm.Birth{} || m.KeptID != fsm.StableID{} }
+
+// appendMessage adds a message, and where its payload is if that is not in it.
 func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uint32) []byte {
 	dst = append(dst, recordMessage)
 	dst = appendUvarints(dst, m.Number)
@@ -161,7 +170,7 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	if m.Origin != nil {
 		state += moved
 	}
-	if m.Birth != (fsm.Birth{}) {
+	if isBorn(&m) {
 		state += born
 	}
 	if m.FirstVisibleMs == 0 {
@@ -177,8 +186,8 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	if version >= 4 {
 		dst = appendMessageV4(dst, &m)
 	}
-	if b := m.Birth; b != (fsm.Birth{}) {
-		dst = appendUvarints(dst, b.ID.Queue, b.ID.Message, uint64(b.AtMs))
+	if b := m.Birth; isBorn(&m) {
+		dst = appendUvarints(dst, b.ID.Queue, b.ID.Message, uint64(b.AtMs), m.KeptID.Queue, m.KeptID.Message)
 	}
 	if m.Placed != nil {
 		return files.append(dst, m.Placed)
@@ -343,6 +352,9 @@ func (d *decoder) header() fsm.HeaderRecord {
 		h.Rules = fsm.Version(d.byte())
 		d.settings(&h.Defaults, settingsV1)
 	}
+	if d.version >= 5 {
+		h.IDOffset = fsm.StableID(d.messageID())
+	}
 	return h
 }
 
@@ -401,6 +413,10 @@ func (d *decoder) queue() fsm.QueueRecord {
 	if d.version >= 5 {
 		d.settings(&q.Settings, settingsV5)
 		q.Totals.FailedByExpiry = d.uvarint()
+		q.OffsetFrom = d.uvarint()
+		for i := range q.Jobs {
+			q.Jobs[i].Blocked = d.uvarint()
+		}
 	}
 	return q
 }
@@ -438,7 +454,8 @@ func (d *decoder) message() fsm.MessageRecord {
 		d.messageV4(&m)
 	}
 	if hasBirth {
-		if m.Birth = (fsm.Birth{ID: d.messageID(), AtMs: d.int63()}); m.Birth == (fsm.Birth{}) {
+		m.Birth, m.KeptID = fsm.Birth{ID: d.messageID(), AtMs: d.int63()}, fsm.StableID(d.messageID())
+		if !isBorn(&m) {
 			d.fail()
 		}
 	}

@@ -263,6 +263,10 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		c := &b.Commands[i]
 		switch c.Op {
 		case fsm.OpReceive, fsm.OpReceiveMany: // A receive causes a check anyway, when its waiter ends its turn.
+			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
+				touch(w.queues[queueKey{c.Spool, c.Queue}])
+				touch(w.numbers[gained])
+			}
 		case fsm.OpSetCaps, fsm.OpUpdateSpool:
 			touchSpool(c.Spool)
 		case fsm.OpWork, fsm.OpDeadLetter:

@@ -20,7 +20,9 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 	m.enter(c.Spool)
 	switch {
 	case c.Op == fsm.OpInit:
-		m.initialised = m.initialised || c.ClusterID != ""
+		if !m.initialised {
+			m.initialised, m.secret = c.ClusterID != "", c.Secret
+		}
 		return fsm.Result{}
 	case !m.initialised:
 		return refuse(fsm.CodeNotInitialised)
@@ -91,6 +93,9 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 		if m.rules < 26 {
 			m.keepFromVisible()
 		}
+		if m.rules < 28 && c.Rules >= 28 {
+			m.freezeIDs()
+		}
 		m.rules = c.Rules
 		change(&m.defaults, c.Patch)
 	}
@@ -143,6 +148,20 @@ func (m *Model) keepFromVisible() {
 	}
 }
 
+// freezeIDs lets every stored message keep the id that SQS clients know it by.
+func (m *Model) freezeIDs() {
+	for _, s := range m.spools {
+		for _, q := range s.queues {
+			q.ids = fsm.IDSpace{Offset: m.secret.IDOffset(), From: q.messagesMade + 1}
+			for _, msg := range q.messages {
+				if msg.stableID = fsm.StableID(q.id(msg)); msg.origin != nil && msg.origin.DeadLettered {
+					msg.stableID = fsm.StableID(msg.origin.ID)
+				}
+			}
+		}
+	}
+}
+
 // hide delays a message. No delay eats one.
 func (m *Model) hide(msg *message, seconds uint32) {
 	if m.rules >= 26 && seconds > 0 {
@@ -178,6 +197,9 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 	}
 	if c.Metadata != nil {
 		q.metadata = fsm.Metadata{Text: c.Metadata.Text, Revision: 1}
+	}
+	if m.rules >= 28 {
+		q.ids.Offset = m.secret.IDOffset()
 	}
 	change(&q.settings, c.Patch)
 	m.queues = append(m.queues, q)
@@ -389,6 +411,9 @@ func (m *Model) add(q *queue, c *fsm.Command) fsm.Result {
 		envelope:    c.Envelope,
 		group:       c.Envelope.Group(),
 	}
+	if m.rules >= 28 {
+		msg.stableID = fsm.StableID{Queue: q.ids.Offset.Queue + q.number, Message: q.ids.Offset.Message + msg.number}
+	}
 	m.hide(msg, c.DelaySeconds)
 	q.messages = append(q.messages, msg)
 	if c.Keyed {
@@ -404,8 +429,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeInvalidToken)
 	}
 	q, msg, code := m.named(c.Token)
-	// A move that grants a lease did not end one, so a late ack never takes a leased message.
-	if in, moved := m.stored(c.Token); c.Late && moved != nil && moved.moves == c.Token.Moves+1 && moved.state != fsm.StatePending {
+	if in, moved := m.stored(c.Token); c.Late && moved != nil && m.inTime(c, moved) {
 		q, msg, code = in, moved, fsm.CodeOK
 	}
 	if code != fsm.CodeOK {
@@ -438,10 +462,27 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		q.totals.Discarded++
 		q.remove(msg, m.nowMs)
 	case fsm.OpRenew:
+		if msg.state == fsm.StateVisible {
+			msg.retries -= min(msg.retries, 1) // its delivery continues
+		}
+		if msg.state != fsm.StatePending {
+			msg.state = fsm.StatePending
+			msg.moves++
+		}
 		m.lease(q, msg, c)
 		return fsm.Result{LeaseExpiresAtMs: msg.leaseEndMs, AtMs: m.since27(m.nowMs)}
 	}
 	return fsm.Result{}
+}
+
+// inTime reports whether a late ack or renewal still takes effect.
+func (m *Model) inTime(c *fsm.Command, msg *message) bool {
+	leased := msg.state == fsm.StatePending
+	if m.rules < 28 { // a move that grants a lease did not end one
+		return msg.moves == c.Token.Moves+1 && !leased
+	}
+	parked := msg.state == fsm.StateFailed && !msg.exhausted()
+	return msg.moves > c.Token.Moves && (c.Op == fsm.OpAck || leased || msg.group == "" && !parked)
 }
 
 func (m *Model) recover(c *fsm.Command) fsm.Result {

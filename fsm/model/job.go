@@ -174,7 +174,9 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 		q.totals.Discarded++
 		q.remove(msg, m.nowMs)
 	case to == nil || q.blocked(msg) || msg.state == fsm.StatePending:
-		j.Skipped++
+		if j.Skipped++; to != nil && m.rules >= 28 {
+			j.Blocked++
+		}
 		return true
 	case j.PerSecond > 0 && j.Credit < 1000:
 		return false
@@ -267,15 +269,14 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	}
 	origin := msg.origin
 	expired := msg.state == fsm.StateFailed && msg.failure == fsm.FailedByExpiry
-	// A dead letter that expires without a delivery is passed on as it came.
-	passedOn := deadLetter && expired && msg.firstReceivedAtMs == 0 && origin != nil && origin.DeadLettered
-	if msg.state == fsm.StateFailed && !passedOn {
+	keepsFirst := m.rules >= 28 && origin != nil && origin.DeadLettered
+	if msg.state == fsm.StateFailed && !keepsFirst {
 		origin = &fsm.Origin{Queue: from.name, FailedAtMs: msg.failedAtMs, Failure: msg.failure, Retries: msg.retries}
 		if m.rules >= 27 {
 			origin.Reason, origin.ID, origin.CreatedAtMs = msg.reason, from.id(msg), msg.createdAtMs
 		}
 	}
-	if origin != nil && !passedOn {
+	if origin != nil {
 		o := *origin
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = deadLetter, 0, 0
 		if deadLetter {
@@ -291,7 +292,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	}
 	q.messages = append(q.messages, &message{
 		number: q.messagesMade, createdAtMs: m.nowMs, state: fsm.StateVisible, visibleAtMs: at, keptFromMs: at,
-		payload: msg.payload, trace: msg.trace, envelope: msg.envelope, group: msg.group, origin: origin,
+		payload: msg.payload, trace: msg.trace, envelope: msg.envelope, group: msg.group, origin: origin, stableID: msg.stableID,
 	})
 }
 
@@ -349,6 +350,25 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 			f.KeyFreeAtMs = key.atMs + int64(q.settings.DedupWindowSeconds)*1000
 		}
 		a.Found = append(a.Found, f)
+	}
+	return a
+}
+
+// findStable answers QueryFindStable. A message that is nowhere is gone from the queue that it was sent to.
+func (m *Model) findStable(query fsm.Query) (a fsm.Answer) {
+	want := fsm.StableID(query.Message)
+	for _, q := range m.queues {
+		for _, msg := range q.messages {
+			if msg.stableID == want {
+				return fsm.Answer{Found: []fsm.Found{{Queue: q.name, MessageInfo: m.item(q, msg)}}}
+			}
+		}
+		for number := range q.messagesMade {
+			id := fsm.MessageID{Queue: q.number, Message: number + 1}
+			if _, msg := m.stored(fsm.Token{Queue: id.Queue, Message: id.Message}); msg == nil && q.ids.Of(id) == want {
+				a.Found = []fsm.Found{{Queue: q.name, MessageInfo: fsm.MessageInfo{ID: id}}}
+			}
+		}
 	}
 	return a
 }

@@ -11,6 +11,7 @@ import (
 type Model struct {
 	nowMs       int64
 	initialised bool
+	secret      fsm.Secret
 	*spool      // that the command or query is about; nil: there is none of that name
 	spools      []*spool
 	queuesMade  uint64
@@ -39,6 +40,7 @@ type queue struct {
 	totals       fsm.Totals
 	messages     []*message // those that exist, in the order of their creation
 	messagesMade uint64
+	ids          fsm.IDSpace
 	claims       []claim
 	jobs         []fsm.Job
 
@@ -62,7 +64,8 @@ type message struct {
 	trace       fsm.TraceContext
 	failedAtMs  int64 // StateFailed; 0: by the rules before version 26
 	failure     fsm.Failure
-	origin      *fsm.Origin // of a moved one that had failed
+	origin      *fsm.Origin  // of a moved one that had failed
+	stableID    fsm.StableID // from version 28 on
 
 	envelope          fsm.Envelope
 	group             string // the envelope's, or empty

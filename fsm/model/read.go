@@ -40,6 +40,8 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.Jobs(q)
 	case fsm.QueryFind, fsm.QueryFindKey:
 		return m.Find(q)
+	case fsm.QueryFindStable:
+		return m.findStable(q)
 	default:
 		return m.Inspect(q)
 	}
@@ -53,7 +55,7 @@ func (m *Model) Queue(query fsm.Query) fsm.Answer {
 	}
 	a := fsm.Answer{Queues: []fsm.QueueStats{{QueueInfo: m.info(q), Metadata: q.metadata}}}
 	if m.rules >= 27 {
-		a.QueueNumber = q.number
+		a.QueueNumber, a.IDs = q.number, q.ids
 	}
 	return a
 }
@@ -118,7 +120,7 @@ func (m *Model) Inspect(query fsm.Query) fsm.Answer {
 	if code != fsm.CodeOK {
 		return fsm.Answer{Code: code}
 	}
-	return fsm.Answer{Messages: []fsm.MessageInfo{m.item(q, msg)}, Trace: msg.trace, Envelope: msg.envelope, Payload: msg.payload}
+	return fsm.Answer{Messages: []fsm.MessageInfo{m.item(q, msg)}, StableID: msg.stableID, Trace: msg.trace, Envelope: msg.envelope, Payload: msg.payload}
 }
 
 func (m *Model) queuesByName() []*queue {
@@ -195,6 +197,9 @@ func (m *Model) stats(q *queue) fsm.Stats {
 		case fsm.StateFailed:
 			s.Failed++
 		}
+		if msg.exhausted() && m.rules >= 28 {
+			s.Exhausted++
+		}
 	}
 	if len(q.messages) > 0 {
 		s.OldestMs = q.messages[0].createdAtMs
@@ -250,6 +255,7 @@ func sum(a, b fsm.Stats) fsm.Stats {
 		Visible:   a.Visible + b.Visible,
 		Pending:   a.Pending + b.Pending,
 		Failed:    a.Failed + b.Failed,
+		Exhausted: a.Exhausted + b.Exhausted,
 		DedupKeys: a.DedupKeys + b.DedupKeys,
 		OldestMs:  earliest(a.OldestMs, b.OldestMs),
 

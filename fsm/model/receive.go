@@ -26,6 +26,10 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	if waitMs := m.rateWaitMs(q); waitMs > 0 {
 		return fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: waitMs}
 	}
+	var gained fsm.MessageID
+	if c.NoFailedState {
+		gained = m.clearFailed(q)
+	}
 	var granted []*message
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
 	for _, msg := range m.deliveryOrder(q, c) {
@@ -45,13 +49,43 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		g.leases = append(g.leases, fsm.Token{Message: msg.number, Moves: msg.moves})
 	}
 	if len(granted) == 0 {
-		return refuse(fsm.CodeEmpty)
+		return fsm.Result{Code: fsm.CodeEmpty, ID: gained}
 	}
 	q.lastReceiveMs = m.since27(m.nowMs)
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		q.grants = append(q.grants, g)
 	}
-	return m.deliver(q, c, granted)
+	r := m.deliver(q, c, granted)
+	r.ID = cmp.Or(gained, r.ID)
+	return r
+}
+
+// clearFailed dead-letters the failed messages. If no queue takes them, it retries those that no
+// consumer has failed. It returns the queue that has gained visible messages.
+func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
+	if m.canDeadLetter(q) {
+		return m.deadLetter(&fsm.Command{Queue: q.name, Count: 1_000}).ID
+	}
+	byFailure := slices.Clone(q.messages)
+	slices.SortStableFunc(byFailure, func(a, b *message) int { return cmp.Compare(a.failedAtMs, b.failedAtMs) })
+	for _, msg := range byFailure {
+		if msg.exhausted() {
+			m.changed(q, msg)
+			msg.retries = min(msg.retries+1, 65_535)
+			msg.comeBack(m.nowMs)
+			gained.Queue = q.number
+		}
+	}
+	return gained
+}
+
+func (m *Model) canDeadLetter(q *queue) bool {
+	to := m.queueNamed(q.settings.DeadLetterQueue)
+	return to != nil && !to.draining
+}
+
+func (msg *message) exhausted() bool {
+	return msg.state == fsm.StateFailed && msg.failure == fsm.FailedByLease
 }
 
 // deliver returns the result of a receive that holds leases on these messages.
@@ -59,7 +93,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	r := fsm.Result{AtMs: m.since27(m.nowMs), Backoff: q.settings.RetryBackoff != fsm.Backoff{}}
 	for _, msg := range leased {
 		d := fsm.Delivery{
-			ID: q.id(msg), Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
+			ID: q.id(msg), StableID: msg.stableID, Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
 			Trace: msg.trace, Payload: msg.payload, Envelope: msg.envelope, Reason: msg.reason, FirstReceivedAtMs: msg.firstReceivedAtMs,
 		}
 		if m.rules >= 26 {
@@ -164,6 +198,9 @@ func (m *Model) rateWaitMs(q *queue) int64 {
 // lease starts or renews the lease of a pending message under the current settings.
 func (m *Model) lease(q *queue, msg *message, c *fsm.Command) {
 	msg.leasedUnder = q.settings
+	if c.NoFailedState && !m.canDeadLetter(q) {
+		msg.leasedUnder.UnlimitedRetries = true
+	}
 	switch {
 	case c.HasLease:
 		msg.leaseEndMs = m.nowMs + int64(c.LeaseSeconds)*1000

@@ -11,6 +11,7 @@ type bug struct {
 const (
 	auditor   = "TestInvariants"
 	likeModel = "TestDeliveryIsLikeTheModel"
+	moves     = "TestMovesAreLikeTheModel"
 	released  = "TestGoldenSession26"
 )
 
@@ -37,7 +38,7 @@ var bugs = []bug{
 	{"replay-of-an-ended-lease", auditor, "invariant 7:", "receivekey.go", "x.leaseOver(nowMs)", disabled},
 	{"receipt-ignores-the-operation", auditor, "invariant 8:", "receipts.go", "request := *c", "OLD; if BUG { request.Op = OpAck }"},
 	{"receipt-forgotten-early", auditor, "invariant 8:", "receipts.go", "m.receipts.has(key, m.nowMs) {\n\t\treturn Result{Code: CodeDuplicate, ID", "!(BUG && !m.receipts.has(key, m.nowMs+60_000)) && OLD"},
-	{"leased-message-dead-lettered", auditor, "invariant 9:", "deadletter.go", "first, ok := q.failures.Min()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"},
+	{"leased-message-dead-lettered", auditor, "invariant 9:", "deadletter.go", "first, ok := q.firstFailure()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"},
 	{"expired-message-overtakes", "TestAnExpiredMessageWaitsForItsPredecessors", "want", "deadletter.go", "x.failure() != FailedByExpiry", "BUG || OLD"},
 	{"expired-successor-never-moved", "TestExpiredMessagesAreDeadLetteredInEveryState", "received", "queue.go", "q.indexFailure(head, &successor)", unless},
 	{"successor-never-ready", auditor, "invariant 10:", "group.go", "g.indexHead(next, &successor)", unless},
@@ -45,7 +46,7 @@ var bugs = []bug{
 	{"blocked-messages-wake-consumers", auditor, "invariant 10:", "receive.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"},
 	{"busy-group-starves-others", likeModel, "want", "group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"},
 
-	{"dead-letters-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "ok && lease.atMs <= m.nowMs", disabled},
+	{"dead-letters-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "ok && lease.atMs <= nowMs", disabled},
 	{"expiries-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "q.settings.DeadLetterExpired &&", "!BUG && OLD"},
 	{"groups-depend-on-the-sweep", likeModel, "sweeps", "receive.go", "q.groups.len() > 0", disabled},
 	{"result-depends-on-placement", likeModel, "payloads elsewhere", "payloads.go", "placed := r.placed(i, x)", "if BUG && x.bytes&enveloped != 0 { x.bytes -= enveloped }; OLD"},
@@ -57,12 +58,19 @@ var bugs = []bug{
 	{"options-before-adoption", "TestDeliveryOptionsWaitForAdoption", "code", "version.go", "c.options() != 0", disabled},
 	{"trace-hides-a-version", "TestNeedsIsTheMaximum", "needs version", "version.go", "v = max(v, TraceContexts)", "OLD; if BUG { return v }"},
 
+	{"exhausted-message-stranded", auditor, "invariant 13:", "deadletter.go", "q.exhausted.Len() > 0; *work--", disabled},
+	{"receive-leaves-dead-letters", auditor, "invariant 13:", "deadletter.go", "m.moveFailures(sp, q, to, MaxReceiveCount, work)", disabled},
+	{"move-changes-the-stable-id", auditor, "invariant 14:", "job.go", "to.addBirth(to.nextMessage, birth)", unless},
+	{"move-forgets-the-earlier-id", moves, "want", "job.go", "to.keepID(to.nextMessage, stableID)", unless},
+	{"second-failure-replaces-the-origin", moves, "want", "origin.go", "q.rules >= FirstOrigins", disabled},
+	{"late-renewal-counts-a-retry", auditor, "invariant 6:", "message.go", "x.retries--", unless},
+
 	{"recovery-saves-only-the-head", "TestARestartOfRetentionCoversTheGroup", "received", "retention.go", "group == nil ||", "BUG || OLD"},
 	{"job-takes-a-later-change", auditor, "uncounted message", "job.go", "x.change > j.AsOf.Changes", disabled},
 	{"job-ignores-the-readers-clock", auditor, "uncounted message", "job.go", "j.State != StateDelayed ||", "BUG || OLD"},
 	{"repeated-attempt-dropped", likeModel, "Collision", "attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"},
 	{"collision-forgotten", "TestAttemptsAreStoredWhenInDoubt", "stored", "attempts.go", "q.invocations.set(first, q.invocations.get(first)|collided)", unless},
-	{"late-ack-after-a-second-receive", likeModel, "want", "settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"},
+	{"late-ack-after-a-second-receive", "TestALateAckDeletesUntilTheNextReceive", "code", "settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"},
 	{"purge-depends-on-the-sweep", "TestAPurgeKeepsOnlyTheQueue", "stats", "queues.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"},
 	{"metadata-overwritten", likeModel, "want", "queues.go", "c.Metadata.Revision != q.metadata.Revision", disabled},
 	{"first-receive-overwritten", likeModel, "FirstReceivedAtMs", "receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"},

@@ -138,7 +138,7 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		if got.Queue != deadQueue { // Failing a dead letter would overwrite its origin.
+		if got.Queue != deadQueue { // Before log version 28, failing a dead letter would overwrite its origin.
 			r.Kind, r.Reason = history.Fail, s.name("declined")
 		}
 	case 4:

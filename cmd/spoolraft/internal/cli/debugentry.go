@@ -225,7 +225,7 @@ func messageID(queue, message uint64) string { return fmt.Sprintf("%d-%d", queue
 
 func describeResult(c *fsm.Command, r *fsm.Result) *resultLine {
 	l := &resultLine{Outcome: outcomeDone}
-	if r.ID != (fsm.MessageID{}) {
+	if r.ID != (fsm.MessageID{}) && c.Op != fsm.OpReceiveMany {
 		l.ID = messageID(r.ID.Queue, r.ID.Message)
 	}
 	for _, d := range r.Deliveries {

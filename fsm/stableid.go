@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"iter"
+)
+
+// StableID identifies a message in all clusters and across all moves. It is the id of the
+// message's [Birth] plus the cluster's offset, and its parts fit into 60 and 62 bits.
+//
+// A message that was stored before [StableIDs] keeps its [EarlierID] instead.
+type StableID MessageID
+
+// EarlierID returns the id that SQS clients knew a message by before [StableIDs].
+func EarlierID(id MessageID, o *Origin) StableID {
+	if o != nil && o.DeadLettered {
+		return StableID(o.ID)
+	}
+	return StableID(id)
+}
+
+// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero before
+// [StableIDs], and never changes afterwards.
+type IDSpace struct {
+	Offset StableID
+	From   uint64 // the first message number that has the offset
+}
+
+// Of returns the stable id of the message that was sent as id.
+func (s IDSpace) Of(id MessageID) StableID {
+	if id.Message < s.From {
+		return StableID(id)
+	}
+	return StableID{id.Queue + s.Offset.Queue, id.Message + s.Offset.Message}
+}
+
+// IDOffset returns the offset of a cluster that adopts [StableIDs] under this secret. It is
+// beyond every queue's number, so no new id equals an [EarlierID].
+func (s Secret) IDOffset() StableID {
+	h := hmac.New(sha256.New, s[:])
+	h.Write([]byte("message ids"))
+	sum := h.Sum(nil)
+	return StableID{1<<58 | binary.BigEndian.Uint64(sum)>>6, binary.BigEndian.Uint64(sum[8:]) >> 3}
+}
+
+// stableID returns the zero value before [StableIDs].
+func (q *queue) stableID(number uint64, x *message) StableID {
+	switch kept := q.keptID(number); {
+	case kept != StableID{}, q.rules < StableIDs:
+		return kept
+	case number < q.ids.From:
+		return EarlierID(MessageID{q.number, number}, q.origin(number))
+	}
+	return IDSpace{Offset: q.ids.Offset}.Of(q.birth(number, x).ID)
+}
+
+// keptIDs holds the earlier ids of the messages that were moved since [StableIDs], by number.
+type keptIDs = table[[4]uint64, struct{}]
+
+func (q *queue) keptID(number uint64) StableID {
+	var r [4]uint64
+	q.keptIDs.get(rowKey{first: number}, &r)
+	return StableID{r[1], r[2]}
+}
+
+func (id StableID) digest(number uint64) uint64 {
+	return uint64(digest(29).word(number).word(id.Queue).word(id.Message))
+}
+
+// keepID records a moved message's stable id, unless its birth implies it.
+func (q *queue) keepID(number uint64, id StableID) {
+	if id != (StableID{}) && id.Queue < q.ids.Offset.Queue {
+		q.keptIDs.set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})
+		q.content += id.digest(number)
+	}
+}
+
+func (q *queue) removeKeptID(number uint64) {
+	if id := q.keptID(number); id != (StableID{}) {
+		q.keptIDs.remove(rowKey{first: number})
+		q.content -= id.digest(number)
+	}
+}
+
+// findStable finds the message of a stable id. Unless that is still in the queue that it was sent
+// to, the search visits every moved message of the spool.
+func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
+	want, sent := StableID(query.Message), query.Message
+	if offset := m.idOffset; want.Queue > offset.Queue {
+		sent = MessageID{want.Queue - offset.Queue, want.Message - offset.Message}
+	}
+	take := func(q *queue, number uint64) bool {
+		x, ok := q.messages.get(number)
+		if ok = ok && q.stableID(number, &x) == want; ok {
+			a.Found = []Found{q.found(number, nowMs)}
+		}
+		return ok
+	}
+	if q, ok := m.queues.Get(sent.Queue); ok && q.ids.Of(sent) == want {
+		// The message is reported as gone from there, unless it is found elsewhere.
+		m.findMessage(nowMs, &Query{Spool: query.Spool, Message: sent}, a)
+		if len(a.Found) > 0 && a.Found[0].State != AnyState {
+			a.Found = nil
+			if take(q, sent.Message) {
+				return
+			}
+		}
+	}
+	sp, _ := m.spools.Get(query.Spool)
+	for _, number := range sp.queues.Values() {
+		q, _ := m.queues.Get(number)
+		for _, moved := range [...]iter.Seq[uint64]{q.origins.firstColumn, q.births.firstColumn} {
+			for number := range moved {
+				if take(q, number) || query.abandoned() {
+					return
+				}
+			}
+		}
+	}
+}

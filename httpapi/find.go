@@ -29,6 +29,9 @@ func findMessages(c *call) *problem {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
+	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs { // earlier ones hold the native id
+		q.Kind = fsm.QueryFindStable
+	}
 	if c.send.Keyed {
 		q = fsm.Query{Kind: fsm.QueryFindKey, Key: c.send.Key, Limit: queuesPerSearch}
 	}

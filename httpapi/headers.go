@@ -32,6 +32,7 @@ const (
 	headerGroup             = "Spooler-Group"
 	headerReason            = "Spooler-Reason"
 	headerMovedFrom         = "Spooler-Moved-From"
+	headerSQSMessageID      = "Spooler-Sqs-Message-Id"
 	headerRetryBackoff      = "Spooler-Retry-Backoff"
 )
 

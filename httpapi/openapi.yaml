@@ -667,7 +667,8 @@ paths:
         - $ref: "#/components/parameters/spoolName"
         - name: id
           in: query
-          schema: { $ref: "#/components/schemas/MessageId" }
+          description: A message id, or an SQS `MessageId`, which also finds a message that has been moved.
+          schema: { type: string }
           example: 7-1
         - $ref: "#/components/parameters/handle"
         - $ref: "#/components/parameters/dedupString"
@@ -1043,6 +1044,9 @@ paths:
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
             Spooler-Moved-From: { $ref: "#/components/headers/MovedFrom" }
+            Spooler-Sqs-Message-Id:
+              description: The message's SQS `MessageId`, if the node serves the SQS API.
+              schema: { type: string }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }

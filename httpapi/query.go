@@ -11,6 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 )
 
 // param is a query parameter. Two that share a name differ in what they take.
@@ -93,6 +94,7 @@ type queryValues struct {
 	instance    string // of a node
 	stale       bool   // this node's own state will do
 	id          fsm.MessageID
+	stableID    bool // id is an [fsm.StableID]
 	period      history.Period
 
 	leaseSeconds     int // 0: the queue's timeout
@@ -243,8 +245,10 @@ func (q *queryValues) keepFilter(p param, value string) (fault string) {
 		}
 	case paramID:
 		var ok bool
-		if q.id, ok = parseID(value); !ok {
-			return "must be the id of a message"
+		if stable, isUUID := sqs.ParseMessageID(value); isUUID {
+			q.id, q.stableID = fsm.MessageID(stable), true
+		} else if q.id, ok = parseID(value); !ok {
+			return "must be the id of a message, or its SQS MessageId"
 		}
 	case paramPeriod:
 		if value != "hour" && value != "day" {

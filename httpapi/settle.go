@@ -39,6 +39,7 @@ func inspect(c *call) *problem {
 	}
 	m := &answer.Messages[0]
 	c.setMessageID(m.ID)
+	c.setSQSMessageID(&answer)
 	c.set(headerState, stateNames[m.State])
 	c.set(headerRetries, strconv.FormatUint(uint64(m.Retries), 10))
 	c.setTime(headerCreatedAt, m.CreatedAtMs)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"regexp"
@@ -140,10 +141,10 @@ func (c *call) identifySQS(name string) {
 }
 
 func (c *call) performSQS() *problem {
-	if c.s.delivery.Rules() < fsm.DeliveryOptions || !c.needSealer() {
+	call := c.sqs
+	if call.Rules = c.s.delivery.Rules(); call.Rules < fsm.DeliveryOptions || !c.needSealer() {
 		return problemOfSQS(errSQSUpgrade)
 	}
-	call := c.sqs
 	call.Sealer, call.Trace = c.sealer, c.sendersTrace()
 	err := c.s.sqs.adapter.Run(c.limited(), call)
 	c.recordSQS(&call.Report)
@@ -199,6 +200,13 @@ func (c *call) receiveSQS(planned *sqs.PlannedReceive) *problem {
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(c.items))
 		return c.flush()
 	})
+}
+
+// setSQSMessageID adds the MessageId of an inspected message, if this node serves SQS.
+func (c *call) setSQSMessageID(a *fsm.Answer) {
+	if m := &a.Messages[0]; c.s.sqs != nil {
+		c.set(headerSQSMessageID, sqs.MessageID(cmp.Or(a.StableID, fsm.EarlierID(m.ID, m.Origin))))
+	}
 }
 
 func (c *call) answerSQS() error {

@@ -114,6 +114,49 @@ func TestSQSRejectsAWholeBatchThatLacksADeduplicationID(t *testing.T) {
 	}
 }
 
+func TestSQSKeepsTheFirstEntryOfADeduplicationID(t *testing.T) {
+	r := newSQSRig(t)
+	r.ok("SendMessageBatch", `"QueueUrl":"q.fifo","Entries":[
+		{"Id":"a1","MessageBody":"a1","MessageGroupId":"a","MessageDeduplicationId":"one"},
+		{"Id":"b1","MessageBody":"b1","MessageGroupId":"b","MessageDeduplicationId":"two"},
+		{"Id":"a2","MessageBody":"a2","MessageGroupId":"a","MessageDeduplicationId":"two"}]`)
+	if got := r.receive("q.fifo", 5); len(got) != 2 || got[1].Body != "b1" {
+		t.Errorf("received %v", got)
+	}
+}
+
+func TestSQSTakesTheTraceHeaderFromTheRequest(t *testing.T) {
+	r := newSQSRig(t)
+	for members, want := range map[string]string{
+		"": "Root=1-header", `,"MessageSystemAttributes":{"AWSTraceHeader":{"DataType":"String","StringValue":"Root=1-own"}}`: "Root=1-own",
+	} {
+		r.ok("SendMessage", oneMessage+members, wire.HeaderTrace, "Root=1-header")
+		if got := r.receiveOne("q", 5).Attributes["AWSTraceHeader"]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestSQSReadsAttributesBackAsAWSDoes(t *testing.T) {
+	r := newSQSRig(t)
+	set := func(attributes string) map[string]string {
+		r.ok("SetQueueAttributes", toQueue+`,"Attributes":{`+attributes+`}`)
+		return r.ok("GetQueueAttributes", toQueue+`,"AttributeNames":["All"]`).Attributes
+	}
+	own := `{"deadLetterTargetArn":"arn:aws:sqs:eu-west-1:000000000000:q","maxReceiveCount":1}`
+	if got := set(fmt.Sprintf(`"RedrivePolicy":%q`, strings.Replace(own, ":1}", `: "1"}`, 1)))["RedrivePolicy"]; got != own {
+		t.Errorf("the policy is %s", got)
+	}
+	if got := r.ok("ListDeadLetterSourceQueues", toQueue).body; !strings.Contains(got, `/q"`) {
+		t.Errorf("the sources are %s", got)
+	}
+	set(`"KmsMasterKeyId":"alias/a","KmsDataKeyReusePeriodSeconds":"600"`)
+	if got, ok := set(`"KmsMasterKeyId":""`)["KmsDataKeyReusePeriodSeconds"]; ok {
+		t.Errorf("without a key, the period is %s", got)
+	}
+	r.want("InvalidAttributeName", r.call("SetQueueAttributes", toQueue+`,"Attributes":{"KmsMasterKeyId":"alias/a","SqsManagedSseEnabled":"true"}`))
+}
+
 // Consuming messages frees no keys, so the error must not suggest it.
 func TestSQSExplainsAFullKeyQuota(t *testing.T) {
 	r := newSQSRig(t)
@@ -410,8 +453,8 @@ func TestSQSSpansDoNotKeepRequestBodies(t *testing.T) {
 // protocol, and no server error.
 func FuzzSQS(f *testing.F) {
 	for i, action := range sqs.Actions {
-		f.Add(uint8(i), `{`+twoMessages+`,"MessageBody":"x","QueueName":"n","SourceArn":"arn:aws:sqs:r:1:q","AttributeNames":["All"],"Tags":{"a":"b"},"TagKeys":["a"],`+
-			`"Attributes":{"RedrivePolicy":"{\"deadLetterTargetArn\":\"arn:aws:sqs:r:1:q\",\"maxReceiveCount\":1}"},"NextToken":"YWZ0ZXIvcQ","TaskHandle":"e30="}`)
+		f.Add(uint8(i), `{`+twoMessages+`,"MessageBody":"x","QueueName":"n","SourceArn":"arn:aws:sqs:r:000000000000:q","AttributeNames":["All"],"Tags":{"a":"b"},"TagKeys":["a"],`+
+			`"Attributes":{"RedrivePolicy":"{\"deadLetterTargetArn\":\"arn:aws:sqs:r:000000000000:q\",\"maxReceiveCount\":1}"},"NextToken":"YWZ0ZXIvcQ","TaskHandle":"e30="}`)
 		f.Add(uint8(i), "Action="+action.Name+"&QueueUrl=q.fifo&QueueName=%00&MessageBody=x&MessageGroupId=g&MessageDeduplicationId=d&ReceiptHandle=%01&Attribute.1.Name=%02")
 	}
 	f.Fuzz(func(t *testing.T, action uint8, body string) {

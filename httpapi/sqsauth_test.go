@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -129,13 +130,37 @@ func TestSQSWithAnyKeyRejectsWebPages(t *testing.T) {
 }
 
 func TestSQSFindsASpoolByItsAccount(t *testing.T) {
-	r := newSQSRig(t)
-	wantStatus(t, do(r.Server, "PUT", "/v1/spools/shop", ""), 201)
-	wantStatus(t, do(r.Server, "PUT", "/v1/spools/shop/queues/dead", ""), 201)
-	var got struct{ Attributes struct{ QueueArn string } }
-	if err := json.Unmarshal([]byte(r.ok("GetQueueAttributes", `"QueueUrl":"/shop/dead","AttributeNames":["QueueArn"]`).body), &got); err != nil {
+	r := newSQSRig(t, withKeys(t))
+	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-two-spools spools=shop,team\nkey-of-default spools=default"), false); err != nil {
 		t.Fatal(err)
 	}
-	r.ok("ListMessageMoveTasks", `"SourceArn":"`+got.Attributes.QueueArn+`"`)
-	r.want("ResourceNotFoundException", r.call("ListMessageMoveTasks", `"SourceArn":"arn:aws:sqs:us-east-1:000000000000:dead"`))
+	as := func(key string) []string { return []string{"X-Amz-Security-Token", key} }
+	for _, path := range []string{"shop", "shop/queues/dead", "team", "team/queues/dead", "default/queues/dead"} {
+		wantStatus(t, do(r.Server, "PUT", "/v1/spools/"+path, "", "Authorization", "Bearer all-key"), 201)
+	}
+	arn := r.ok("GetQueueAttributes", `"QueueUrl":"/team/dead","AttributeNames":["QueueArn"]`).Attributes["QueueArn"]
+	account := strings.Split(arn, ":")[4]
+	for _, key := range []string{"all-key", "key-of-two-spools"} {
+		if got := r.ok("GetQueueUrl", `"QueueName":"dead","QueueOwnerAWSAccountId":"`+account+`"`, as(key)...).QueueURL; !strings.HasSuffix(got, "/team/dead") {
+			t.Errorf("%s got %s", key, got)
+		}
+		r.ok("SendMessage", sendOf("/"+account+"/dead", "x", ""), as(key)...)
+		r.ok("ListMessageMoveTasks", `"SourceArn":"`+arn+`"`, as(key)...)
+	}
+	if got := r.ok("GetQueueUrl", `"QueueName":"dead"`, as("key-of-two-spools")...).QueueURL; !strings.HasSuffix(got, "/shop/dead") {
+		t.Errorf("a key without the default spool got %s", got)
+	}
+
+	r.ok("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 1))
+	unknown := strings.Replace(arn, account, "123456789012", 1)
+	r.want("ResourceNotFoundException", r.call("StartMessageMoveTask", `"SourceArn":"`+unknown+`"`))
+	r.want(wire.QueueDoesNotExist.Code, r.call("GetQueueUrl", `"QueueName":"dead","QueueOwnerAWSAccountId":"123456789012"`))
+	for _, foreign := range []string{arn, unknown} {
+		r.want("AccessDenied", r.call("StartMessageMoveTask", `"SourceArn":"`+foreign+`"`, as("key-of-default")...))
+		r.want("InvalidParameterValue", r.call("SetQueueAttributes", toQueue+","+policyTo(foreign, 1)))
+		r.want("InvalidParameterValue", r.call("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`","DestinationArn":"`+strings.Replace(foreign, "dead", "q", 1)+`"`))
+	}
+	allowed := strings.Replace(arn, "dead", "q", 1)
+	r.ok("SetQueueAttributes", urlOf("dead")+`,"Attributes":{"RedriveAllowPolicy":"{\"redrivePermission\":\"byQueue\",\"sourceQueueArns\":[\"`+allowed+`\"]}"}`)
+	r.want("InvalidParameterValue", r.call("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 2)))
 }

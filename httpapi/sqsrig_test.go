@@ -61,7 +61,12 @@ type sqsRig struct {
 
 func newSQSRig(t testing.TB, change ...func(*Config)) *sqsRig {
 	t.Helper()
-	b := &sqsBroker{currentBroker: currentBroker{newLocalBroker()}}
+	return newSQSRigAt(t, fsm.LastVersion, change...)
+}
+
+func newSQSRigAt(t testing.TB, v fsm.Version, change ...func(*Config)) *sqsRig {
+	t.Helper()
+	b := &sqsBroker{currentBroker: currentBroker{newLocalBrokerAt(v)}}
 	r := &sqsRig{t: t, broker: b}
 	change = append(change, func(c *Config) { r.keyFile = c.Keys })
 	r.Server = newTestServer(t, b, append([]func(*Config){func(c *Config) { c.SQS = &SQSConfig{} }}, change...)...)
@@ -89,11 +94,18 @@ type sqsResponse struct {
 	header http.Header
 	body   string
 
-	Messages           []struct{ Body, ReceiptHandle string }
-	Successful, Failed []struct {
+	MessageID, QueueURL string
+	Attributes          map[string]string
+	Messages            []sqsMessage
+	Successful, Failed  []struct {
 		ID, Code    string
 		SenderFault bool
 	}
+}
+
+type sqsMessage struct {
+	MessageID, Body, ReceiptHandle string
+	Attributes                     map[string]string
 }
 
 func (r *sqsRig) serve(request *http.Request) sqsResponse {

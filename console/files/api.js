@@ -167,7 +167,7 @@ async function keyHeader(text) {
 /** Finds the message of an id, and those that were sent with a key, of each queue that remembers it. */
 export async function find(what, signal) {
   const look = (query, headers) => read(inSpool('/messages'), { query: { handle: 'true', ...query }, headers, signal });
-  const found = await Promise.all([look({}, await keyHeader(what)), ...(/^[0-9]+-[0-9]+$/.test(what) ? [look({ id: what })] : [])]);
+  const found = await Promise.all([look({}, await keyHeader(what)), ...(/^([0-9]+-[0-9]+|[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12})$/i.test(what) ? [look({ id: what })] : [])]);
   return found.flatMap(({ items }) => items);
 }
 

@@ -25,6 +25,7 @@ export async function showPayload(message, queue, details, actions) {
     const file = URL.createObjectURL(new Blob([bytes]));
     box.addEventListener('close', () => URL.revokeObjectURL(file));
     body.replaceChildren(h('dl', {}, facts([...details,
+      ['SQS MessageId', answer.headers.get('Spooler-Sqs-Message-Id')],
       ['Group', answer.headers.get('Spooler-Group')], ['Attributes', attributesOf(answer.headers)], ['Trace ID', trace], ['Size', plural(bytes.length, 'byte')],
     ])), ...viewer(views), h('div', { class: 'row' },
       copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),

@@ -44,7 +44,7 @@ func TestEveryActionAtEveryNode(t *testing.T) {
 }
 
 func manageQueue(q, dead *queue) {
-	equal(q, "URL", do(q, q.GetQueueUrl, &sqs.GetQueueUrlInput{QueueName: &q.name, QueueOwnerAWSAccountId: new("123456789012")}).QueueUrl, q.url)
+	equal(q, "URL", do(q, q.GetQueueUrl, &sqs.GetQueueUrlInput{QueueName: &q.name, QueueOwnerAWSAccountId: &strings.Split(*q.arn(), ":")[4]}).QueueUrl, q.url)
 	equal(q, "queues", do(q, q.ListQueues, &sqs.ListQueuesInput{QueueNamePrefix: &q.name}).QueueUrls[0], *q.url)
 	equal(q, "sources", do(q, q.ListDeadLetterSourceQueues, &sqs.ListDeadLetterSourceQueuesInput{QueueUrl: dead.url}).QueueUrls, []string{*q.url})
 	q.set("MessageRetentionPeriod", "86400")
@@ -226,6 +226,9 @@ func TestADeadLetterKeepsItsIdentity(t *testing.T) {
 			letter := dead.next("poison")
 			want := maps.Clone(first.Attributes)
 			want["ApproximateReceiveCount"], want["DeadLetterQueueSourceArn"] = "3", *q.arn()
+			if kind == "fifo" {
+				want["MessageDeduplicationId"] = *first.MessageId
+			}
 			delete(want, "SequenceNumber")
 			delete(letter.Attributes, "SequenceNumber")
 			equal(s, "system attributes", letter.Attributes, want)
@@ -236,11 +239,38 @@ func TestADeadLetterKeepsItsIdentity(t *testing.T) {
 			other := create(s)
 			do(s, s.StartMessageMoveTask, &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn(), DestinationArn: other.arn()})
 			moved := other.next("poison")
-			equal(s, "the moved message has a new ID", *moved.MessageId != *first.MessageId, true)
+			equal(s, "ID of the moved message", moved.MessageId, first.MessageId)
+			if found := s.node.cli(s.T, adminKey, "find", *first.MessageId); !strings.Contains(found, other.nativeName()+" ") {
+				s.Errorf("find reports %s", found)
+			}
 			equal(s, "source of the moved message", moved.Attributes["DeadLetterQueueSourceArn"], "")
 			equal(s, "destination", dead.awaitTask("COMPLETED").DestinationArn, other.arn())
 		})
 	}
+}
+
+func TestTheReceiveThatPassesOverADeadLetterMovesIt(t *testing.T) {
+	s := connect(t)
+	dead := s.standard()
+	q := s.standard("RedrivePolicy", dead.policy(1))
+	for _, n := range s.cluster.nodes {
+		q.send(n.name)
+		q.hide(0, q.receive(1, n.name)...)
+		q.through(s.at(n)).receive(1)
+		dead.receive(1, n.name)
+	}
+}
+
+func TestAMessageOutlivesItsDeadLetterQueue(t *testing.T) {
+	s := connect(t)
+	dead := s.fifo()
+	q := s.fifo("RedrivePolicy", dead.policy(1))
+	q.send("first")
+	last := q.receive(1, "first")
+	do(t, s.DeleteQueue, &sqs.DeleteQueueInput{QueueUrl: dead.url})
+	q.hide(0, last...)
+	q.send("second")
+	q.receive(10, "first", "second")
 }
 
 func TestWithoutARedrivePolicyAMessageIsRetriedForever(t *testing.T) {

@@ -242,7 +242,7 @@ func TestAKeyReachesOnlyItsSpools(t *testing.T) {
 	// An ARN cannot name a queue in another spool.
 	dead := b.create("dead")
 	theirs.set("RedrivePolicy", dead.policy(1))
-	refused(t, notFound, a.StartMessageMoveTask, &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn()})
+	refused(t, accessDenied, a.StartMessageMoveTask, &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn()})
 	refused(t, invalidValue, a.SetQueueAttributes, &sqs.SetQueueAttributesInput{QueueUrl: mine.url, Attributes: pairs("RedrivePolicy", dead.policy(1))})
 	theirs.awaitCounts(0, 1, 0)
 

@@ -80,17 +80,17 @@ func TestAGroupDoesNotSerializeAStandardQueue(t *testing.T) {
 	q.receive(1, "two")
 }
 
-func TestAStaleHandleDoesNotAffectTheNextConsumer(t *testing.T) {
+func TestAnEarlierHandleWorksInAStandardQueue(t *testing.T) {
 	q := connect(t).standard()
 	q.send("one")
 	stale := q.receive(1, "one")[0]
 	q.hide(0, stale)
 	current := q.receive(1, "one")[0]
-	q.delete(stale)
 	q.hide(0, stale)
-	q.awaitCounts(0, 1, 0)
-	q.delete(current, current)
+	q.receive(1, "one")
+	q.delete(stale)
 	equal(t, "stored", q.stats().Total, 0)
+	q.delete(current)
 	refused(t, invalidValue, q.ChangeMessageVisibility, q.hideInput(current, 5))
 }
 

@@ -3,6 +3,7 @@ package sqs
 import (
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 )
 
@@ -90,5 +91,7 @@ func TestQueryProtocolAtAQueuesPath(t *testing.T) {
 	s.callAt(*q.url, queryRequest, "CreateQueue", object{"QueueName": "new"}).failed(t, "query", invalidAction)
 	s.callAt(*q.url, queryRequest, "ListQueues", nil).failed(t, "query", invalidAction)
 	s.call(queryRequest, "Unheard", nil).failed(t, "query", invalidAction)
-	get(nil, "*/*").failed(t, "query", plain("UnknownOperationException", 404))
+	unknown := get(nil, "*/*")
+	equal(t, "status without an action", unknown.status, http.StatusNotFound)
+	equal(t, "element without an action", strings.HasPrefix(unknown.body, "<UnknownOperationException>"), true)
 }

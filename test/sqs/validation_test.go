@@ -87,7 +87,6 @@ func TestInvalidQueuesAreRejected(t *testing.T) {
 		{"SetQueueAttributes", object{"Attributes": object{"DeduplicationScope": "world"}}, attributeValue},
 		{"SetQueueAttributes", object{"Attributes": object{"ContentBasedDeduplication": "maybe"}}, attributeValue},
 		{"SetQueueAttributes", object{"Attributes": object{"RedrivePolicy": q.policy(1)}}, invalidValue},
-		{"SetQueueAttributes", object{"Attributes": object{"RedrivePolicy": fifo.policy(1)}}, invalidValue},
 	}...)
 	equal(t, "attributes afterwards", q.attributes(), before)
 	equal(t, "tags afterwards", q.tags(), nil)

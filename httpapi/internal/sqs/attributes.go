@@ -147,7 +147,7 @@ func (c *Call) givenAttributes() (map[string]string, *wire.Error) {
 	case given[attrFIFO] == "false":
 		return nil, badAttribute(attrFIFO, "true, because the type of a queue cannot change")
 	case given[attrKMSKey] != "" && given[attrManagedSSE] == "true":
-		return nil, badAttribute(attrManagedSSE, "false if "+attrKMSKey+" is set")
+		return nil, wire.InvalidAttributeName.Errorf("A queue can have %s or %s, but not both. Nothing was changed.", attrKMSKey, attrManagedSSE)
 	}
 	return given, nil
 }
@@ -197,25 +197,28 @@ func (c *Call) attributesOf(q queue) map[string]string {
 	}
 	all[attrVisibility] = strconv.Itoa(q.visibilitySeconds())
 	all[attrRetention] = strconv.Itoa(int(q.EffectiveRetentionSeconds))
-	all[attrRedrive] = c.redrivePolicyOf(q)
+	all[attrRedrive] = c.redriveOf(q).String()
 	all["QueueArn"] = c.arn(q.Name)
 	all["CreatedTimestamp"] = strconv.FormatInt(q.CreatedAtMs/1000, 10)
 	all["LastModifiedTimestamp"] = strconv.FormatInt(max(q.CreatedAtMs, q.meta.ModifiedAtMs)/1000, 10)
-	for i, n := range [...]uint64{q.Stats.Visible, q.Stats.Pending, q.Stats.Delayed} {
+	// The next receive moves or delivers an exhausted message. Other failed ones wait for an operator.
+	s := &q.Stats
+	for i, n := range [...]uint64{s.Visible + s.Exhausted, s.Pending + s.Failed - s.Exhausted, s.Delayed} {
 		all[counters[i]] = strconv.FormatUint(n, 10)
 	}
 	return all
 }
 
 // sameAttribute compares two normalized values. Policies are compared by their meaning.
-func sameAttribute(name, a, b string) bool {
+func (c *Call) sameAttribute(name, a, b string) bool {
 	switch {
 	case a == b:
 		return true
 	case name == attrRedrive:
 		policy, ok := parseRedrive(a)
 		other, _ := parseRedrive(b)
-		return ok && policy == other
+		target := c.queueOfARN(policy.arn)
+		return ok && target != "" && target == c.queueOfARN(other.arn) && policy.receives == other.receives
 	case strings.HasSuffix(name, "Policy"):
 		var x, y any
 		return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
@@ -241,6 +244,9 @@ func getQueueAttributes(c *Call) *wire.Error {
 		if _, known := all[name]; !known && name != "All" {
 			return unknownAttribute(name)
 		}
+	}
+	if all[attrKMSKey] == "" {
+		delete(all, attrKMSReuse)
 	}
 	maps.DeleteFunc(all, func(name, value string) bool { return value == "" || !everything && !slices.Contains(names, name) })
 	c.Response.Pairs(nameAttributes, sortedPairs(all))

@@ -15,6 +15,7 @@ type item struct {
 	proposed  bool
 	duplicate bool
 	id        fsm.MessageID
+	stableID  fsm.StableID // of a message that was sent
 }
 
 // batchItems checks what all batches have in common.

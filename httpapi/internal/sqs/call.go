@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
@@ -26,6 +27,7 @@ type Adapter struct {
 	RetryDedup      bool   // store a send that an SDK retries only once
 
 	metadata metadataCache
+	spools   sync.Map // names by account, which is computed from the name
 }
 
 // Caller is the API key of a request.
@@ -45,6 +47,7 @@ type Call struct {
 	Region   string // as signed, or "" if unknown
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
+	Rules    fsm.Version // that the cluster has adopted, as far as this node knows
 
 	Response wire.Response
 	Receive  *PlannedReceive // set by ReceiveMessage, which the server then performs

@@ -36,16 +36,14 @@ func appendTagged(b []byte, tag byte, value string) []byte {
 	return append(binary.AppendUvarint(append(b, tag), uint64(len(value))), value...)
 }
 
-// envelopeOf returns the envelope of a valid message.
-func envelopeOf(e *wire.Entry, fifo bool, sender, dedupID string) (fsm.Envelope, error) {
-	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, sender), tagDedupID, dedupID)
+// envelopeOf returns the envelope of a valid message. d has what the entry alone does not determine.
+func envelopeOf(e *wire.Entry, fifo bool, d protocolData) (fsm.Envelope, error) {
+	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, d.sender), tagDedupID, d.dedupID)
 	group := e.MessageGroupID.Value
 	if !fifo {
 		data, group = appendTagged(data, tagGroup, group), ""
 	}
-	for i := range e.MessageSystemAttributes {
-		data = appendTagged(data, tagTraceHeader, e.MessageSystemAttributes[i].StringValue)
-	}
+	data = appendTagged(data, tagTraceHeader, d.traceHeader)
 	var native map[string]string
 	if len(e.MessageAttributes) > 0 {
 		native = make(map[string]string, len(e.MessageAttributes))

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	errNoQueue      = wire.QueueDoesNotExist.Errorf("The specified queue does not exist. Nothing was changed. Create it first, or check its name and spool.")
+	errNoQueue      = wire.QueueDoesNotExist.Errorf("The specified queue does not exist. Nothing was changed. Create it first, or check its name and its spool or account.")
 	errForeignSpool = wire.AccessDenied.Errorf("This API key is restricted to other spools. Nothing was changed. Use an API key with the required access.")
 	errBadHandle    = wire.ReceiptHandleIsInvalid.Errorf("The receipt handle is malformed, or belongs to another queue. Nothing was changed. Send it exactly as you received it.")
 	errNoTask       = wire.ResourceNotFound.Errorf("The task does not exist or is no longer running. Nothing was changed.")

@@ -25,11 +25,12 @@ func listQueues(c *Call) *wire.Error {
 }
 
 func listDeadLetterSourceQueues(c *Call) *wire.Error {
-	if _, err := c.readQueue(c.Queue); err != nil {
+	target, err := c.readQueue(c.Queue)
+	if err != nil {
 		return err
 	}
 	return c.writeQueueURLs("queueUrls", fsm.Query{}, func(q *fsm.QueueStats) bool {
-		return q.Settings.DeadLetterQueue == c.Queue && !q.Settings.UnlimitedRetries
+		return q.Settings.DeadLetterQueue == c.Queue && !q.Settings.UnlimitedRetries || q.Name == c.Queue && c.isOwnTarget(target)
 	})
 }
 

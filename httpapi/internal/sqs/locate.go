@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
@@ -10,8 +11,8 @@ import (
 // locate sets the call's spool and queue, and checks that the caller may use the spool.
 func (c *Call) locate() *wire.Error {
 	c.Spool = fsm.DefaultSpool
-	if len(c.Caller.Spools) == 1 {
-		c.Spool = c.Caller.Spools[0]
+	if own := c.Caller.Spools; len(own) > 0 && !slices.Contains(own, c.Spool) {
+		c.Spool = own[0]
 	}
 	var err *wire.Error
 	switch r := &c.Request; c.Action.subject {
@@ -59,17 +60,10 @@ func (c *Call) enter(address string) (name string, err *wire.Error) {
 	case !ok:
 		return "", wire.InvalidAddress.Errorf("The address %s is not a queue URL, whose path is /SPOOL/NAME. Nothing was changed.", wire.Quote(address))
 	case spool == "":
-	case !fsm.ValidName(spool):
-		return "", errNoQueue
-	case len(spool) == len(defaultAccount) && !slices.Contains(c.Caller.Spools, spool):
-		// Some clients build the URL from the queue's ARN.
-		if c.Spool = spoolOfAccount(spool, c.Caller.Spools); c.Spool == "" {
-			c.Spool = spool
-		}
 	default:
-		c.Spool = spool
+		err = c.enterAccount(spool)
 	}
-	return name, nil
+	return name, err
 }
 
 func (c *Call) locateName() *wire.Error {
@@ -85,6 +79,11 @@ func (c *Call) locateName() *wire.Error {
 	if c.Action.subject == noQueue {
 		return nil
 	}
+	if owner := c.Request.QueueOwnerAWSAccountID; owner != "" && !creates {
+		if err := c.enterAccount(owner); err != nil {
+			return err
+		}
+	}
 	name := c.Request.QueueName
 	switch c.Queue = nativeName(name); {
 	case c.Queue != "":
@@ -98,8 +97,6 @@ func (c *Call) locateName() *wire.Error {
 	return errNoQueue
 }
 
-// locateARN selects the spool that the ARN's account stands for. If there is none, the
-// caller's own spool stays selected.
 func (c *Call) locateARN(arn string) *wire.Error {
 	if arn == "" {
 		return missing("SourceArn")
@@ -108,33 +105,51 @@ func (c *Call) locateARN(arn string) *wire.Error {
 	if account, c.Queue = parseARN(arn); c.Queue == "" {
 		return invalid("The SourceArn %s is not the ARN of a queue", wire.Quote(arn))
 	}
-	if account == accountOf(c.Spool) {
+	return asResource("SourceArn", c.enterAccount(account))
+}
+
+// enterAccount selects the spool that an account or a name stands for. A restricted API key does
+// not learn which other accounts exist.
+func (c *Call) enterAccount(account string) (err *wire.Error) {
+	switch {
+	case !fsm.ValidName(account):
+		return errNoQueue
+	case account == defaultAccount:
+		c.Spool = fsm.DefaultSpool
 		return nil
+	case len(account) != len(defaultAccount) || strings.Trim(account, "0123456789") != "":
+		c.Spool = account
+		return nil
+	case c.Caller.Spools == nil:
+		c.Spool, err = c.findSpool(account)
+		return err
 	}
-	spools := c.Caller.Spools
-	for query := (fsm.Query{Kind: fsm.QuerySpools, Limit: maxPage}); c.Caller.Spools == nil; query.After = spools[len(spools)-1] {
-		answer, err := c.read(query)
-		if err != nil {
-			return err
-		}
-		for i := range answer.Spools {
-			spools = append(spools, answer.Spools[i].Name)
-		}
-		if !answer.More {
-			break
-		}
+	i := slices.IndexFunc(c.Caller.Spools, func(spool string) bool { return isAccountOf(spool, account) })
+	if i < 0 {
+		return errForeignSpool
 	}
-	if spool := spoolOfAccount(account, spools); spool != "" {
-		c.Spool = spool
-	}
+	c.Spool = c.Caller.Spools[i]
 	return nil
 }
 
-func spoolOfAccount(account string, spools []string) string {
-	for _, spool := range spools {
-		if accountOf(spool) == account {
-			return spool
+// findSpool searches all spools for the one of an account.
+func (c *Call) findSpool(account string) (string, *wire.Error) {
+	if spool, ok := c.adapter.spools.Load(account); ok {
+		return spool.(string), nil
+	}
+	for query := (fsm.Query{Kind: fsm.QuerySpools, Limit: maxPage}); ; {
+		answer, err := c.read(query)
+		if err != nil {
+			return "", err
+		}
+		for i := range answer.Spools {
+			if query.After = answer.Spools[i].Name; isAccountOf(query.After, account) {
+				c.adapter.spools.Store(strings.Clone(account), query.After)
+				return query.After, nil
+			}
+		}
+		if !answer.More {
+			return "", errNoQueue
 		}
 	}
-	return ""
 }

@@ -1,9 +1,11 @@
 package sqs
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
-	"math/rand/v2"
+	"fmt"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -73,7 +75,11 @@ func startMoveTask(c *Call) *wire.Error {
 		Action: fsm.ActionMove, ToOrigin: r.DestinationArn == "", PerSecond: uint32(r.MaxNumberOfMessagesPerSecond.Value),
 		Expected: source.Stats.Total - source.Stats.Pending,
 	}
-	if err := c.checkMoveSource(); err != nil {
+	if err := c.checkMoveSource(source); err != nil {
+		return err
+	}
+	id, err := c.nextTaskID(source)
+	if err != nil {
 		return err
 	}
 	if !order.ToOrigin {
@@ -81,33 +87,46 @@ func startMoveTask(c *Call) *wire.Error {
 			return err
 		}
 	}
-	c.Job, c.JobID = order, formatUUID(rand.Uint64()&^0xF000|0x4000, rand.Uint64())
-	if _, err := c.do(&fsm.Command{Op: fsm.OpOpenJob, Name: c.JobID, JobOrder: order}); err != nil {
+	c.Job, c.JobID = order, id
+	switch result, err := c.do(&fsm.Command{Op: fsm.OpOpenJob, Name: id, JobOrder: order}); {
+	case result.Code == fsm.CodeDuplicate, result.Code == fsm.CodeJobExists:
+		return errTaskRunning
+	case err != nil:
 		return asResource("SourceArn or DestinationArn", err)
 	}
 	c.Response.Text("TaskHandle", c.taskHandle(c.JobID))
 	return nil
 }
 
-func (c *Call) checkMoveSource() *wire.Error {
+func (c *Call) checkMoveSource(source queue) *wire.Error {
 	users, err := c.findQueues(fsm.Query{}, 1, func(q *fsm.QueueStats) bool { return q.Settings.DeadLetterQueue == c.Queue })
-	if err != nil {
-		return err
-	}
-	if len(users) == 0 {
+	if err == nil && len(users) == 0 && !c.isOwnTarget(source) {
 		return invalid("The source queue must be configured as the dead-letter queue of another queue")
-	}
-	jobs, err := c.moveJobs()
-	if slices.ContainsFunc(jobs, func(j fsm.Job) bool { return j.Status == fsm.JobRunning }) {
-		return invalid("There is already a task running for the source queue; wait for it to finish, or cancel it")
 	}
 	return err
 }
 
+var errTaskRunning = invalid("There is already a task running for the source queue; wait for it to finish, or cancel it")
+
+// nextTaskID checks that no task runs, and derives an id from the latest one. Simultaneous requests
+// therefore choose the same id, and the state machine opens only one job.
+func (c *Call) nextTaskID(source queue) (string, *wire.Error) {
+	jobs, err := c.moveJobs()
+	if slices.ContainsFunc(jobs, func(j fsm.Job) bool { return j.Status == fsm.JobRunning }) {
+		return "", errTaskRunning
+	}
+	seed := []byte(source.UID)
+	if len(jobs) > 0 {
+		seed = fmt.Append(seed, jobs[0].OpenedAtMs, jobs[0].ID)
+	}
+	sum := sha256.Sum256(seed)
+	return formatUUID(binary.BigEndian.Uint64(sum[:])&^0xF000|0x4000, binary.BigEndian.Uint64(sum[8:])), err
+}
+
 func (c *Call) moveDestination() (string, *wire.Error) {
-	_, to := parseARN(c.Request.DestinationArn)
+	to := c.queueOfARN(c.Request.DestinationArn)
 	if to == "" || to == c.Queue {
-		return "", invalid("The DestinationArn %s is not the ARN of another queue", wire.Quote(c.Request.DestinationArn))
+		return "", invalid("The DestinationArn %s is not the ARN of another queue in the source's account, %s", wire.Quote(c.Request.DestinationArn), accountOf(c.Spool))
 	}
 	if _, err := c.readQueue(to); err != nil {
 		return "", asResource("DestinationArn", err)
@@ -157,10 +176,12 @@ func statusOf(j *fsm.Job) (status, failureReason string) {
 		return "CANCELLED", ""
 	case j.Status == fsm.JobTargetGone:
 		return "FAILED", wire.QueueDoesNotExist.Code
-	case j.Skipped > 0 && j.Done < j.Expected: // messages in flight are skipped too, but were not expected
+	case j.Skipped == 0 || j.Done >= j.Expected: // messages in flight are skipped too, but were not expected
+		return "COMPLETED", ""
+	case j.Skipped > j.Blocked && j.ToOrigin:
 		return "FAILED", "CouldNotDetermineMessageSource"
 	}
-	return "COMPLETED", ""
+	return "FAILED", "Some messages were in flight, or behind such a message of their group. Start another task once it is visible or deleted."
 }
 
 func cancelMoveTask(c *Call) *wire.Error {

@@ -108,6 +108,18 @@ func parseARN(arn string) (account, native string) {
 	return parts[4], nativeName(parts[5])
 }
 
+// isAccountOf reports whether a part of an ARN or a URL stands for a spool. Some clients copy it
+// from one into the other, so it may be the spool's account or its name.
+func isAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
+
+// queueOfARN returns the native name of an ARN's queue, or "" unless that is in the call's spool.
+func (c *Call) queueOfARN(arn string) string {
+	if account, native := parseARN(arn); isAccountOf(c.Spool, account) {
+		return native
+	}
+	return ""
+}
+
 // Subject returns the spool and the native queue name that a request seems to be about, without
 // knowing its API key. The queue is "" if the request names none.
 func (c *Call) Subject() (spool, queue string) {
@@ -116,10 +128,21 @@ func (c *Call) Subject() (spool, queue string) {
 	return cmp.Or(spool, fsm.DefaultSpool), cmp.Or(source, nativeName(name))
 }
 
-// messageID formats an id as a UUID of version 8. The queue's number fills the first 60 free
-// bits, and the message's number the last 62.
-func messageID(id fsm.MessageID) string {
+// MessageID formats an id as a UUID of version 8. Its first part fills the first 60 free bits,
+// and its second part the last 62.
+func MessageID(id fsm.StableID) string {
 	return formatUUID(id.Queue>>12<<16|8<<12|id.Queue&0xFFF, id.Message)
+}
+
+// ParseMessageID reverses [MessageID].
+func ParseMessageID(text string) (fsm.StableID, bool) {
+	if !validUUID(text) {
+		return fsm.StableID{}, false
+	}
+	raw, _ := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // validUUID has checked the digits
+	high, low := binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])
+	id := fsm.StableID{Queue: high>>16<<12 | high&0xFFF, Message: low & (1<<62 - 1)}
+	return id, id != fsm.StableID{} && strings.EqualFold(MessageID(id), text)
 }
 
 // formatUUID sets the variant bits and formats the rest unchanged.

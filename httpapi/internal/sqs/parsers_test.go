@@ -41,12 +41,15 @@ func TestQueueURLs(t *testing.T) {
 }
 
 func TestMessageIDs(t *testing.T) {
-	for id, want := range map[fsm.MessageID]string{
+	for id, want := range map[fsm.StableID]string{
 		{Queue: 1, Message: 2}:                         "00000000-0000-8001-8000-000000000002",
 		{Queue: 0x123456789abcdef, Message: 1<<62 - 1}: "12345678-9abc-8def-bfff-ffffffffffff",
 	} {
-		if got := messageID(id); got != want || !validUUID(got) {
-			t.Errorf("%v is %s, want %s", id, got, want)
+		if back, ok := ParseMessageID(want); MessageID(id) != want || !ok || back != id {
+			t.Errorf("%v is %s, and %s is %v", id, MessageID(id), want, back)
+		}
+		if id, ok := ParseMessageID(strings.Replace(want, "-8", "-4", 1)); ok {
+			t.Errorf("a UUID of another version is %v", id)
 		}
 	}
 }
@@ -110,10 +113,9 @@ func TestContentHashCoversEveryParameter(t *testing.T) {
 func TestProtocolDataIsStable(t *testing.T) {
 	const stored = "s\x03opsd\x01dg\x01gt\x01ta\x08n Number"
 	e, err := envelopeOf(&wire.Entry{
-		MessageGroupID:          wire.Optional[string]{Value: "g", Set: true},
-		MessageAttributes:       []wire.Attribute{{Name: "n", DataType: "Number", StringValue: "1"}, {Name: "s", DataType: "String", StringValue: "x"}},
-		MessageSystemAttributes: []wire.Attribute{{StringValue: "t"}},
-	}, false, "ops", "d")
+		MessageGroupID:    wire.Optional[string]{Value: "g", Set: true},
+		MessageAttributes: []wire.Attribute{{Name: "n", DataType: "Number", StringValue: "1"}, {Name: "s", DataType: "String", StringValue: "x"}},
+	}, false, protocolData{sender: "ops", dedupID: "d", traceHeader: "t"})
 	if err != nil || e.ProtocolData() != stored || e.Group() != "" {
 		t.Errorf("stored %q in group %q, %v", e.ProtocolData(), e.Group(), err)
 	}
@@ -137,7 +139,7 @@ func FuzzAttribute(f *testing.F) {
 			}
 			return
 		}
-		e, err := envelopeOf(&entry, false, "", "")
+		e, err := envelopeOf(&entry, false, protocolData{})
 		data := parseProtocolData(e.ProtocolData())
 		if got, ok := data.attributeOf(name, e.Attributes()[name]); err != nil || !ok || got != sent {
 			t.Fatalf("received %+v, %v, %v", got, ok, err)
@@ -162,7 +164,7 @@ func FuzzText(f *testing.F) {
 		if _, name := parseARN(text); name != "" && !fsm.ValidName(name) {
 			t.Errorf("the ARN names %q", name)
 		}
-		if policy, ok := parseRedrive(text); ok && (!fsm.ValidName(policy.target) || policy.receives-1 > fsm.MaxMaxRetries) {
+		if policy, ok := parseRedrive(text); ok && (policy.arn == "" || policy.receives-1 > fsm.MaxMaxRetries) {
 			t.Errorf("the policy is %+v", policy)
 		}
 		if all, sources, ok := parseAllowPolicy(text); ok && (all && len(sources) > 0 || len(sources) > maxSourceQueues) {

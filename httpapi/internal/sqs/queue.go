@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -16,6 +17,7 @@ import (
 type queue struct {
 	*fsm.QueueStats
 	number uint64
+	ids    fsm.IDSpace
 	meta   *metadata // shared; see [metadata.clone]
 }
 
@@ -71,8 +73,11 @@ func (cache *metadataCache) decode(number uint64, text string) *metadata {
 	return &d.metadata
 }
 
-func (c *Call) queueOf(stats *fsm.QueueStats, number uint64) queue {
-	return queue{stats, number, c.adapter.metadata.decode(number, stats.Metadata.Text)}
+// queueOf returns the first queue of an answer.
+func (c *Call) queueOf(a *fsm.Answer) queue {
+	stats := &a.Queues[0]
+	number := cmp.Or(a.QueueNumber, stats.Stats.AsOf.Last.Queue)
+	return queue{stats, number, a.IDs, c.adapter.metadata.decode(number, stats.Metadata.Text)}
 }
 
 // readQueue reads a queue of the call's spool linearizably, without its statistics.
@@ -81,7 +86,7 @@ func (c *Call) readQueue(name string) (queue, *wire.Error) {
 	if err != nil {
 		return queue{}, err
 	}
-	return c.queueOf(&answer.Queues[0], answer.QueueNumber), nil
+	return c.queueOf(&answer), nil
 }
 
 // readStats reads the call's queue linearizably, with its statistics.
@@ -93,14 +98,14 @@ func (c *Call) readStats() (queue, *wire.Error) {
 	case len(answer.Queues) == 0:
 		return queue{}, errNoQueue
 	}
-	return c.queueOf(&answer.Queues[0], answer.Queues[0].Stats.AsOf.Last.Queue), nil
+	return c.queueOf(&answer), nil
 }
 
 // plan calls prepare with the call's queue as this node knows it. That may be out of date, so
 // if the queue is missing or prepare rejects anything, it runs again after a linearizable read.
 func (c *Call) plan(prepare func(queue) (accepted bool)) *wire.Error {
 	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue})
-	if failed == nil && local.Code == fsm.CodeOK && prepare(c.queueOf(&local.Queues[0], local.QueueNumber)) {
+	if failed == nil && local.Code == fsm.CodeOK && prepare(c.queueOf(&local)) {
 		return nil
 	}
 	q, err := c.readQueue(c.Queue)

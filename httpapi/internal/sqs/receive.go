@@ -33,6 +33,7 @@ func planReceive(c *Call) *wire.Error {
 	}
 	p := &PlannedReceive{Command: fsm.Command{
 		Op: fsm.OpReceiveMany, Spool: c.Spool, Queue: c.Queue, Count: uint32(r.MaxNumberOfMessages.Or(1)), HasLease: true,
+		NoFailedState: c.Rules >= fsm.VisibilityTimeouts,
 	}}
 	if fifo {
 		p.Command.PerGroup = p.Command.Count
@@ -60,20 +61,17 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery) {
 	}
 	w := &c.Response
 	w.Grow(size)
-	w.Objects(wire.Name{JSON: "Messages", Element: "Message"}, len(deliveries), func(i int) { c.writeMessage(&deliveries[i]) })
+	w.Objects(wire.Name{JSON: "Messages", Element: "Message", AsJSON: "messages"}, len(deliveries), func(i int) { c.writeMessage(&deliveries[i]) })
 }
 
 func (c *Call) writeMessage(d *fsm.Delivery) {
 	w, data := &c.Response, parseProtocolData(d.Envelope.ProtocolData())
-	id, body := d.ID, d.Payload
-	if isDeadLetter(d) {
-		id = d.Origin.ID
-	}
+	id, body := MessageID(cmp.Or(d.StableID, fsm.EarlierID(d.ID, d.Origin))), d.Payload
 	encoded := !wire.ValidText(body)
 	if encoded {
 		body = base64.StdEncoding.EncodeToString([]byte(body))
 	}
-	w.Text("MessageId", messageID(id))
+	w.Text("MessageId", id)
 	w.Text("ReceiptHandle", c.Sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}))
 	w.Text("MD5OfBody", md5Of([]byte(body)))
 	w.Text("Body", body)
@@ -87,10 +85,8 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 	}
 }
 
-func isDeadLetter(d *fsm.Delivery) bool { return d.Origin != nil && d.Origin.DeadLettered }
-
 // systemAttributes returns those that were requested and apply to the message.
-func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id fsm.MessageID) []wire.Pair {
+func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) []wire.Pair {
 	names := c.Request.AttributeNames
 	all := slices.Contains(names, "All")
 	pairs := make([]wire.Pair, 0, 9)
@@ -100,7 +96,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id fsm.Mess
 		}
 	}
 	sentAtMs, firstAtMs, receives := d.CreatedAtMs, d.FirstReceivedAtMs, int64(d.Retries)+1
-	if o := d.Origin; isDeadLetter(d) {
+	if o := d.Origin; o != nil && o.DeadLettered {
 		sentAtMs, firstAtMs, receives = o.CreatedAtMs, cmp.Or(o.FirstReceivedAtMs, firstAtMs), receives+int64(o.Receives)
 		add("DeadLetterQueueSourceArn", c.arn(o.Queue))
 	}
@@ -109,7 +105,10 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id fsm.Mess
 		sender = accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
-		group = cmp.Or(group, messageID(id))
+		group = cmp.Or(group, id)
+		if d.Origin != nil {
+			data.dedupID = id // the queue where it failed would drop a copy with the first one
+		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)
 	}

@@ -18,7 +18,7 @@ const (
 
 // redrive is the meaning of a RedrivePolicy.
 type redrive struct {
-	target   string // a native name
+	arn      string // of the target
 	receives uint32
 }
 
@@ -42,7 +42,7 @@ func parseRedrive(text string) (redrive, bool) {
 	ok := decodePolicy(text, map[string]any{"deadLetterTargetArn": &arn, "maxReceiveCount": &count})
 	_, target := parseARN(arn)
 	n, err := strconv.ParseUint(count.String(), 10, 32)
-	return redrive{target, uint32(n)}, ok && target != "" && err == nil && n >= 1 && n <= maxReceiveCount
+	return redrive{arn, uint32(n)}, ok && target != "" && err == nil && n >= 1 && n <= maxReceiveCount
 }
 
 // setRedrive adds the settings of a RedrivePolicy to a patch. An empty policy removes the
@@ -54,49 +54,65 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 		return nil
 	}
 	policy, ok := parseRedrive(text)
+	name := c.queueOfARN(policy.arn)
 	switch {
 	case !ok:
 		return invalid("The RedrivePolicy must be a JSON object with deadLetterTargetArn, the ARN of a queue, and maxReceiveCount, from 1 to %d", maxReceiveCount)
-	case policy.target == c.Queue:
-		return invalid("The RedrivePolicy is invalid: a queue cannot be its own dead-letter queue")
+	case name == "":
+		return invalid("The RedrivePolicy is invalid: the dead-letter queue must be in this queue's account, %s", accountOf(c.Spool))
 	}
-	target, err := c.readQueue(policy.target)
+	target, err := c.readQueue(name)
 	switch {
 	case err == errNoQueue, err == nil && target.State != fsm.QueueActive:
-		return invalid("The RedrivePolicy is invalid: the dead-letter queue %s does not exist in this spool", queueName(policy.target))
+		return invalid("The RedrivePolicy is invalid: the dead-letter queue %s does not exist in this spool", queueName(name))
 	case err != nil:
 		return err
-	case isFIFO(policy.target) != isFIFO(c.Queue):
+	case isFIFO(name) != isFIFO(c.Queue):
 		return invalid("The RedrivePolicy is invalid: a queue and its dead-letter queue must both be standard or both be FIFO")
-	case !allowsSource(target.meta.text(attrRedriveAllow), c.Queue):
-		return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", queueName(policy.target))
+	case !c.isAllowedBy(target.meta.text(attrRedriveAllow)):
+		return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", queueName(name))
+	case name == c.Queue: // a message that moves to its own queue is retried forever
+		return c.setRedrive("", patch)
 	}
 	patch.Set |= fsm.FieldMaxRetries
-	patch.To.DeadLetterQueue, patch.To.MaxRetries, patch.To.UnlimitedRetries = policy.target, policy.receives-1, false
+	patch.To.DeadLetterQueue, patch.To.MaxRetries, patch.To.UnlimitedRetries = name, policy.receives-1, false
 	return nil
 }
 
-// redrivePolicyOf returns the policy as it was written, unless the native settings have
-// changed since.
-func (c *Call) redrivePolicyOf(q queue) string {
+// redriveOf returns a queue's policy, or the zero value. The native settings decide, but they hold
+// neither the ARN's region nor a policy that names the queue itself.
+func (c *Call) redriveOf(q queue) redrive {
 	s := &q.Settings
-	if s.DeadLetterQueue == "" || s.UnlimitedRetries {
+	written, _ := parseRedrive(q.meta.text(attrRedrive))
+	switch target := c.queueOfARN(written.arn); {
+	case s.DeadLetterQueue == "" && target == q.Name:
+		return written
+	case s.DeadLetterQueue == "" || s.UnlimitedRetries:
+		return redrive{}
+	case s.DeadLetterQueue == target:
+		return redrive{written.arn, s.MaxRetries + 1}
+	}
+	return redrive{c.arn(s.DeadLetterQueue), s.MaxRetries + 1}
+}
+
+// String returns the RedrivePolicy, or "" for the zero value.
+func (r redrive) String() string {
+	if r.arn == "" {
 		return ""
 	}
-	written, current := q.meta.text(attrRedrive), redrive{s.DeadLetterQueue, s.MaxRetries + 1}
-	if policy, _ := parseRedrive(written); policy == current {
-		return written
-	}
-	return fmt.Sprintf(`{"deadLetterTargetArn":%q,"maxReceiveCount":%d}`, c.arn(current.target), current.receives)
+	arn, _ := json.Marshal(r.arn) // strings always encode
+	return fmt.Sprintf(`{"deadLetterTargetArn":%s,"maxReceiveCount":%d}`, arn, r.receives)
 }
+
+// isOwnTarget reports whether a queue's policy names that queue.
+func (c *Call) isOwnTarget(q queue) bool { return c.queueOfARN(c.redriveOf(q).arn) == q.Name }
 
 var allowPolicySyntax = syntax{func(value string) (string, bool) {
 	_, _, ok := parseAllowPolicy(value)
 	return value, ok
 }, fmt.Sprintf("a JSON object whose redrivePermission is allowAll, denyAll, or byQueue with 1 to %d sourceQueueArns", maxSourceQueues)}
 
-// parseAllowPolicy returns whether all queues are allowed, and otherwise the native names of
-// those that are.
+// parseAllowPolicy returns whether all queues are allowed, and otherwise the ARNs of those that are.
 func parseAllowPolicy(text string) (all bool, sources []string, ok bool) {
 	if text == "" {
 		return true, nil, true
@@ -106,15 +122,18 @@ func parseAllowPolicy(text string) (all bool, sources []string, ok bool) {
 		return false, nil, false
 	}
 	for i, arn := range sources {
-		_, sources[i] = parseARN(strings.TrimSpace(arn))
+		sources[i] = strings.TrimSpace(arn)
+		if _, name := parseARN(sources[i]); name == "" {
+			return false, nil, false
+		}
 	}
 	if permission == "byQueue" {
-		return false, sources, len(sources) >= 1 && len(sources) <= maxSourceQueues && !slices.Contains(sources, "")
+		return false, sources, len(sources) >= 1 && len(sources) <= maxSourceQueues
 	}
 	return permission == "allowAll", nil, len(sources) == 0 && (permission == "allowAll" || permission == "denyAll")
 }
 
-func allowsSource(policy, native string) bool {
+func (c *Call) isAllowedBy(policy string) bool {
 	all, sources, _ := parseAllowPolicy(policy)
-	return all || slices.Contains(sources, native)
+	return all || slices.ContainsFunc(sources, func(arn string) bool { return c.queueOfARN(arn) == c.Queue })
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
@@ -53,7 +54,7 @@ func sendMessageBatch(c *Call) *wire.Error {
 // the message is a duplicate.
 func (c *Call) writeSent(it *item) {
 	w := &c.Response
-	w.Text("MessageId", messageID(it.id))
+	w.Text("MessageId", MessageID(it.stableID))
 	w.Text("MD5OfMessageBody", md5Of([]byte(it.MessageBody)))
 	w.OptionalText("MD5OfMessageAttributes", md5OfAttributes(it.MessageAttributes))
 	w.OptionalText("MD5OfMessageSystemAttributes", md5OfAttributes(it.MessageSystemAttributes))
@@ -66,7 +67,9 @@ func (c *Call) writeSent(it *item) {
 // deduplication keys.
 func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 	commands := make([]fsm.Command, len(items))
+	var planned queue
 	err = c.plan(func(q queue) bool {
+		planned = q
 		for i := range items {
 			items[i].err = c.planSend(q, items[i].Entry, &commands[i])
 		}
@@ -75,64 +78,58 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 	if err != nil {
 		return false, err
 	}
-	if isFIFO(c.Queue) {
-		if slices.ContainsFunc(items, func(it item) bool { return it.err == errNoDedupID }) {
-			return false, errNoDedupID // AWS rejects the whole batch
-		}
-		c.sendInOrder(items, commands)
-		return true, nil
+	if slices.ContainsFunc(items, func(it item) bool { return it.err == errNoDedupID }) {
+		return false, errNoDedupID // AWS rejects the whole batch
 	}
-	keyed = c.markAttempt(items, commands)
+	keyed = isFIFO(c.Queue) || c.markAttempt(items, commands)
 	valid := commands[:0]
 	for i := range items {
 		if items[i].err == nil {
 			valid = append(valid, commands[i])
 		}
 	}
-	outcomes := c.propose(valid)
+	outcomes := c.proposeSends(valid)
 	for i := range items {
 		if items[i].err == nil {
 			c.recordSent(&items[i], &outcomes[0].Result, outcomes[0].Err)
 			outcomes = outcomes[1:]
 		}
 	}
+	c.identify(items, planned)
 	return keyed, nil
 }
 
-// sendInOrder proposes one command for each group, so that the cluster cannot reject a message
-// and store its successor.
-func (c *Call) sendInOrder(items []item, sends []fsm.Command) {
-	var groups [][]int // indexes of items
+// proposeSends proposes the sends to a FIFO queue as one command. The cluster then cannot reject a
+// message and store its successor, and it keeps the first message of each deduplication id.
+func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
+	if !isFIFO(c.Queue) || len(sends) < 2 {
+		return c.propose(sends)
+	}
+	whole := c.propose([]fsm.Command{fsm.SendInOrder(sends)})[0]
+	outcomes := make([]fsm.Outcome, len(sends))
+	for i := range outcomes {
+		// The sends after a refused one share its refusal.
+		outcomes[i] = fsm.Outcome{Result: whole.Result.Item(min(i, len(whole.Result.Sent))), Err: whole.Err}
+	}
+	return outcomes
+}
+
+// identify gives the sent messages their stable ids. If the queue had none when the sends were
+// planned, the cluster may have adopted them since, so it reads the queue again.
+func (c *Call) identify(items []item, q queue) {
+	var err *wire.Error
+	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {
+		q, err = c.readQueue(c.Queue)
+	}
 	for i := range items {
-		if items[i].err != nil {
-			continue
-		}
-		if g := slices.IndexFunc(groups, func(g []int) bool { return items[g[0]].MessageGroupID == items[i].MessageGroupID }); g >= 0 {
-			groups[g] = append(groups[g], i)
-		} else {
-			groups = append(groups, []int{i})
-		}
-	}
-	commands := make([]fsm.Command, len(groups))
-	for g, members := range groups {
-		if commands[g] = sends[members[0]]; len(members) > 1 {
-			ordered := make([]fsm.Command, len(members))
-			for n, i := range members {
-				ordered[n] = sends[i]
-			}
-			commands[g] = fsm.SendInOrder(ordered)
-		}
-	}
-	for g, o := range c.propose(commands) {
-		for n, i := range groups[g] {
-			result := o.Result
-			if len(groups[g]) > 1 {
-				result = o.Result.Item(n)
-			}
-			if result.Code == fsm.CodePredecessorFailed {
-				result = o.Result // the predecessor's refusal
-			}
-			c.recordSent(&items[i], &result, o.Err)
+		switch it := &items[i]; {
+		case it.err != nil:
+		case err != nil && err != errNoQueue:
+			it.err = wire.ErrUnconfirmed
+		case it.id.Queue == q.number:
+			it.stableID = q.ids.Of(it.id)
+		default: // the queue has been replaced
+			it.stableID = fsm.IDSpace{Offset: q.ids.Offset}.Of(it.id)
 		}
 	}
 }
@@ -175,12 +172,24 @@ func (c *Call) planSend(q queue, e *wire.Entry, command *fsm.Command) *wire.Erro
 	default:
 		delay = e.DelaySeconds.Or(delay)
 	}
-	envelope, err := envelopeOf(e, fifo, c.Caller.Name, dedupID)
+	envelope, err := envelopeOf(e, fifo, protocolData{sender: c.Caller.Name, dedupID: dedupID, traceHeader: c.traceHeader(e)})
 	if err != nil {
 		return invalid("The message is invalid: %v", err)
 	}
 	command.Envelope, command.DelaySeconds = envelope, uint32(delay)
 	return nil
+}
+
+// traceHeader returns a message's AWSTraceHeader, or else the X-Ray header of the request.
+func (c *Call) traceHeader(e *wire.Entry) string {
+	if len(e.MessageSystemAttributes) > 0 {
+		return e.MessageSystemAttributes[0].StringValue
+	}
+	header := c.HTTP.Header.Get(wire.HeaderTrace)
+	if !strings.Contains(header, "Root=") || len(header) > maxTraceHeaderBytes || !wire.ValidText(header) {
+		return ""
+	}
+	return header
 }
 
 // checkID checks a group, deduplication or receive attempt id, which all have the same syntax.

@@ -52,10 +52,7 @@ func (s settlement) run(c *Call, items []item) *wire.Error {
 				continue
 			}
 			it.id = fsm.MessageID{Queue: token.Queue, Message: token.Message}
-			commands = append(commands, fsm.Command{Op: fsm.Op(s), Spool: c.Spool, Token: token, Late: s == deletion && !isFIFO(c.Queue)})
-			if command := &commands[len(commands)-1]; s == visibilityChange {
-				command.HasLease, command.LeaseSeconds = true, uint32(it.VisibilityTimeout.Value)
-			}
+			commands = append(commands, s.command(c, token, it.Entry))
 		}
 		return allValid(items)
 	})
@@ -70,6 +67,16 @@ func (s settlement) run(c *Call, items []item) *wire.Error {
 		}
 	}
 	return nil
+}
+
+// command lets an earlier receipt handle take effect in a standard queue.
+func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command {
+	command := fsm.Command{Op: fsm.Op(s), Spool: c.Spool, Token: token, Late: !isFIFO(c.Queue)}
+	if s == visibilityChange {
+		command.NoFailedState = c.Rules >= fsm.VisibilityTimeouts
+		command.HasLease, command.LeaseSeconds = true, uint32(e.VisibilityTimeout.Value)
+	}
+	return command
 }
 
 // check returns an entry's lease. The state machine checks only the spool of a token, so the
@@ -89,7 +96,7 @@ func (s settlement) check(c *Call, q queue, e *wire.Entry) (fsm.Token, *wire.Err
 	return token, nil
 }
 
-// errorOf treats an expired handle as AWS does: usually as a success without any effect.
+// errorOf treats a handle that had no effect as AWS does: usually as a success.
 func (s settlement) errorOf(o *fsm.Outcome, fifo bool) *wire.Error {
 	switch {
 	case o.Err != nil || o.Result.Code != fsm.CodeStaleToken:

@@ -3,6 +3,7 @@ package checker
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 
@@ -47,20 +48,26 @@ func newSQSLedger(x *index) *sqsLedger {
 	l := &sqsLedger{ledger: newLedger(x), fifo: x.h.Header.Workload == workload.SQSFIFO, uses: map[*grant][]*history.Op{}}
 	for _, g := range l.grants {
 		l.uses[g], g.attempts, g.settled = g.attempts, nil, nil
+	}
+	for _, s := range l.stays {
+		slices.SortStableFunc(s.grants, func(a, b *grant) int { return cmp.Compare(a.Retries, b.Retries) })
+	}
+	for _, g := range l.grants {
 		g.at = l.requested(g)
-		g.expires = g.at + seconds(g.recv.LeaseSeconds)
+		limit := int64(math.MaxInt64)
+		for _, o := range l.lateUses(g) {
+			limit = min(limit, o.Start)
+		}
+		g.expires = min(limit, g.at+seconds(g.recv.LeaseSeconds))
 		for _, o := range l.uses[g] {
 			switch {
 			case o.Kind == history.Renew && o.Outcome == history.OK && l.inTime(g, o):
-				g.expires = o.Start + seconds(o.LeaseSeconds)
+				g.expires = min(limit, o.Start+seconds(o.LeaseSeconds))
 			case o.Kind != history.Renew && o.Applied() && o.Start < g.expires-l.tolerance:
 				g.attempts = append(g.attempts, o)
 				g.settled = g.attempts[0]
 			}
 		}
-	}
-	for _, s := range l.stays {
-		slices.SortStableFunc(s.grants, func(a, b *grant) int { return cmp.Compare(a.Retries, b.Retries) })
 	}
 	for _, s := range l.sent {
 		if l.cloned(s) {
@@ -68,6 +75,22 @@ func newSQSLedger(x *index) *sqsLedger {
 		}
 	}
 	return l
+}
+
+// lateUses returns the requests with earlier receipt handles that may have taken effect after a
+// grant. A FIFO queue accepts none.
+func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
+	for _, earlier := range l.stays[g.ID].grants {
+		if l.fifo || earlier.Retries >= g.Retries || earlier.recv.Queue != g.recv.Queue {
+			continue
+		}
+		for _, o := range l.uses[earlier] {
+			if o.Applied() && (o.Outcome != history.OK || o.End >= g.at) {
+				late = append(late, o)
+			}
+		}
+	}
+	return late
 }
 
 // inTime reports whether the response to a request arrived while the lease was certainly live.
@@ -83,7 +106,7 @@ func (l *sqsLedger) cloned(s *sending) bool {
 }
 
 // checkStored verifies that each call stores its message once, however often it was
-// attempted, and that only a delete with the latest receipt handle removes it.
+// attempted, and that only a delete after its last delivery removes it.
 func (l *sqsLedger) checkStored(r *report) {
 	stored := map[string]*history.Op{} // the first operation that named a message, keyed by payload
 	ids := map[string]string{}         // the message ids, keyed by payload
@@ -126,7 +149,7 @@ func (l *sqsLedger) checkStored(r *report) {
 	for _, s := range inOrder(l.stays) {
 		r.Checked++
 		g := last(s.grants)
-		if l.drained && !slices.ContainsFunc(l.uses[g], func(o *history.Op) bool { return o.Kind == history.Ack && o.Applied() }) {
+		if l.drained && !slices.ContainsFunc(append(l.lateUses(g), l.uses[g]...), func(o *history.Op) bool { return o.Kind == history.Ack && o.Applied() }) {
 			r.add("lost", fmt.Sprintf("%s was not deleted after its last delivery, but the queues are empty", s.id), g.recv)
 		}
 	}

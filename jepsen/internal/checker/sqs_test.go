@@ -154,11 +154,22 @@ func TestSQSLeases(t *testing.T) {
 			s.use(5500, s.first(), history.Ack, 200)
 			s.consume(6000, "1-1", "a", 2)
 		}), []string{"exclusive/came-back"}},
-		{"an old handle deletes", standard(func(s sqsStory) {
+		{"an old handle deletes in a standard queue", standard(func(s sqsStory) {
+			old := s.first()
+			s.receive(6000, "1-1", "a", 2)
+			s.use(6100, old, history.Ack, 200)
+		}), nil},
+		{"an old handle deletes in a FIFO queue", fifo(func(s sqsStory) {
 			old := s.first()
 			s.receive(6000, "1-1", "a", 2)
 			s.use(6100, old, history.Ack, 200)
 		}), []string{"accounting/lost"}},
+		{"an old handle ends a later visibility timeout", standard(func(s sqsStory) {
+			old := s.first()
+			s.receive(6000, "1-1", "a", 2)
+			s.use(6100, old, history.Release, 200)
+			s.consume(6200, "1-1", "a", 3)
+		}), nil},
 		{"a valid handle is rejected", fifo(func(s sqsStory) {
 			s.use(200, s.first(), history.Ack, 400)
 			s.consume(6000, "1-1", "a", 2)

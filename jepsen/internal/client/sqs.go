@@ -75,8 +75,8 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 // sqsName returns the name that SQS clients use for a queue. Histories hold the native name.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
-// nativeID converts an SQS MessageId, which encodes the queue and message numbers, to a native
-// message id.
+// nativeID gives a MessageId the form of a native id. Its numbers are those of the queue and the
+// message plus a constant, so they keep their order.
 func nativeID(uuid string) (string, error) {
 	digits := strings.ReplaceAll(uuid, "-", "")
 	if len(digits) == 32 && digits[12] == '8' {

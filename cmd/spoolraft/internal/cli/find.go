@@ -21,7 +21,7 @@ func findCommand() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "find ID | --dedup-key KEY",
-		Short:   "Find a message by ID or deduplication key in any queue of the spool",
+		Short:   "Find a message by ID, SQS MessageId or deduplication key in any queue of the spool",
 		GroupID: groupMessages,
 		Example: `  spoolraft find 7-1
   spoolraft find --dedup-key order-1`,
@@ -45,7 +45,7 @@ func findCommand() *cobra.Command {
 		default:
 			found, err = api.Find(c.Context(), args[0])
 			if !messageIDPattern.MatchString(args[0]) {
-				err = reword(err, http.StatusBadRequest, "", fmt.Sprintf("%q is not a message ID such as 7-1. To search by deduplication key, run: spoolraft find --dedup-key %[1]q", args[0]))
+				err = reword(err, http.StatusBadRequest, "", fmt.Sprintf("%q is not a message ID such as 7-1, or an SQS MessageId. To search by deduplication key, run: spoolraft find --dedup-key %[1]q", args[0]))
 			}
 		}
 		switch {

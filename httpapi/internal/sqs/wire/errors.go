@@ -114,6 +114,12 @@ func (e *Error) Encode(p Protocol, header http.Header, requestID string) []byte 
 		w.Text("message", e.Message)
 		return append(w.b, '}')
 	}
+	if p == Query && e.Kind == UnknownOperation { // without an action, AWS does not reach the service
+		w.open(e.Shape, "")
+		w.Text("Message", e.Message)
+		w.close(e.Shape, "")
+		return w.b
+	}
 	w.openRoot("Error")
 	w.open("Error", "")
 	w.Text("Type", fault)

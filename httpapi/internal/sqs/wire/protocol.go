@@ -25,6 +25,7 @@ const (
 	HeaderRequestID  = "X-Amzn-Requestid"
 	HeaderInvocation = "Amz-Sdk-Invocation-Id"
 	HeaderAttempt    = "Amz-Sdk-Request"
+	HeaderTrace      = "X-Amzn-Trace-Id"
 )
 
 const (

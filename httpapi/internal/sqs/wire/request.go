@@ -18,16 +18,17 @@ type Request struct {
 	Action string
 	Entry  // the members that a single request has in common with a batch entry
 
-	QueueURL        string
-	QueueName       string
-	QueueNamePrefix string
-	NextToken       string
-	MaxResults      Optional[int]
-	Attributes      []Pair
-	AttributeNames  []string // includes MessageSystemAttributeNames
-	Tags            []Pair
-	TagKeys         []string
-	Entries         []Entry
+	QueueURL               string
+	QueueName              string
+	QueueNamePrefix        string
+	QueueOwnerAWSAccountID string
+	NextToken              string
+	MaxResults             Optional[int]
+	Attributes             []Pair
+	AttributeNames         []string // includes MessageSystemAttributeNames
+	Tags                   []Pair
+	TagKeys                []string
+	Entries                []Entry
 
 	MessageAttributeNames   []string
 	MaxNumberOfMessages     Optional[int]
@@ -117,6 +118,8 @@ func (d *decoder) request(r *Request, name string, v value) {
 		r.QueueName = d.text(name, v)
 	case "QueueNamePrefix":
 		r.QueueNamePrefix = d.text(name, v)
+	case "QueueOwnerAWSAccountId":
+		r.QueueOwnerAWSAccountID = d.text(name, v)
 	case "NextToken":
 		r.NextToken = d.text(name, v)
 	case "MaxResults":

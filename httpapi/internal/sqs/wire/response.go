@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/base64"
 	"strconv"
 	"strings"
@@ -23,6 +25,7 @@ type Response struct {
 type Name struct {
 	JSON    string
 	Element string // in the query protocol, which repeats it for each item
+	AsJSON  string // in [QueryAsJSON], if it differs from Element
 	Key     string // in the query protocol, the element that holds a map item's key
 }
 
@@ -70,7 +73,9 @@ func (w *Response) End(requestID string) []byte {
 		}
 		return append(w.b, '}')
 	}
-	if w.result {
+	if bytes.HasSuffix(w.b, []byte("<"+w.action+"Result>")) {
+		w.b = append(w.b[:len(w.b)-1], "/>"...)
+	} else if w.result {
 		w.close(w.action, "Result")
 	}
 	w.open("ResponseMetadata", "")
@@ -177,7 +182,7 @@ func (w *Response) list(name Name, n int, item func(i int)) {
 		}
 		return
 	case QueryAsJSON:
-		w.name(name.Element, "")
+		w.name(cmp.Or(name.AsJSON, name.Element), "")
 	case JSON:
 		w.name(name.JSON, "")
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -34,6 +35,22 @@ func TestResponses(t *testing.T) {
 		w.Bool("B", false)
 		if got := string(w.End("7")); got != want[1] {
 			t.Errorf("protocol %d:\n got %s\nwant %s", p, got, want[1])
+		}
+	}
+}
+
+func TestIrregularQueryResponses(t *testing.T) {
+	var empty, list Response
+	empty.Begin(Query, "A", true)
+	list.Begin(QueryAsJSON, "A", true)
+	list.Texts(Name{JSON: "Urls", Element: "Url", AsJSON: "urls"}, []string{"a"})
+	for want, got := range map[string][]byte{
+		`"><AResult/><ResponseMetadata>`: empty.End("7"),
+		`{"AResult":{"urls":["a"]},`:     list.End("7"),
+		`<UnknownOperationException><Message>m</Message></UnknownOperationException>`: UnknownOperation.Errorf("m").Encode(Query, http.Header{}, "7"),
+	} {
+		if !strings.Contains(string(got), want) {
+			t.Errorf("%s lacks %s", got, want)
 		}
 	}
 }

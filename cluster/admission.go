@@ -37,7 +37,7 @@ func (a *admission) accept(items ...*item) {
 
 func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }
 
-// worthwhile reports whether a receive may find something.
+// mayFindMessage reports whether a receive may return a message.
 func (a *admission) worthwhile(c *fsm.Command) bool {
 	p, _ := a.replica.receivable(c.Spool, c.Queue)
 	return changes(c, p) || a.replays(c)
@@ -48,8 +48,9 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
 
-// replays reports whether a receive's key has been granted messages already. Call it after
-// looking at the queue: a grant between the two looks would otherwise be missed by both.
+// replays reports whether a receive's key has already been granted messages. Call it after
+// checking the queue. In the other order, both checks would miss a grant that happens between
+// them.
 func (a *admission) replays(c *fsm.Command) bool {
 	return a.replica.knowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
 }
@@ -112,8 +113,8 @@ func refuseFor(full *fsm.FullNode, i *item) {
 	}
 }
 
-// ration limits a command to what it may handle while memory is critical. It reports false if
-// that is nothing.
+// ration reduces the number of messages that a command handles while memory is critical. It
+// reports false if the command may handle none.
 func (a *admission) ration(i *item) bool {
 	if !a.capacity.critical.Load() {
 		return true
@@ -174,7 +175,7 @@ type truncatedSend struct {
 }
 
 func (t *truncatedSend) settle(slot int, r fsm.Result, err error) {
-	t.item.cmd, t.item.to = t.whole, t.to // the item may be offered again, to another leader
+	t.item.cmd, t.item.to = t.whole, t.to // The item may be retried at another leader.
 	if err == nil && r.Code == fsm.CodeOK {
 		sent := r.Sent
 		r = t.full.Refusal()

@@ -9,13 +9,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// applicationLife is how long a request to join counts if it is not repeated.
+// applicationLife is how long a join request stays valid unless the node repeats it.
 const applicationLife = 5 * time.Second
 
-// applicants are the nodes that have asked this one to add them.
+// applicants tracks the nodes that have asked this node to add them to the cluster.
 type applicants struct {
 	mu       sync.Mutex
-	waiting  map[member.ID]time.Time // when each last asked
+	waiting  map[member.ID]time.Time // the time of each node's last request
 	rejected map[member.ID]time.Time // when each rejection was last logged
 }
 

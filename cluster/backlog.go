@@ -10,13 +10,14 @@ import (
 )
 
 const (
-	// backlogPart is the part of the node's memory that payloads may take before the
-	// oldest go to the disk. An image can hold as much again while a snapshot is written.
+	// Payloads may use 1/backlogPart of the node's memory before the oldest spill to disk.
+	// While a snapshot is being written, its image can hold the same amount again.
 	backlogPart  = 8
 	relieveRetry = 10 * time.Second
 )
 
-// sharedMachine is the machine of a replica while it applies entries.
+// sharedMachine gives the backlog access to a replica's state machine, under the replica's
+// lock.
 type sharedMachine struct {
 	r *replica
 	m *fsm.Machine
@@ -43,14 +44,15 @@ func (s sharedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	s.m.Move(run, to, at)
 }
 
-// shared is the machine as it is now: a snapshot from the leader puts another in its place.
+// shared returns the current state machine. Do not keep it, because a snapshot from the leader
+// replaces it.
 func (r *replica) shared() sharedMachine {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return sharedMachine{r, r.m}
 }
 
-// relieve has payloads go to the disk whenever too many are in memory.
+// spill moves payloads to disk whenever too many are in memory, until stop is closed.
 func (r *replica) relieve(stop <-chan struct{}) {
 	for {
 		select {
@@ -68,7 +70,8 @@ func (r *replica) relieve(stop <-chan struct{}) {
 	}
 }
 
-// makeRoom has payloads of a machine go to the disk if too many are in memory.
+// spillOnce moves a state machine's payloads to disk if too many are in memory. It reports
+// false if that fails.
 func (r *replica) makeRoom(m backlog.Machine) bool {
 	err := r.backlog.Relieve(m)
 	if err != nil {
@@ -77,7 +80,7 @@ func (r *replica) makeRoom(m backlog.Machine) bool {
 	return err == nil
 }
 
-// nextStored is [fsm.Machine.NextStored].
+// nextStored calls [fsm.Machine.NextStored] under the lock.
 func (r *replica) nextStored(dst []fsm.Stored, from fsm.MessageID) []fsm.Stored {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -90,7 +93,7 @@ func (r *replica) queueOf(id fsm.MessageID) (spool, queue string) {
 	return r.m.QueueOf(id)
 }
 
-// load reads the payload of an answer from the disk, or else from another node.
+// load reads the payload of a query's result from disk or, if that fails, from another node.
 func (r *replica) load(a *fsm.Answer) error {
 	if a.Load() == nil {
 		return nil
@@ -98,7 +101,7 @@ func (r *replica) load(a *fsm.Answer) error {
 	return r.repair.completeAnswer(a)
 }
 
-// complete reads the payloads of an outcome from the disk, or else from another node.
+// complete reads the payloads of an outcome from disk or, if that fails, from another node.
 func (r *replica) complete(o *fsm.Outcome) {
 	if o.Err == nil && o.Result.Load() != nil {
 		r.repair.completeReceive(&o.Result)

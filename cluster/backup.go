@@ -12,16 +12,16 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// Backup returns the state with every change that was answered before the call, to
-// be written while the node goes on. It is this node's: whoever leads meanwhile
-// does not matter.
+// Backup returns an image of this node's state that includes every change acknowledged before
+// the call. The caller can write it while the node keeps running, and a leader change does not
+// affect it.
 func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	if n.capacity.memory.Critical() {
-		return nil, errCritical // what is acked meanwhile would stay in memory
+		return nil, errCritical // The image would keep messages in memory after they are acked.
 	}
-	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // for the index that a leader has
+	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // This read obtains the leader's applied index.
 	if err != nil {
 		return nil, err
 	}
@@ -50,17 +50,18 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 // salvager supplies the payloads of a backup that this node cannot read.
 type salvager struct {
 	n       *Node
-	image   *fsm.Image   // that the backup holds
-	locator *fsm.Locator // for a later state, once one was needed
+	image   *fsm.Image   // the state that the backup contains
+	locator *fsm.Locator // finds moved messages in a later state; created on demand
 }
 
-// A member that is ahead may have moved a message. This node then waits for the move.
+// A member that is ahead may have moved a message to another queue. This node then retries
+// until it has applied the move too.
 const (
 	salvageAttempts = 5
 	salvagePause    = 100 * time.Millisecond
 )
 
-// fetch asks the other members for a payload, under the id that its message has by now.
+// fetch asks the other members for a payload, using the message's current id.
 func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), b.n.cfg.tuning.callTimeout)
 	defer cancel()
@@ -82,13 +83,13 @@ func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 	return "", false
 }
 
-// locate returns the current id of a message that had the given one.
+// locate returns the current id of a message, which changes when the message is moved.
 func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, bool) {
 	now := b.n.replica.shared().Image()
 	if _, exists := now.BirthOf(id); exists {
 		return id, true
 	}
-	if b.locator != nil { // A new one takes time for every moved message.
+	if b.locator != nil { // Try the existing locator first, because building one visits every moved message.
 		if found, exists := b.locator.Find(birth.ID); !exists || found != id {
 			return found, exists
 		}

@@ -17,51 +17,51 @@ const (
 	maxBatchBytes    = 512 << 10
 	maxBatchCommands = 4096
 	maxQueueBytes    = 64 << 20
-	queuePart        = 8 // of the process's memory, where that is less
+	queuePart        = 8 // The queue may also use at most 1/queuePart of the process's memory.
 	maxQueueCommands = 16 << 10
 	enqueueTimeout   = 5 * time.Second
 )
 
 // batcher turns the commands that reach the leader into log entries. The commands that arrive
-// while an entry is in flight make the next one, and overlap.go decides when that is proposed.
+// while an entry is in flight form the next entry, and overlap.go decides when to propose it.
 //
-// It has no permanent goroutine, because waking one would cost more than the work. Whoever
-// brings a command or ends an entry proposes the next one.
+// The batcher has no permanent goroutine, because waking one would cost more than the work. The
+// goroutine that submits a command or ends an entry proposes the next entry.
 type batcher struct {
 	raft    func() *raft.Raft
 	nowMs   func() int64
-	noRoom  func() error             // why there is none on the disk, nil where there is
-	early   func(*fsm.Command) error // why a command may not enter the log yet, nil where it may
+	noRoom  func() error             // returns an error if the disk is full
+	early   func(*fsm.Command) error // returns an error if a member may not know the command
 	observe func(commands int, took time.Duration)
 
-	checkClock func() error // why nowMs may not stamp an entry, nil if it may
+	checkClock func() error // returns an error if nowMs cannot be trusted
 
 	mayOverlap func() bool          // whether the cluster's version allows several entries in flight
-	roundTrip  func() time.Duration // of the network between this node and a quorum
+	roundTrip  func() time.Duration // returns the round-trip time to a quorum
 
 	noticed *noticedEntries
 
-	mostBytes int // that queue may have, but for a single command
+	mostBytes int // the queue's size in bytes, which only a single command may exceed
 
 	mu        sync.Mutex
-	running   bool // entries are proposed
-	open      bool // commands are taken
+	running   bool // whether the batcher proposes entries
+	open      bool // whether the batcher accepts commands
 	queue     commandQueue
 	keys      *keySet
-	tick      bool        // an entry is wanted, also without commands
-	flying    []*proposal // in log order
-	proposing bool        // the last of them is being given to Raft, which one goroutine does at a time
-	storing   bool        // the last of them may not be fsynced yet
-	overtook  bool        // the last entry took its commands out of turn
-	lastMs    int64       // the latest stamp
-	lateMs    int64       // when the last entry was committed, if that was long after its stamp
+	tick      bool        // whether to propose an entry even without commands
+	flying    []*proposal // the entries that have no outcome yet, in log order
+	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one may
+	storing   bool        // whether the newest entry may still need its fsync
+	overtook  bool        // whether the newest entry's commands overtook others
+	lastMs    int64       // the timestamp of the newest entry
+	lateMs    int64       // the commit time of the last entry if it was committed late, or 0
 
-	wanted       int // commands that the next entry is held for
+	wanted       int // the number of commands that the next entry waits for
 	timer        *time.Timer
 	timerSet     bool
 	networkDelay time.Duration // the last value of roundTrip
 
-	room []fsm.Command // for those of the next entry: of whoever proposes it
+	room []fsm.Command // a buffer for the next entry's commands, owned by the proposing goroutine
 
 	stop     chan struct{}
 	awaiting sync.WaitGroup
@@ -70,13 +70,13 @@ type batcher struct {
 // proposal is an entry in flight.
 type proposal struct {
 	batch
-	overtakes bool // its commands were taken out of turn
+	overtakes bool // whether its commands overtook others in the queue
 	stampMs   int64
-	entry     atomic.Pointer[byte] // where its bytes are
+	entry     atomic.Pointer[byte] // the address of its first byte, which identifies the entry
 	begun     time.Time
 	ended     atomic.Bool
 
-	future  raft.ApplyFuture // nil: raft has not taken the entry yet
+	future  raft.ApplyFuture // nil until Raft has accepted the entry
 	awaited bool
 }
 
@@ -87,7 +87,7 @@ func newBatcher(memory *budget.Memory) *batcher {
 	return b
 }
 
-// start has commands proposed.
+// start allows the batcher to propose entries.
 func (b *batcher) start() {
 	b.mu.Lock()
 	b.running = true
@@ -95,8 +95,8 @@ func (b *batcher) start() {
 	b.step()
 }
 
-// serve opens the batcher when this node has taken the lead, and shuts it when
-// the lead is lost; then what is queued is refused, as it entered no log.
+// serve opens the batcher when this node gains leadership, and closes it when the node loses
+// leadership. It rejects the queued commands, which are in no log.
 func (b *batcher) serve(open bool) {
 	b.mu.Lock()
 	b.open = open
@@ -108,7 +108,7 @@ func (b *batcher) serve(open bool) {
 	refuse(queue, errNotLeader)
 }
 
-// refuse settles items that were never taken.
+// refuse fails items that were never proposed or forwarded.
 func refuse(items []*item, err error) {
 	for _, i := range items {
 		i.leave()
@@ -118,8 +118,9 @@ func refuse(items []*item, err error) {
 	}
 }
 
-// submit queues commands, or settles at once those that it refuses. While a follower may have
-// answered entries first, a key may only seem to be in flight, so the state machine decides.
+// submit queues commands, and immediately settles those that it rejects. While a follower may
+// have responded to entries before the leader, a key may only seem to be in flight, so the
+// state machine decides instead.
 func (b *batcher) submit(items ...*item) {
 	noRoom, answeredAhead := b.noRoom(), b.noticed.pending() > 0
 	type refusal struct {
@@ -152,7 +153,7 @@ func (b *batcher) submit(items ...*item) {
 	}
 }
 
-// carries reports whether a send with the same key is on its way into the state.
+// hasKeyInFlight reports whether a send with the same key is queued or proposed.
 func (b *batcher) carries(c *fsm.Command) bool {
 	b.mu.Lock()
 	keys := b.keys
@@ -160,7 +161,7 @@ func (b *batcher) carries(c *fsm.Command) bool {
 	return keys.has(c)
 }
 
-// advance has time advance in the log, with or without commands.
+// advance requests an entry that advances log time, even if no command is queued.
 func (b *batcher) advance() {
 	b.mu.Lock()
 	b.tick = b.open
@@ -169,7 +170,7 @@ func (b *batcher) advance() {
 }
 
 // step proposes the entries that are due. An entry behind others may have to wait for the disk,
-// so the caller proposes only one that is alone.
+// so the calling goroutine proposes an entry only if no other is in flight.
 func (b *batcher) step() {
 	b.mu.Lock()
 	p := b.next()
@@ -198,7 +199,7 @@ func (b *batcher) proposeAndNext(p *proposal) *proposal {
 	return b.next()
 }
 
-// propose puts an entry into the log.
+// propose encodes a proposal and passes it to Raft.
 func (b *batcher) propose(p *proposal) {
 	if err := b.checkClock(); err != nil {
 		b.end(p, nil, err)
@@ -237,18 +238,19 @@ func (b *batcher) propose(p *proposal) {
 	}
 }
 
-// lateCommit is beyond what a commit takes when nothing is wrong.
+// lateCommit is longer than any commit takes in a healthy cluster.
 const lateCommit = time.Second
 
-// committedLate has the keys of the last entries remembered from now on.
+// committedLate notes that the last entries were committed late, so that the windows of their
+// deduplication keys restart now.
 func (b *batcher) committedLate() {
 	b.mu.Lock()
 	b.lateMs = b.nowMs()
 	b.mu.Unlock()
 }
 
-// enter puts an entry into the log. One that was committed late has its keys remembered
-// from then on, before log time goes on.
+// enter passes an entry to Raft. If the previous entry was committed late, it first proposes
+// [fsm.OpResume], which restarts the windows of that entry's keys before log time advances.
 func (b *batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	b.mu.Lock()
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
@@ -260,8 +262,9 @@ func (b *batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	return r.ApplyLog(entry, enqueueTimeout)
 }
 
-// look has the futures of the entries in flight awaited. The machine tells of an
-// entry that it has applied, so that only one that fails, or takes long, needs it.
+// awaitFutures starts a goroutine for each entry in flight that waits for its future. Only
+// failed or slow entries need this, because the state machine reports the entries that it
+// applies.
 func (b *batcher) look() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -295,8 +298,8 @@ func (b *batcher) stamp() int64 {
 	return b.lastMs
 }
 
-// stampFrom keeps later entries from having an earlier time, which log time would ignore anyway. The
-// log can then be searched by time.
+// stampFrom sets a lower bound for the timestamps of later entries, so that the log can be
+// searched by time. Log time would ignore an earlier timestamp anyway.
 func (b *batcher) stampFrom(ms int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -308,12 +311,13 @@ func encode(stampMs int64, cmds []fsm.Command, size int) []byte {
 	return fsm.AppendBatch(make([]byte, 0, size), fsm.Batch{NowMs: stampMs, Commands: cmds})
 }
 
-// applied ends an entry in flight when the machine has applied it.
+// applied ends an entry in flight after the state machine has applied it.
 func (b *batcher) applied(data []byte, a *appliedBatch) {
 	var found *proposal
 	b.mu.Lock()
 	for _, p := range b.flying {
-		// Raft hands the machine of the proposer the very bytes that were proposed.
+		// On the proposing node, Raft passes the state machine the same slice that was
+		// proposed.
 		if len(a.results) == len(p.items) && len(data) > 0 && &data[0] == p.entry.Load() {
 			found = p
 			break
@@ -325,8 +329,8 @@ func (b *batcher) applied(data []byte, a *appliedBatch) {
 	}
 }
 
-// end settles the commands of an entry and proposes the next. The first to know
-// the outcome ends it.
+// end settles the commands of an entry and proposes the next entry. Only the first call for an
+// entry has an effect.
 func (b *batcher) end(p *proposal, a *appliedBatch, err error) {
 	if !p.ended.CompareAndSwap(false, true) {
 		return
@@ -352,8 +356,8 @@ func (b *batcher) end(p *proposal, a *appliedBatch, err error) {
 	b.step()
 }
 
-// apply proposes an entry beside those of the batcher and waits for its outcome.
-// Where members may not know a command, the error is an [fsm.BehindError].
+// apply proposes an entry without queueing it, and waits for its outcome. It returns an
+// [fsm.BehindError] if a member may not know one of the commands.
 func (b *batcher) apply(cmds []fsm.Command, size int) (*appliedBatch, error) {
 	for i := range cmds {
 		if err := b.early(&cmds[i]); err != nil {
@@ -366,8 +370,8 @@ func (b *batcher) apply(cmds []fsm.Command, size int) (*appliedBatch, error) {
 	return b.commit(encode(stampMs, cmds, size))
 }
 
-// catchUp waits until everything that came before is applied. Its entry leaves log time
-// as it is.
+// catchUp proposes an empty entry and waits until it and all earlier entries are applied. The
+// entry does not change log time.
 func (b *batcher) catchUp() (*appliedBatch, error) {
 	return b.commit(fsm.AppendBatch(nil, fsm.Batch{}))
 }
@@ -394,8 +398,8 @@ func (b *batcher) outcome(f raft.ApplyFuture) (*appliedBatch, error) {
 	}
 }
 
-// await waits for a future, but no longer than the batcher lives: raft leaves
-// futures unanswered when it is shut down at a bad moment.
+// await waits for a future until the batcher stops, because Raft may never complete a future
+// after it has shut down.
 func (b *batcher) await(f raft.Future) error {
 	ch := make(chan error, 1)
 	go func() { ch <- f.Error() }()

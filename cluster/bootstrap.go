@@ -9,24 +9,25 @@ import (
 )
 
 const (
-	maxFounders = 9 // nodes that found a cluster
-	// maxSeen bounds among how many nodes the founders are looked for.
+	maxFounders = 9 // the most nodes that can bootstrap a cluster together
+	// maxSeen is the largest number of discovered nodes that join searches for the initial
+	// members.
 	maxSeen = 16
 )
 
-// verdict is what a node without state makes of the nodes that it sees.
+// verdict is what a node without state decides to do, given the nodes that it has discovered.
 type verdict struct {
-	founders []member.ID // found the cluster with these, where not empty
-	join     string      // ask this cluster to be taken in, where not empty
-	why      string      // why not yet
-	warn     bool        // somebody has to do something
+	founders []member.ID // if set, the initial members of the cluster to bootstrap
+	join     string      // if set, the id of the cluster to join
+	why      string      // why the node must keep waiting
+	warn     bool        // whether an operator must act
 }
 
-// judge decides whether self can take part in founding a cluster. Every node
-// that sees the same others comes to the same founders, so nobody has to lead.
+// judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see
+// the same peers choose the same initial members, so they need no coordinator.
 //
-// A cluster that was founded without this node having noticed is recognised by
-// its name: it is the name of the founders, and this node is one of them.
+// The others may already have bootstrapped a cluster that includes this node. The node
+// recognizes that cluster by its id, which is derived from the initial members.
 func judge(self discovery.Peer, others []discovery.Peer) verdict {
 	others, why := ofOneCluster(self, others)
 	if why != "" {
@@ -39,7 +40,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		case p.Version != self.Version:
 			return verdict{why: "node " + p.NodeID + " uses another version of the peer protocol", warn: true}
 		case p.NodeID == self.NodeID && p.ClusterID != "":
-			clusters[p.ClusterID] = true // the cluster knows whether that one is still there
+			clusters[p.ClusterID] = true // The cluster decides whether this node replaces that member.
 			continue
 		case p.NodeID == self.NodeID:
 			return verdict{why: "another node has this node's id: give each its own", warn: true}

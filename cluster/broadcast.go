@@ -2,7 +2,7 @@ package cluster
 
 import "sync"
 
-// broadcast wakes everybody who waits for something to change.
+// broadcast wakes all goroutines that wait for a change.
 type broadcast struct {
 	mu    sync.Mutex
 	ch    chan struct{}
@@ -19,7 +19,7 @@ func (b *broadcast) wait() <-chan struct{} {
 	return b.ch
 }
 
-// call has the next fire call f, which must not block. drop takes it back.
+// call registers f for the next fire, and drop cancels the registration. f must not block.
 func (b *broadcast) call(f func()) (drop func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

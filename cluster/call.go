@@ -8,27 +8,27 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// call is the sink of commands that one goroutine waits for together.
+// call collects the outcomes of the commands of one Do or DoAll. It implements sink.
 type call struct {
 	items []item
-	outs  []fsm.Outcome // by slot
+	outs  []fsm.Outcome // indexed by slot
 	late  func(fsm.Result)
 
 	mu        sync.Mutex
-	left      int           // offered and not settled
-	done      chan struct{} // closed when none is left
-	abandoned bool          // late takes what comes now
+	left      int           // the number of offered items that are not settled yet
+	done      chan struct{} // closed when left reaches 0
+	abandoned bool          // whether the caller has given up, so that results go to late
 
 	single [1]item
 	out    [1]fsm.Outcome
 	open   [1]*item
 }
 
-// errOpen stands for the outcome of a command that has none yet.
+// errPending is the placeholder for a command that has no outcome yet.
 var errOpen = errors.New("no outcome yet")
 
-// newCall returns a call of n commands, yet to be set. late takes a result that
-// comes after the caller has given up.
+// newCall returns a call with n items, whose commands the caller must set. late receives any
+// result that arrives after the caller has given up.
 func newCall(n int, late func(fsm.Result)) *call {
 	c := &call{late: late}
 	c.items, c.outs = c.single[:], c.out[:]
@@ -38,7 +38,7 @@ func newCall(n int, late func(fsm.Result)) *call {
 	return c
 }
 
-// begin returns the items to offer, which are all that are well formed.
+// begin returns the items to offer. It rejects malformed commands instead of returning them.
 func (c *call) begin(id callID) []*item {
 	open := c.open[:0]
 	if len(c.items) > 1 {
@@ -83,8 +83,8 @@ func (c *call) settle(slot int, r fsm.Result, err error) {
 	}
 }
 
-// wait returns when every item has its outcome. Where ctx ends before, what was
-// not taken yet is withdrawn, and of the rest the outcome is unknown.
+// wait returns when every item has an outcome. If ctx ends first, it withdraws the items that
+// are still queued, and the outcome of the others is unknown.
 func (c *call) wait(ctx context.Context) {
 	select {
 	case <-c.done:
@@ -106,7 +106,7 @@ func (c *call) wait(ctx context.Context) {
 	}
 }
 
-// again returns, in the room of items, those that may be offered again.
+// again returns the items that are safe to retry. It overwrites the given slice.
 func (c *call) again(items []*item) []*item {
 	open := items[:0]
 	for slot := range c.items {
@@ -117,7 +117,7 @@ func (c *call) again(items []*item) []*item {
 	return open
 }
 
-// end gives items their outcome.
+// end sets the outcome of the items to err.
 func (c *call) end(items []*item, err error) {
 	for _, i := range items {
 		c.outs[i.slot] = fsm.Outcome{Err: err}

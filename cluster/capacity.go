@@ -25,7 +25,7 @@ type resources struct {
 type capacity struct {
 	disk        *diskGuard
 	memory      *budget.Memory
-	memoryLimit func(member.ID) int64 // that a member last reported, or 0
+	memoryLimit func(member.ID) int64 // returns the limit that a member last reported, or 0
 	replica     *replica
 	raft        *raftView
 	mesh        *mesh
@@ -34,8 +34,8 @@ type capacity struct {
 
 	full      atomic.Pointer[fsm.FullNode] // the member for which sends are rejected, or nil
 	critical  atomic.Bool                  // a member has almost no memory left
-	exhausted atomic.Bool                  // that is so even without the reserve for the growth of messages
-	reserved  atomic.Int64                 // this node's share of what memory has reserved
+	exhausted atomic.Bool                  // memory is critical even without the reserve for message growth
+	reserved  atomic.Int64                 // the bytes that this node has reserved in the memory budget
 }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -56,8 +56,8 @@ func (c *capacity) resources() resources {
 	}
 }
 
-// run keeps the decision current. It tells the other members at once when this node becomes
-// full, because at full load the time until the next ping would bring more than fits.
+// run keeps the decision current. It notifies the other members as soon as this node becomes
+// full, because at full load more messages than fit would arrive before the next ping.
 func (c *capacity) run(stop <-chan struct{}) {
 	tick := time.NewTicker(c.interval)
 	defer tick.Stop()
@@ -72,7 +72,7 @@ func (c *capacity) run(stop <-chan struct{}) {
 		case <-tick.C:
 		case <-changed:
 		case <-stop:
-			c.memory.Reserve(-c.reserved.Swap(0)) // other nodes of the process may share the budget
+			c.memory.Reserve(-c.reserved.Swap(0)) // Other nodes in the process may share the budget.
 			return
 		}
 	}
@@ -80,7 +80,7 @@ func (c *capacity) run(stop <-chan struct{}) {
 
 // update decides whether the cluster can store more.
 func (c *capacity) update() {
-	c.reserve() // a snapshot may have replaced the state
+	c.reserve() // A snapshot may have replaced the state.
 	now := c.fullNode()
 	was := c.full.Swap(now)
 	c.critical.Store(c.isCritical(0))
@@ -93,7 +93,8 @@ func (c *capacity) update() {
 	}
 }
 
-// isCritical reports whether a member has almost no memory left, apart from some bytes of its use.
+// isCritical reports whether a member has almost no memory left. It does not count except bytes
+// of each member's usage.
 func (c *capacity) isCritical(except int64) bool {
 	return budget.IsCritical(c.memory.Used()-except, c.memory.Limit()) || slices.ContainsFunc(c.raft.peers(), func(id member.ID) bool {
 		v, ok := c.mesh.view(id)
@@ -158,7 +159,7 @@ func (c *capacity) onApplied(b *fsm.Batch) {
 	c.reserve()
 }
 
-// reserve makes the budget count what the stored messages can still grow by.
+// reserve updates the memory that the budget reserves for the growth of stored messages.
 func (c *capacity) reserve() {
 	c.replica.mu.RLock()
 	defer c.replica.mu.RUnlock()

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// steadyClock is the source of log time. Both kinds of error shorten a promise: time that
-// runs ahead expires what is already stored, and time that lags stamps new messages, keys
-// and leases so that they expire when it catches up.
+// steadyClock is the source of log time. An error in either direction makes things expire
+// early. Time that runs ahead expires what is already stored. Time that lags gives new
+// messages, keys and leases old timestamps, so they expire when it catches up.
 //
-// Log time therefore follows the clocks on which a quorum of the voters agrees. Without
-// such a quorum it continues from the last agreement by the monotonic clock. If no running
-// node remembers an agreement, or the wall clocks have left it behind, the time is not
-// trusted and the leader stamps nothing.
+// Log time therefore follows the clocks on which a quorum of the voters agrees. Without such a
+// quorum, it continues from the last agreement by the monotonic clock. If no running node
+// remembers an agreement, or the wall clocks have moved far beyond it, log time is not trusted
+// and the leader proposes no commands.
 type steadyClock struct {
 	read  func() time.Time
 	limit time.Duration // clocks agree if they differ by no more than this
@@ -31,7 +31,7 @@ type comparison struct {
 	at     time.Time     // when it was made, by the monotonic clock
 	own    time.Time     // this node's wall clock at that moment
 	time   time.Time     // log time at that moment
-	offset time.Duration // of the quorum's clocks from this node's
+	offset time.Duration // how far the quorum's clocks are ahead of this node's
 	basis  basis
 
 	behind  bool          // the wall clocks suggest that log time has fallen behind
@@ -43,7 +43,7 @@ type basis uint8
 
 const (
 	byNothing     basis = iota // this node knows of no agreement, so log time stands still
-	byElapsedTime              // since the last agreement
+	byElapsedTime              // log time continues from the last agreement
 	byMajority                 // a quorum of clocks agrees
 	byOwnClock                 // there is no other voter
 )
@@ -61,7 +61,8 @@ func newSteadyClock(read func() time.Time, limit time.Duration) *steadyClock {
 	return c
 }
 
-// timeOfDay has no reading of the monotonic clock, which would hide a step.
+// timeOfDay returns the wall clock without its monotonic reading, which would hide a clock
+// step.
 func (c *steadyClock) timeOfDay() time.Time { return c.read().Round(0) }
 
 func (c *steadyClock) now() time.Time {
@@ -98,7 +99,7 @@ func (c *steadyClock) trustedMs() int64 {
 	return c.now().UnixMilli()
 }
 
-// errClocksUnknown says that no majority of the voters has told its time.
+// errClocksUnknown means that fewer than a quorum of voters have reported their time.
 var errClocksUnknown = errors.New("the clocks of a quorum are not known yet")
 
 // compare updates log time from the readings of the reachable voters, taken when this
@@ -125,7 +126,7 @@ func (c *steadyClock) compare(own time.Time, readings []clockReading, quorum int
 	}
 
 	for _, r := range readings {
-		if r.logTime.Sub(next.time) > c.limit { // that peer remembers a later agreement
+		if r.logTime.Sub(next.time) > c.limit { // That peer remembers a later agreement.
 			next.time, next.basis = r.logTime, byElapsedTime
 		}
 	}
@@ -136,10 +137,10 @@ func (c *steadyClock) compare(own time.Time, readings []clockReading, quorum int
 	return 0, clocks
 }
 
-// clockDispute says that no majority of the voters agrees on the time.
+// clockDispute is the error for clocks that have no quorum agreeing on the time.
 type clockDispute struct {
 	names    []string
-	offsets  []time.Duration // from this node's clock
+	offsets  []time.Duration // each clock's offset from this node's
 	blocking bool            // log time is not trusted
 }
 
@@ -156,9 +157,9 @@ func (d *clockDispute) Error() string {
 		"Fix time synchronisation on these machines, or start the voters that are down", strings.Join(clocks, ", "), effect)
 }
 
-// agreement is the middle of the most clocks that are within the limit of each other,
-// provided that they are a quorum. Of several it is the one that is closest to what
-// went before.
+// agreement returns the median of the largest group of offsets that are within limit of each
+// other, if that group is a quorum. Among several candidates, it chooses the one closest to the
+// previous offset, before.
 func agreement(offsets []time.Duration, quorum int, limit, before time.Duration) (offset time.Duration, ok bool) {
 	offsets = slices.Sorted(slices.Values(offsets))
 	for size := len(offsets); size >= quorum && !ok; size-- {

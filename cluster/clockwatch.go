@@ -18,7 +18,7 @@ type clockMonitor struct {
 	steady   *steadyClock
 	raft     *raftView
 	mesh     *mesh
-	logTime  func() int64 // of the last applied entry, in milliseconds
+	logTime  func() int64 // returns the time of the last applied entry, in milliseconds
 	handOver func(context.Context, eligibility) error
 	offset   prometheus.Gauge
 	tuning   *tuning
@@ -44,7 +44,8 @@ func (c *clockMonitor) compare() (offset time.Duration, err error) {
 		if !ok || v.rtt+time.Since(v.at) >= c.tuning.peerTimeout {
 			continue
 		}
-		// A reading from before a step of this node's clock does not show whether the peer's stepped too.
+		// Skip a reading taken before this node's clock stepped, because it does not show
+		// whether the peer's clock stepped too.
 		if step := v.now().Sub(now) - v.offset; step.Abs() <= c.steady.limit {
 			readings = append(readings, clockReading{name: id.Node(), wall: v.now(), logTime: v.logTime()})
 		}
@@ -119,7 +120,7 @@ func (c *clockMonitor) nowMs() int64 {
 	case known && leader.LogTimeMs != 0:
 		return leader.logTime().UnixMilli()
 	case known && (!trusted || leader.now().Sub(now).Abs() <= 2*c.steady.limit):
-		return leader.now().UnixMilli() // released versions report only their wall clock
+		return leader.now().UnixMilli() // Released versions report only their wall clock.
 	case trusted:
 		return now.UnixMilli()
 	default:
@@ -127,10 +128,10 @@ func (c *clockMonitor) nowMs() int64 {
 	}
 }
 
-// now is what the peer's clock shows by now.
+// now estimates the current time on the peer's wall clock.
 func (v *peerView) now() time.Time { return time.UnixMilli(v.ClockMs).Add(v.rtt/2 + time.Since(v.at)) }
 
-// logTime is the peer's log time by now, or zero if it reported none.
+// logTime estimates the peer's current log time. It returns zero if the peer reported none.
 func (v *peerView) logTime() time.Time {
 	if v.LogTimeMs == 0 {
 		return time.Time{}

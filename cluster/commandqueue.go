@@ -5,11 +5,12 @@ import "slices"
 // smallCommandBytes is the size up to which a command may overtake larger ones.
 const smallCommandBytes = 8 << 10
 
-// commandQueue holds the commands that wait for a log entry or a frame. Its owner locks it.
+// commandQueue holds the commands that wait for a log entry or a frame. Its owner must
+// synchronize access.
 type commandQueue struct {
 	items []*item
 	bytes int
-	small int // how many of the items are
+	small int // the number of items of at most smallCommandBytes
 }
 
 // fits reports whether the queue has room for an item. An empty one has room for any.
@@ -78,7 +79,8 @@ func (q *commandQueue) take() (b batch) {
 }
 
 // takeSmall claims small commands ahead of the large ones. The commands of one call keep their
-// order. Those of different calls have none, because neither caller has had a response.
+// order. Commands of different calls may be reordered, because neither caller has had a
+// response.
 func (q *commandQueue) takeSmall() (b batch) {
 	if q.small == 0 {
 		return b

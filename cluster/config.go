@@ -17,82 +17,84 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Config says how a node runs.
+// Config configures a node.
 type Config struct {
-	NodeID  string // names the node for good, also in a new data directory
+	NodeID  string // the node's permanent name, which it keeps even with a new data directory
 	DataDir string
 
-	PeerListen string // host:port for raft and forwarding
-	Advertise  string // host or host:port that peers dial; "": derived from PeerListen
+	PeerListen string // the host:port for Raft and forwarded requests
+	Advertise  string // the host or host:port that peers dial; derived from PeerListen if empty
 
-	// Private has the node listen to this machine alone, whatever hosts the addresses for
-	// other nodes have. One that has ever listened to others goes on: they may have joined it.
+	// Private makes the node listen for peers on loopback only, whatever hosts its listen
+	// addresses name. It has no effect on a node that has ever listened on the network, because
+	// other nodes may have joined it.
 	Private bool
 
-	Gossip    discovery.GossipConfig // used where Discovery is nil
-	Discovery discovery.Service      // nil: gossip
-	Network   Network                // nil: TCP
+	Gossip    discovery.GossipConfig // used if Discovery is nil
+	Discovery discovery.Service      // defaults to gossip
+	Network   Network                // defaults to TCP
 
-	// Credentials have everything between members encrypted, and let in nobody
-	// without them. nil: the network is trusted. All members have some or none.
+	// Credentials encrypt the peer connections and keep out nodes without a certificate. If
+	// nil, the node trusts the network. Either all members have credentials or none do.
 	Credentials Credentials
 
-	// Clock stamps log time. It measures no timeout. nil: time.Now.
+	// Clock supplies log time and is not used for timeouts. It defaults to time.Now.
 	Clock func() time.Time
 
-	Expect   int    // how many nodes found the cluster; matters at the first start only
+	Expect   int    // the number of initial members; used only at the first start
 	LogStore string // see [storage.Config]
 
-	// What the node tells about itself to who asks for the state of the cluster.
-	Version string // of the program
-	API     string // host:port at which it takes calls; a host that is left out is that of the peer port
+	// The node reports Version and API in the cluster's status.
+	Version string // the program's version
+	API     string // the host:port of the HTTP API; an empty host means the peer port's host
 
-	Caps fsm.Caps // of the default spool; matter at the first start only
+	Caps fsm.Caps // the default spool's quotas; used only at the first start
 
-	// SnapshotBytes is how much the log grows between snapshots, at least. 0: a
-	// default. Less of it costs more writing and saves less than it seems.
+	// SnapshotBytes is the minimum growth of the log between snapshots, or 0 for the default. A
+	// smaller value causes more disk writes and saves little space.
 	SnapshotBytes int64
 
-	// Memory is what the process may use, which nodes in one share. nil: no limit.
+	// Memory is the memory budget, which all nodes in a process share. If nil, there is no
+	// limit.
 	Memory *budget.Memory
 
-	// ScrubRate is how many bytes of payload files the node checks per second. 0: [DefaultScrubRate].
-	// Negative: none.
+	// ScrubRate is how many bytes of payload files the node checks per second. Zero means
+	// [DefaultScrubRate], and a negative rate disables scrubbing.
 	ScrubRate int64
 
-	// SegmentBytes is how large the files of the log are. 0: a default, which a test
-	// would take long to fill.
+	// SegmentBytes is the size of the log's files, or 0 for the default. Tests lower it to fill
+	// files quickly.
 	SegmentBytes int
 
-	Logger *slog.Logger // nil: silent
-	Tracer trace.Tracer // nil: no call is traced
+	Logger *slog.Logger // nil disables logging
+	Tracer trace.Tracer // nil disables tracing
 
-	tuning tuning // zero: defaultTuning
+	tuning tuning // the zero value means defaultTuning
 }
 
-// tuning holds what only tests set otherwise.
+// tuning holds the parameters that only tests change.
 type tuning struct {
-	heartbeat, lease time.Duration // of raft
-	rpcTimeout       time.Duration // of raft's transport
+	heartbeat, lease time.Duration // Raft's heartbeat and leader lease timeouts
+	rpcTimeout       time.Duration // the timeout of Raft's transport
 
 	leaderWait     time.Duration // how long a command waits for a leader before it is refused
-	callTimeout    time.Duration // of a caller without a deadline
-	pingInterval   time.Duration // between peers
-	peerTimeout    time.Duration // after which a silent connection is closed
-	confirmTimeout time.Duration // of one round that verifies leadership
-	turnTimeout    time.Duration // how long a woken waiter has the first go at a message
+	callTimeout    time.Duration // the timeout for a request without a deadline
+	pingInterval   time.Duration // how often a node pings each peer
+	peerTimeout    time.Duration // how long a connection may be silent before it is closed
+	confirmTimeout time.Duration // the timeout of one leadership check
+	turnTimeout    time.Duration // how long a woken long poll has priority for a message
 
-	goneAfter time.Duration // of silence before a node is reported, and its place taken by another of its name
+	goneAfter time.Duration // how long a member may be silent before it is reported and can be replaced
 	levelFor  time.Duration // how long a new node has to keep up before it votes
 
-	minFreeBytes  uint64        // below, the leader refuses everything
-	snapshotBytes int64         // of log between snapshots, at least
-	clockLimit    time.Duration // of a leader, from the majority; of a step
-	version       fsm.Version   // of the log, the last that this node says it knows
+	minFreeBytes  uint64        // with less free disk space, the leader rejects all writes
+	snapshotBytes int64         // the minimum growth of the log between snapshots
+	clockLimit    time.Duration // the largest tolerated clock step, or offset from the quorum
+	version       fsm.Version   // the last log version that this node reports as supported
 
 	storage.Tuning
 
-	diskSpace func(string) (free, size uint64, err error) // of the file system that holds a path
+	diskSpace func(string) (free, size uint64, err error) // measures the file system that holds a path
 
 	wrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
 }
@@ -125,7 +127,7 @@ func (c *Config) storage() *storage.Config {
 	}
 }
 
-// complete fills in what may be left out and refuses what cannot work.
+// complete fills in defaults and rejects invalid values.
 func (c *Config) complete() error {
 	if c.PeerListen == "" {
 		return fmt.Errorf("the peer port has no address")

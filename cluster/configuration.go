@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// configuration is raft's list of servers as one log entry left it.
+// configuration is Raft's list of servers as of one log entry.
 type configuration struct {
-	index   uint64 // of that entry
+	index   uint64 // the index of that entry
 	servers []raft.Server
 }
 
@@ -26,14 +26,14 @@ func (c *configuration) votes(id member.ID) bool {
 	return slices.ContainsFunc(c.servers, func(s raft.Server) bool { return member.ID(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-// raftFSM is what raft drives: the replica, and beside it the configuration that
-// is committed. Asked for its configuration, raft tells the latest one, which may
-// yet be undone, and in v1.8.0 always 0 for its index.
+// raftFSM is the state machine that Raft drives. It wraps the replica and tracks the committed
+// configuration. Raft's own GetConfiguration returns the latest configuration, which may still
+// be undone, and in v1.8.0 always reports index 0.
 type raftFSM struct {
 	*replica
-	snapshots func() ([]*raft.SnapshotMeta, error) // the newest first
-	dropped   func(member.ID)                      // told of every server that has left
-	ended     func(index uint64)                   // told of every configuration's entry, which the replica never sees
+	snapshots func() ([]*raft.SnapshotMeta, error) // lists the snapshots, newest first
+	dropped   func(member.ID)                      // called for each server that has left the configuration
+	ended     func(index uint64)                   // called for each configuration entry, which the replica never sees
 	committed *atomic.Pointer[configuration]
 }
 
@@ -47,11 +47,11 @@ func (f *raftFSM) StoreConfiguration(index uint64, c raft.Configuration) {
 		}
 	}
 	f.ended(index)
-	f.documents.fire() // also after a snapshot was restored
+	f.documents.fire() // This also runs after a snapshot is restored.
 }
 
-// Restore implements raft.FSM. The configuration of a snapshot is in its record,
-// and the snapshot that raft restores is always the newest.
+// Restore implements raft.FSM. It takes the configuration from the newest snapshot's metadata,
+// because Raft always restores the newest snapshot.
 func (f *raftFSM) Restore(from io.ReadCloser) error {
 	if err := f.replica.Restore(from); err != nil {
 		return err

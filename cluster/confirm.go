@@ -10,16 +10,16 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// confirmer verifies that this node still leads: it asks the voters for their
-// term. A voter whose term is still the leader's has voted for no later leader,
-// so if a majority answers so after a read arrived, no later leader had
-// committed anything before it arrived. This node's state is then current, once it
-// has applied what followers may have answered ahead of it.
+// confirmer verifies that this node is still the leader by asking the voters for their term. A
+// voter that is still in the leader's term has not voted for a later leader. If a quorum
+// responds with that term after a read has arrived, no later leader had committed anything
+// before the read. This node's state is then current, once it has applied the entries that
+// followers may have responded to first.
 //
-// One round serves everybody who came before it began.
+// One round serves all requests that arrived before it began.
 type confirmer struct {
 	leadership func() *leadership
-	voters     func() []member.ID // without this node
+	voters     func() []member.ID // returns the other voters
 	link       func(member.ID) *peer.Link
 	noticed    *noticedEntries
 	timeout    time.Duration
@@ -29,7 +29,8 @@ type confirmer struct {
 	running bool
 }
 
-// confirm calls then, perhaps at once, and never blocks.
+// confirm passes the result of a leadership check to then, possibly before it returns. It never
+// blocks.
 func (c *confirmer) confirm(then func(leads bool)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, then)
@@ -41,7 +42,7 @@ func (c *confirmer) confirm(then func(leads bool)) {
 	}
 }
 
-// await waits until leadership has been verified.
+// await runs a leadership check and reports whether this node is still the leader.
 func (c *confirmer) await(ctx context.Context) bool {
 	ch := make(chan bool, 1)
 	c.confirm(func(leads bool) { ch <- leads })
@@ -53,7 +54,7 @@ func (c *confirmer) await(ctx context.Context) bool {
 	}
 }
 
-// round is one question to the voters.
+// round is one leadership check, which asks each voter for its term.
 type round struct {
 	c          *confirmer
 	leadership *leadership
@@ -62,8 +63,8 @@ type round struct {
 
 	mu    sync.Mutex
 	timer *time.Timer
-	need  int // more voters that have to agree
-	open  int // voters that have not answered
+	need  int // how many more voters must agree
+	open  int // how many voters have not responded
 	over  bool
 }
 
@@ -114,7 +115,7 @@ func (r *round) vote(yes bool) {
 	}
 }
 
-// finish ends the vote.
+// finish decides the round. Only the first call has an effect.
 func (r *round) finish(leads bool) {
 	r.mu.Lock()
 	over := r.over
@@ -133,7 +134,8 @@ func (r *round) finish(leads bool) {
 	}
 }
 
-// respond calls everybody of the round and starts the next one.
+// respond passes the result to the round's callbacks, and starts another round if more are
+// waiting.
 func (r *round) respond(leads bool) {
 	leads = leads && r.c.leadership() == r.leadership
 	for _, then := range r.waiting {

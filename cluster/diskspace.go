@@ -9,34 +9,34 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// diskGuard watches the free space, so that a leader refuses writes while refusing is
-// still possible: a log that fails in the middle of a write leaves the outcome unknown.
-// What adds to the state is refused long before the rest, which makes room.
+// diskGuard watches the free disk space, so that the leader can reject writes before the disk
+// is full. A log write that fails halfway would leave its outcome unknown. The leader rejects
+// commands that grow the state much earlier than the others, which free space.
 type diskGuard struct {
 	dir      string
-	logPath  string // of the replicated log
-	min      uint64 // below, everything is refused
+	logPath  string // the path of the Raft log
+	min      uint64 // with fewer free bytes, all writes are rejected
 	space    func(string) (free, size uint64, err error)
-	snapshot atomic.Int64 // bytes of the next, at most
+	snapshot atomic.Int64 // an upper bound on the next snapshot's size
 	step     atomic.Int64 // bytes that a compaction step should be able to write
 	borrowed func() int64 // see [backlog.Compactor.Borrowed]
 	log      *slog.Logger
-	full     atomic.Bool // there is less than min
-	low      atomic.Bool // there is only what is kept for making room
+	full     atomic.Bool // whether the free space is below min
+	low      atomic.Bool // whether only the reserve is left
 
-	// As of the last check, so that a scrape never waits for a disk.
+	// These values are from the last check, so that a metrics scrape never waits for the disk.
 	freeBytes, sizeBytes, keptBytes atomic.Uint64
 	logBytes                        atomic.Int64
 }
 
-// What is kept for making room, of small disks a part.
+// The basic disk reserve is keptBytes, or 1/keptPart of a small disk.
 const (
 	keptBytes = 1 << 30
 	keptPart  = 4
 )
 
-// kept returns the reserve. Freeing space takes log entries, a compaction step and a snapshot,
-// before the log and the payload files give anything back.
+// kept returns the size of the disk reserve. To free space, a node must first write log
+// entries, a compaction step and a snapshot.
 func (g *diskGuard) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), g.min+uint64(g.snapshotRoom()+2*g.step.Load()))
 }
@@ -47,19 +47,21 @@ func (g *diskGuard) snapshotRoom() int64 {
 	return next + next/4
 }
 
-// spare returns the free space beyond twice the reserve. Only that may go to a lagging member's log.
+// spare returns the free space beyond twice the reserve. Only this space may hold log entries
+// for a lagging member.
 func (g *diskGuard) spare() int64 { return int64(g.freeBytes.Load()) - 2*int64(g.keptBytes.Load()) }
 
 // tight reports whether the disk is full enough that freeing space is worth extra work.
 func (g *diskGuard) tight() bool { return g.spare() < 0 || g.freeBytes.Load() < g.sizeBytes.Load()/4 }
 
-// minStepBytes is what a compaction step may write even if that takes the disk below its
-// minimum for a moment. Otherwise a disk that got there could never recover.
+// minStepBytes is how much a compaction step may write even if that briefly takes the disk
+// below its minimum. Otherwise a disk at its minimum could never recover.
 const minStepBytes = 16 << 20
 
-// compactionStep returns the limits for a step that begins now. It gets half of what the snapshot
-// and the minimum leave of the reserve, and the log gets the rest. The fuller the disk, the more
-// a step copies for each byte that it frees: up to 1, 3 or 19 bytes.
+// compactionStep returns the limits for a step that begins now. The step gets half of the
+// reserve that remains after the next snapshot and the minimum, and the log gets the other
+// half. The fuller the disk, the more a step may copy for each byte that it frees: 1, 3 or 19
+// bytes.
 func (g *diskGuard) compactionStep() backlog.Step {
 	free, kept := g.freeBytes.Load(), g.keptBytes.Load()
 	room := int64(min(free, kept)) - g.snapshotRoom()
@@ -85,9 +87,9 @@ func (g *diskGuard) check() {
 	kept := g.kept(size)
 	g.keptBytes.Store(kept)
 	if g.low.Load() {
-		g.low.Store(free < kept+kept/10) // the log's files come and go
+		g.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {
-		g.low.Store(free+uint64(g.borrowed()) < kept) // the reserve is there for compaction to use
+		g.low.Store(free+uint64(g.borrowed()) < kept) // Compaction may use the reserve without making the disk count as low.
 	}
 	full := free < g.min
 	if g.full.Swap(full) == full {

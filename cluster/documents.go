@@ -2,27 +2,28 @@ package cluster
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// Documents reads the documents of a kind from this node's own state, which may be
-// behind. The channel is closed once documents, or the members, have changed since.
+// Documents reads the documents of a kind from this node's own state, which may be stale. The
+// returned channel is closed at the next change of a document or of the membership.
 func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	changed := n.replica.documents.wait()
 	a := n.replica.read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
 	return a.Documents, changed
 }
 
-// NowMs is log time as far as this node knows it, in Unix milliseconds.
+// NowMs returns this node's estimate of log time, in Unix milliseconds.
 func (n *Node) NowMs() int64 { return n.clock.nowMs() }
 
-// Alone reports whether this node is a cluster of its own.
+// Alone reports whether this node is the only member of its cluster.
 func (n *Node) Alone() bool { return len(n.raft.committed.Load().servers) == 1 }
 
-// ClusterID is "" until the cluster is founded.
+// ClusterID returns the cluster's id, or "" until the node has bootstrapped or joined a
+// cluster.
 func (n *Node) ClusterID() string { return n.identity.clusterID() }
 
-// Rules is the version that the cluster has adopted, as far as this node knows.
+// Rules returns the version that the cluster has adopted, as far as this node knows.
 func (n *Node) Rules() fsm.Version { return fsm.Version(n.replica.rules.Load()) }
 
-// Upgraded reports whether the cluster was founded by the first release.
+// Upgraded reports whether the first release created the cluster.
 func (n *Node) Upgraded() bool {
 	n.replica.mu.RLock()
 	defer n.replica.mu.RUnlock()

@@ -11,9 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The reasons for which a command is refused before it enters a log. All but
-// the first are final; with errNotLeader it may be offered to another node, and so
-// with a [versionUndecided].
+// These errors reject a command before it enters any log. A command that got errNotLeader or a
+// [versionUndecided] may be retried. The other errors are final.
 var (
 	errNotLeader   error = fsm.ErrNoLeader
 	errBusy        error = fsm.NotAppliedError("too many commands are waiting")
@@ -40,14 +39,14 @@ func isBehind(err error) bool {
 	return ok
 }
 
-// translate turns an error of a raft proposal into one of ours. It is the only
-// place that knows raft's errors.
+// translate converts the error of a Raft proposal into one of this package's errors. No other
+// function interprets Raft's errors.
 //
-// In raft v1.8.0 a future answers these three only before its entry is
-// appended: ErrNotLeader from the loops of followers and candidates and from a
-// leader that is stepping down, ErrLeadershipTransferInProgress from a leader
-// that hands over, ErrEnqueueTimeout where nobody took the proposal. Everything
-// else may come after the entry went to disk or to a follower.
+// In Raft v1.8.0, a future returns three errors only before its entry is appended. ErrNotLeader
+// comes from followers, candidates and a leader that is stepping down.
+// ErrLeadershipTransferInProgress comes from a leader during a transfer. ErrEnqueueTimeout
+// means that Raft never accepted the proposal. Any other error may occur after the entry has
+// reached the disk or a follower.
 func translate(err error) error {
 	switch {
 	case err == nil:
@@ -90,23 +89,23 @@ type leaderError struct{ fsm.NotAppliedError }
 
 func (e leaderError) Unwrap() []error { return []error{e.NotAppliedError, errNotLeader} }
 
-// unknown is the outcome of a proposal that nobody waits for any longer.
+// unknown returns an [fsm.ErrUnknown] with a reason.
 func unknown(why string) error { return fmt.Errorf("%w: %s", fsm.ErrUnknown, why) }
 
-// outcomeCode is how an outcome travels between nodes.
+// outcomeCode is the wire encoding of a command's outcome.
 type outcomeCode uint8
 
 const (
 	outcomeResult    outcomeCode = 0
-	outcomeNotLeader outcomeCode = 1 // in no log; may be offered elsewhere
-	outcomeRefused   outcomeCode = 2 // in no log
+	outcomeNotLeader outcomeCode = 1 // The command is in no log, and may be retried.
+	outcomeRefused   outcomeCode = 2 // The command is in no log.
 	outcomeUnknown   outcomeCode = 3
 	// outcomeFirstCause and the codes after it are outcomeRefused with one of refusalCauses.
 	outcomeFirstCause outcomeCode = 4
 )
 
-// refusalCauses are those that a leader reports to followers that know [explainedRefusals]. Their
-// order is part of the peer protocol.
+// refusalCauses lists the errors that a leader reports to followers that know
+// [explainedRefusals]. Their order is part of the peer protocol.
 var refusalCauses = [...]error{errBusy, errDiskFull, errClocks, errCritical}
 
 const explainedRefusals fsm.Version = 28
@@ -142,12 +141,14 @@ func (c outcomeCode) err() error {
 	return unknown("the leader does not know the outcome")
 }
 
-// cancelled is a context's end as an outcome of something that changed nothing.
+// cancelled returns the error for a request whose context ended before it could change
+// anything.
 func cancelled(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", errGone, context.Cause(ctx))
 }
 
-// unknownSince is a context's end as an outcome of something that may happen yet.
+// unknownOutcome returns the error for a request whose context ended while it could still take
+// effect.
 func unknownSince(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", fsm.ErrUnknown, context.Cause(ctx))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file has both ends of a request for payloads.
+// This file implements the client and the server side of a request for payloads.
 
 // The response has one of these bytes for each payload.
 const (
@@ -95,7 +95,8 @@ func (s *server) fetch(f peer.Frame) error {
 	return err
 }
 
-// copies answers a request for payloads. A bad copy that it meets is repaired too.
+// copies looks up the payloads that a peer has requested. A bad copy that it finds is also
+// scheduled for repair.
 func (r *repairer) copies(applied uint64, want []fsm.Stored) []copyAnswer {
 	answers, places := r.replica.held(applied, want)
 	var from fsm.PlaceReader
@@ -127,7 +128,8 @@ func (r *repairer) copies(applied uint64, want []fsm.Stored) []copyAnswer {
 	return answers
 }
 
-// held answers for the payloads that are absent or in memory, and returns the places of the others.
+// held returns the responses for payloads that are absent or in memory, and the disk locations
+// of the others.
 func (r *replica) held(applied uint64, want []fsm.Stored) ([]copyAnswer, []*fsm.Placed) {
 	answers, places := make([]copyAnswer, len(want)), make([]*fsm.Placed, len(want))
 	r.mu.RLock()
@@ -166,7 +168,8 @@ type copyAnswer struct {
 	bytes []byte
 }
 
-// decodeCopies verifies each payload, so that nothing damaged on the way is stored or delivered.
+// decodeCopies decodes a response and verifies each payload, so that one damaged in transit is
+// never stored or delivered.
 func decodeCopies(data []byte, want []fsm.Stored) ([]copyAnswer, error) {
 	answers := make([]copyAnswer, len(want))
 	for i := range want {
@@ -194,7 +197,7 @@ type fetcher struct {
 	mesh    *mesh
 	dial    func(member.ID) (*peer.Link, error)
 	applied func() uint64
-	spares  func([]fsm.Stored) []copyAnswer // this node's own
+	spares  func([]fsm.Stored) []copyAnswer // looks for copies in this node's log, and for its guesses
 
 	mu    sync.Mutex
 	links map[member.ID]*peer.Link // nil once closed
@@ -215,8 +218,9 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	return copies
 }
 
-// fetchBatch asks one member after another for what is still missing, and then looks in this node's
-// log. A payload is lost only if each of them has a bad copy, and nobody has a guess.
+// fetchBatch asks one member after another for the payloads that are still missing, and then
+// looks in this node's log. A payload is lost only if every member has a bad copy and none has
+// a guess.
 func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
@@ -259,7 +263,8 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	for _, id := range f.sources(leader) {
 		consult(id, func(ask []fsm.Stored) ([]copyAnswer, error) { return f.ask(ctx, id, ask) })
 	}
-	// A full disk may have freed the payload of a message that is gone, and must not get it back.
+	// Do not restore the payload of a message that no longer exists, because a node with a full
+	// disk may have freed it on purpose.
 	open = slices.DeleteFunc(open, func(i int) bool { return gone[i] })
 	consult(f.raft.self, func(ask []fsm.Stored) ([]copyAnswer, error) { return f.spares(ask), nil })
 	for i, guess := range guesses {

@@ -12,8 +12,9 @@ import (
 const (
 	// maxForwards bounds a follower's frames that have no response yet.
 	maxForwards = 64
-	// maxForwardedBytes bounds their bytes. Beyond it only small commands are sent. Those do not
-	// count, or a steady load of them would keep a large command waiting forever.
+	// maxForwardedBytes bounds the size of those frames. Beyond it, only small commands are
+	// sent. They do not count toward the limit, or a steady load of them would keep a large
+	// command waiting forever.
 	maxForwardedBytes = 4 << 20
 	// A follower divides its commands in flight into about minShares frames, plus one for each
 	// shareTime of the round trip. A few callers therefore never wait for each other, and many
@@ -22,23 +23,23 @@ const (
 	shareTime = 500 * time.Microsecond
 )
 
-// forwarder sends the commands that reach a follower to the leader, many in a
-// frame. A frame is sent once: where an answer may be missing because of the
-// connection, the outcome of its commands is unknown.
+// forwarder sends a follower's commands to the leader, many in each frame. It sends a frame
+// only once. If the connection breaks after the frame may have left, the outcome of its
+// commands is unknown.
 type forwarder struct {
-	leader      func() *peer.Link // nil: none is known, or reached
+	leader      func() *peer.Link // returns nil if the leader is unknown or unreachable
 	sent        func(commands int)
 	mu          sync.Mutex
 	queue       commandQueue
-	out         int // frames with commands that are not settled
-	outBytes    int // of the frames that were sent in turn
+	out         int // the number of frames with unsettled commands
+	outBytes    int // the size of those frames, except the ones that overtook
 	outCommands int
-	roundTrip   time.Duration // to the leader
+	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
-	yielding    bool // a caller is about to pump
+	yielding    bool // whether a caller is about to call pump
 
 	leaders int                   // counts the changes of leader; out counts only the frames since the last
-	frames  map[uint64]*sentFrame // that are not settled, by request id
+	frames  map[uint64]*sentFrame // the unsettled frames, by request id
 }
 
 func newForwarder(leader func() *peer.Link, sent func(commands int)) *forwarder {
@@ -68,8 +69,8 @@ func (f *forwarder) submit(items ...*item) {
 	}
 }
 
-// pump sends frames while there is something to send. One goroutine pumps at a
-// time; whoever finds it busy leaves the work to it.
+// pump sends frames for as long as one is due. Only one goroutine does so at a time, and the
+// others leave their commands to it.
 func (f *forwarder) pump() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,7 +109,8 @@ func (f *forwarder) pump() {
 	f.pumping = false
 }
 
-// due reports whether the queue is worth a frame. If not, a new command or a response changes that.
+// due reports whether enough commands are queued to send a frame. If not, the next command or
+// response triggers another check.
 func (f *forwarder) due() bool {
 	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= maxBatchBytes)
 }
@@ -143,7 +145,8 @@ func (f *forwarder) send(l *peer.Link, fr *sentFrame) {
 	}
 }
 
-// applied settles the commands that an entry has tickets for, unless the leader has already.
+// applied settles the commands that an applied entry has tickets for, unless the leader's
+// response came first.
 func (f *forwarder) applied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()

@@ -8,16 +8,17 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// mayFoundAlone refuses to found a cluster of one node beside another that it is told to
-// join: both would take the same keyed send. Where all addresses may be its own, or lead
-// nowhere as those of nodes that are yet to be made, it is the first of its cluster.
+// mayBootstrapAlone returns an error if this node would bootstrap a single-node cluster
+// although --join names another node. Both clusters could then accept the same keyed send. It
+// ignores addresses that may be the node's own, and names that do not resolve, which may belong
+// to nodes that do not exist yet.
 func (c *Config) mayFoundAlone(lookup func(host string) ([]string, error)) error {
 	if c.Expect != 1 || c.Discovery != nil {
 		return nil
 	}
 	_, own, err := discovery.SplitAddress(c.Gossip.Listen, discovery.DefaultPort)
 	if err != nil {
-		return nil // gossip says so
+		return nil // Gossip reports the invalid address.
 	}
 	for _, address := range c.Gossip.Join {
 		host, port, err := discovery.SplitAddress(address, discovery.DefaultPort)
@@ -41,7 +42,7 @@ func (c *Config) advertisedHost() string {
 	return c.Advertise
 }
 
-// isLocal reports whether an address is one of this machine.
+// isLocal reports whether an IP address belongs to this machine.
 func isLocal(host string) bool {
 	ip := net.ParseIP(host)
 	addresses, err := net.InterfaceAddrs()

@@ -10,8 +10,8 @@ import (
 
 // This file encodes the payloads of frames.
 
-// appendProposal encodes the commands that a follower forwards. Before them stand
-// the calls that they belong to, as runs: how many, and the number of the call.
+// appendProposal encodes the commands that a follower forwards. A list of runs precedes the
+// commands. Each run is a count of consecutive commands and the number of their call.
 func appendProposal(dst []byte, items []*item) []byte {
 	cmds := make([]fsm.Command, len(items))
 	size := 0
@@ -35,7 +35,7 @@ func appendProposal(dst []byte, items []*item) []byte {
 	return fsm.AppendCommands(dst, cmds)
 }
 
-// callRun is so many commands of one call.
+// callRun is a run of consecutive commands that belong to one call.
 type callRun struct{ commands, call uint64 }
 
 // decodeProposal returns commands whose large payloads point into data.
@@ -64,8 +64,8 @@ func decodeProposal(data []byte) (runs []callRun, cmds []fsm.Command, err error)
 	return runs, cmds, err
 }
 
-// appendResults encodes the outcomes of the commands from number first on: the
-// codes, then the results of those that have one.
+// appendResults encodes the outcomes of consecutive commands, starting at slot first. It writes
+// all outcome codes, and then the results of the commands without an error.
 func appendResults(dst []byte, first int, outs []fsm.Outcome) []byte {
 	dst = binary.AppendUvarint(dst, uint64(first))
 	dst = binary.AppendUvarint(dst, uint64(len(outs)))
@@ -110,8 +110,8 @@ func decodeResults(data []byte) (first int, outs []fsm.Outcome, err error) {
 	return int(start), outs, nil
 }
 
-// splitResults cuts outcomes into frames of about a chunk each, since receives
-// can answer with far more bytes than they ask with.
+// splitResults divides outcomes into frames of about [peer.ChunkBytes], because the response to
+// a receive can be far larger than its request.
 func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome)) {
 	first, size := 0, 0
 	for i := range outs {
@@ -123,7 +123,7 @@ func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome))
 	}
 }
 
-// resultBytes is about what a result takes in a frame.
+// resultBytes estimates the size of a result in a frame.
 func resultBytes(r *fsm.Result) int {
 	size := 64 + len(r.Payload)
 	for i := range r.Deliveries {
@@ -139,7 +139,8 @@ func appendNames(dst []byte, names ...string) []byte {
 	return dst
 }
 
-// decodeNames reads two valid names and nothing else.
+// decodeNames decodes a spool name and a queue name. It rejects invalid names and trailing
+// bytes.
 func decodeNames(data []byte) (spool, queue string, err error) {
 	var names [2]string
 	for i := range names {

@@ -10,11 +10,11 @@ const (
 // hashSample is the digest of the state after an entry.
 type hashSample struct{ Index, Hash uint64 }
 
-// hashRing keeps the latest samples, by which nodes notice that their states
-// differ although their logs do not.
+// hashRing keeps the latest state digests. Nodes compare them to detect that their states have
+// diverged despite identical logs.
 type hashRing struct {
 	mu      sync.Mutex
-	samples []hashSample // ascending
+	samples []hashSample // in ascending order of index
 }
 
 func (r *hashRing) add(index, hash uint64) {

@@ -24,7 +24,7 @@ type headroom struct {
 	mesh *mesh
 
 	spare       atomic.Bool // the other voters commit without this node
-	proposed    progress    // of the leader's last index
+	proposed    progress    // recent samples of the leader's last index
 	neededUntil time.Time
 }
 

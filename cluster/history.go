@@ -15,7 +15,7 @@ type historian struct {
 	raft    *raftView
 	mesh    *mesh
 	ready   func() error
-	read    func(context.Context, fsm.Query) (fsm.Answer, error) // from this node's own state
+	read    func(context.Context, fsm.Query) (fsm.Answer, error) // queries this node's own state
 }
 
 // run takes samples, except while the node is catching up or partitioned: its state is stale then.
@@ -98,7 +98,7 @@ func (h *historian) local(ctx context.Context, q history.Query) (history.Answer,
 	return a, nil
 }
 
-// serve responds to a peer.
+// serve responds to a peer's request for this node's history.
 func (h *historian) serve(ctx context.Context, q history.Query) adminAnswer {
 	if q.Period > history.Day { // Only a later version knows that period.
 		return adminAnswer{Verdict: adminElsewhere}

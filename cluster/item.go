@@ -14,24 +14,24 @@ import (
 type item struct {
 	cmd   *fsm.Command
 	to    sink
-	slot  int // of to
+	slot  int // the item's position in its sink
 	call  callID
 	keys  *keySet
-	span  trace.Span // nil: it is not traced
+	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
 }
 
 const (
 	itemQueued int32 = iota
-	itemTaken        // it may be in a log from now on
+	itemTaken        // The command may be in a log from now on.
 	itemWithdrawn
 )
 
-// take claims the item for a proposal or a frame. It reports false where the
-// caller has withdrawn it.
+// take claims the item for a proposal or a frame. It reports false if the caller has withdrawn
+// the item.
 func (i *item) take() bool { return i.state.CompareAndSwap(itemQueued, itemTaken) }
 
-// withdraw reports whether the item will now never be taken.
+// withdraw cancels a queued item. It reports false if the item is no longer queued.
 func (i *item) withdraw() bool { return i.state.CompareAndSwap(itemQueued, itemWithdrawn) }
 
 func (i *item) settle(r fsm.Result, err error) {
@@ -39,26 +39,26 @@ func (i *item) settle(r fsm.Result, err error) {
 	i.to.settle(i.slot, r, err)
 }
 
-// bytes is about what the item takes in a log or a frame.
+// bytes estimates the item's size in a log entry or a frame.
 func (i *item) bytes() int {
 	return itemOverheadBytes*(1+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)
 }
 
 const itemOverheadBytes = 64
 
-// callID names a call of several commands, so that they are not in each other's
-// way. Zero is a command by itself.
+// callID identifies a DoAll call, so that its commands can share a deduplication key without
+// rejecting each other. A single command has the zero value.
 type callID struct {
-	from   *server // nil: this node's own
+	from   *server // nil if the call was made on this node
 	number uint64
 }
 
-// sink takes the outcome of commands, each once.
+// sink receives the outcome of each command exactly once.
 type sink interface {
 	settle(slot int, r fsm.Result, err error)
 }
 
-// flightKey names a dedup key for as long as it is in flight.
+// flightKey identifies a deduplication key that is in flight.
 type flightKey struct {
 	spool, queue string
 	key          fsm.Fingerprint
@@ -81,8 +81,9 @@ func eachKey(c *fsm.Command, f func(flightKey)) {
 	}
 }
 
-// keySet holds the keys that one leadership has in flight. It is a quick answer
-// to a retry that came too early; the machine decides in any case.
+// keySet holds the keys that are in flight during one leadership. It lets the leader quickly
+// reject a retry that arrives too early. Correctness does not depend on it, because the state
+// machine checks every key.
 type keySet struct {
 	mu   sync.Mutex
 	keys map[flightKey]flight
@@ -129,7 +130,7 @@ func (s *keySet) has(c *fsm.Command) (found bool) {
 	return found
 }
 
-// leave ends the flight of an item's key, whatever became of the item.
+// leave removes the item's keys from the set of keys in flight, whatever its outcome.
 func (i *item) leave() {
 	if i.keys == nil {
 		return

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// pieceMessages is how many messages of a job one command changes: few enough that what
-// comes behind it in the log does not wait for long.
+// pieceMessages is how many messages of a job one command changes. It is small, so that later
+// commands in the log do not wait long.
 const pieceMessages = 250
 
 // runJobs proposes jobs and dead-letter moves piece by piece while this node leads. Their

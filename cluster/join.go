@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	// bootstrapInterval is how often a node without a cluster checks discovery. The same
-	// founders must be seen twice in a row.
+	// bootstrapInterval is how often a node without a cluster checks discovery. It must see the
+	// same initial members twice in a row.
 	bootstrapInterval = 200 * time.Millisecond
 	joinRetryInterval = 400 * time.Millisecond
-	joinTimeout       = 2 * time.Second // for one response
+	joinTimeout       = 2 * time.Second // how long to wait for one response
 )
 
 // joinRequest asks the leader to add the sender.
 type joinRequest struct {
 	discovery.Peer
-	Running bool        // it has adopted the cluster's id and runs Raft
-	LastOp  fsm.Version `json:",omitempty"` // the last log version that it knows
+	Running bool        // whether the sender has adopted the cluster's id and runs Raft
+	LastOp  fsm.Version `json:",omitempty"` // the last log version that the sender knows
 }
 
 type joinResponse struct {
-	Leader  member.ID // who to ask, or "" if no leader is known
+	Leader  member.ID // the node to ask, or "" if no leader is known
 	Welcome bool      // the sender may adopt the cluster's id
-	Why     string    // why it is not a member yet
+	Why     string    // why the sender is not a member yet
 	Warn    bool      // an operator must act
 	Lapse   lapse     `json:",omitempty"` // what is wrong with the sender's data directory
 }
@@ -81,7 +81,7 @@ func (j *joiner) findCluster() error {
 			j.report("the cluster is not formed yet: "+v.why, v.warn)
 		}
 		if len(v.founders) > 0 && (self.Expect == 1 || slices.Equal(v.founders, founders)) {
-			response := j.request(member.ClusterOf(v.founders), false) // Other founders may be ahead.
+			response := j.request(member.ClusterOf(v.founders), false) // The other initial members may have bootstrapped already.
 			if response.Lapse == lapseNone {
 				return j.bootstrap(v.founders, sharedBy(v.founders, self, peers))
 			}
@@ -96,7 +96,7 @@ func (j *joiner) findCluster() error {
 	}
 }
 
-// bootstrap creates a cluster whose log starts at version v, which all founders know.
+// bootstrap creates a cluster whose log starts at version v, which all initial members know.
 func (j *joiner) bootstrap(founders []member.ID, v fsm.Version) error {
 	cluster := member.ClusterOf(founders)
 	err := j.identity.update(func(id *storage.Identity) {
@@ -166,8 +166,9 @@ func (j *joiner) report(why string, warn bool) {
 	j.log.Log(context.Background(), level, why, "expect", j.announcement().Expect, "peers", len(j.discovery.Peers()))
 }
 
-// request asks the discovered members in turn, and follows them to the leader. Without a
-// leader, one member that knows this directory to be stale outweighs all that welcome it.
+// request asks the discovered members in turn, and follows their redirects to the leader.
+// Without a leader, one member that knows this directory to be stale overrides all that welcome
+// it.
 func (j *joiner) request(cluster string, running bool) (best joinResponse) {
 	self := j.announcement()
 	self.ClusterID, self.HasState = cluster, running

@@ -13,7 +13,7 @@ const (
 // payloadMark describes a node's payloads at one moment.
 type payloadMark struct {
 	inMemory int64
-	large    int64 // bytes ever applied
+	large    int64 // the total bytes of large payloads applied so far
 }
 
 func (r *replica) payloadMark() payloadMark {

@@ -35,7 +35,7 @@ type leaderRole struct {
 	identity  *identity
 	disk      *diskGuard
 	tasks     *taskGroup
-	caps      fsm.Caps // of the default spool in a new cluster
+	caps      fsm.Caps // the default spool's quotas in a new cluster
 	tuning    *tuning
 	log       *slog.Logger
 
@@ -137,7 +137,8 @@ func (l *leaderRole) begin(next *leadership) {
 // prepare applies an entry of the new term, which proves that all earlier entries are applied
 // too. In a new cluster it then initializes the state machine.
 func (l *leaderRole) prepare(next *leadership) error {
-	// Log time continues from this node's. If that lagged, new messages would expire early.
+	// Log time will continue from this node's log time. If that lagged, new messages would
+	// expire early.
 	if _, err := l.clock.compare(); err == errClocksUnknown {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file finds the copies that a node has of a payload which it cannot read from its file.
+// This file looks for other local copies of a payload that the node cannot read from its file.
 
 // storedLog reads the Raft log without stopping the node over a damaged entry.
 type storedLog interface {
@@ -53,7 +53,8 @@ func (n *Node) needsEntries(first, last uint64) bool {
 	return needed
 }
 
-// spares returns what this node has of payloads that it could not read: a copy in the log, or a guess.
+// spares returns this node's fallback for each payload that it could not read: a copy in the
+// log, or a guess.
 func (r *repairer) spares(want []fsm.Stored) []copyAnswer {
 	state, identities := r.replica.shared().Image(), make([]backlog.Identity, len(want))
 	answers := make([]copyAnswer, len(want))

@@ -11,20 +11,20 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// complainEvery is how often the log says again what somebody else may have happen
-// at any rate.
+// logRepeatInterval is the shortest time between log lines about an event that can recur at any
+// rate.
 const complainEvery = time.Minute
 
-// logLimiter keeps one such thing from filling the log.
-type logLimiter struct{ last atomic.Int64 } // Unix nanoseconds
+// logLimiter allows one log line per logRepeatInterval.
+type logLimiter struct{ last atomic.Int64 } // the time of the last line, in Unix nanoseconds
 
-// allow reports whether it may be logged now.
+// allow reports whether the caller may log now.
 func (l *logLimiter) allow() bool {
 	last, now := l.last.Load(), time.Now().UnixNano()
 	return now-last > int64(complainEvery) && l.last.CompareAndSwap(last, now)
 }
 
-// raftLogger gives raft and its stores a logger that ends in ours.
+// raftLogger returns a logger for Raft and its stores that writes to l.
 func raftLogger(l *slog.Logger) hclog.Logger {
 	h := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
 	h.RegisterSink(&slogSink{l})
@@ -33,8 +33,8 @@ func raftLogger(l *slog.Logger) hclog.Logger {
 
 type slogSink struct{ log *slog.Logger }
 
-// repeated are messages that raft logs several times a second while a
-// peer is down. That a peer went away and came back is logged elsewhere, once.
+// repeated lists the messages that Raft logs several times a second while a peer is down. They
+// are lowered to debug level, because this package logs once when a peer goes away or returns.
 var repeated = map[string]bool{
 	"failed to heartbeat to":                            true,
 	"failed to appendEntries to":                        true,
@@ -67,7 +67,8 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 	if !s.log.Enabled(ctx, to) {
 		return
 	}
-	// Raft too has a "node" in some lines: a group keeps it apart from ours.
+	// Some of Raft's lines also have a "node" attribute. The group keeps it apart from this
+	// package's.
 	details := make([]any, 0, len(args))
 	for _, a := range args {
 		switch v := a.(type) {

@@ -63,8 +63,9 @@ func (m *membership) removeAll(ctx context.Context, ids []member.ID) adminAnswer
 	return adminAnswer{Verdict: adminDone}
 }
 
-// withoutReplacements spares a reachable member if another with its name is unreachable, because
-// it is that one's replacement. It returns nobody until this leader can tell who is gone.
+// withoutReplacements spares a reachable member if another with the same name is unreachable,
+// because the reachable one is its replacement. It returns no ids until this leader can tell
+// which member is gone.
 func (m *membership) withoutReplacements(ids []member.ID) []member.ID {
 	current := m.raft.leadership.Load()
 	if len(ids) < 2 || current == nil || !slices.ContainsFunc(ids, func(id member.ID) bool { return !m.mesh.alive(id) }) {
@@ -122,7 +123,7 @@ func (m *membership) transfer(ctx context.Context, from, to member.ID) adminAnsw
 	return m.handOver(ctx, func(id member.ID, _ peerView) bool { return id == to })
 }
 
-// handOver is [leaderRole.handOver] with its outcome as a response.
+// handOver calls [leaderRole.handOver] and converts its outcome to a response.
 func (m *membership) handOver(ctx context.Context, eligible eligibility) adminAnswer {
 	err := m.leader.handOver(ctx, eligible)
 	switch self := m.raft.self.Node(); err {

@@ -19,7 +19,7 @@ type memberView struct {
 	gone     bool // it has been unreachable for a while
 	caughtUp bool // it has kept up with the log for a while, and has recorded its membership
 
-	lacksPayloads bool // of which only an unreachable member may have a copy
+	lacksPayloads bool // it lacks payloads that only an unreachable member may have
 }
 
 // healthy reports whether a member can count toward a quorum.

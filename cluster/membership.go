@@ -19,7 +19,7 @@ import (
 const (
 	maxMembers    = 16
 	maxPromoteLag = 64              // entries that a non-voter may lag and still be promoted
-	changeTimeout = 2 * time.Second // until Raft accepts a configuration change
+	changeTimeout = 2 * time.Second // how long to wait for Raft to accept a configuration change
 )
 
 // membership is the leader's side of the cluster's configuration: it admits, promotes and
@@ -41,7 +41,7 @@ type membership struct {
 	changing   chan struct{} // a lock, so that each change is decided on the result of the last
 }
 
-// run has the leader change the configuration, one step at a time.
+// run changes the configuration one step at a time while this node leads.
 func (m *membership) run(stop <-chan struct{}) {
 	var last *leadership
 	keptUp := make(map[member.ID]time.Time) // since when each non-voter has kept up with the log
@@ -116,7 +116,7 @@ func (m *membership) gone(id member.ID, current *leadership) bool {
 
 var errNoConfiguration error = fsm.NotAppliedError("the leader does not know its members yet")
 
-// apply has Raft make a change, provided that the configuration still has the given index.
+// apply asks Raft to make a change, provided that the configuration still has the given index.
 // If ctx ends first, the change may still be made.
 func (m *membership) apply(ctx context.Context, c change, index uint64) error {
 	if index == 0 {
@@ -163,7 +163,7 @@ func (m *membership) admit(a joinRequest) joinResponse {
 		if leader := m.raft.remoteLeader(); leader != "" {
 			return joinResponse{Leader: leader, Why: "the leader is being asked"}
 		}
-		if isMember { // A founder that started late may have the vote that an election needs.
+		if isMember { // An initial member that started late may have the vote that an election needs.
 			return joinResponse{Welcome: true, Why: "waiting for a leader"}
 		}
 		why := m.describeNoQuorum()
@@ -172,7 +172,7 @@ func (m *membership) admit(a joinRequest) joinResponse {
 	}
 	response := joinResponse{Leader: m.raft.self}
 	switch why, warn := m.objection(a.ID(), current); {
-	case isMember: // It is a founder that started late, or it has just been added.
+	case isMember: // The node is an initial member that started late, or it has just been added.
 		response.Welcome, response.Why = true, "waiting for the leader's log"
 	case a.Version != peer.ProtocolVersion:
 		response.Why, response.Warn = "it uses another version of the peer protocol than this node", true

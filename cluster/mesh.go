@@ -29,7 +29,7 @@ type mesh struct {
 	stop      <-chan struct{}
 	log       *slog.Logger
 
-	status       func() peerStatus              // this node's own
+	status       func() peerStatus              // returns this node's status
 	onStatus     func(member.ID, peerView)      // receives each status of an accepted process, and must call setView
 	closeStalled func(member.ID, time.Duration) // see [peer.Transport.CloseStalled]
 
@@ -48,7 +48,7 @@ type contact struct {
 	since   time.Time   // when this node first saw it as a member
 	knows   fsm.Version // the last log version that it reported, or 0
 	partial bool        // it last reported an incomplete payload file
-	failure error       // of the last dial
+	failure error       // the error of the last dial
 }
 
 const (

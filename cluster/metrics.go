@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// nodeMetrics are what a node counts as it goes; what it can tell when asked is
-// gathered by stateCollector.
+// nodeMetrics holds the metrics that a node updates as events happen. stateCollector computes
+// the others at each scrape.
 type nodeMetrics struct {
 	commitSeconds    prometheus.Histogram
 	batchCommands    prometheus.Histogram
@@ -103,8 +103,7 @@ func (r *repairer) collectors() []prometheus.Collector {
 	}
 }
 
-// stateCollector tells what raft and the machine are like at the moment of a
-// scrape.
+// stateCollector reports the state of Raft and the state machine at the time of a scrape.
 type stateCollector struct{ n *Node }
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -183,13 +182,13 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descFree, float64(c.n.capacity.disk.freeBytes.Load()))
 	gauge(descLog, float64(c.n.capacity.disk.logBytes.Load()))
 	c.members(gauge, flag)
-	c.queues(max(s.NowMs, c.n.NowMs()), ch) // no entry may have come for long
+	c.queues(max(s.NowMs, c.n.NowMs()), ch) // Log time may be old, because an idle cluster writes no entries.
 }
 
 func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string), flag func(*prometheus.Desc, bool, ...string)) {
 	o := c.n.ownView()
 	gauge(descMayFail, float64(o.MayFail))
-	// By name: one can be there twice while it is replaced.
+	// Group the members by name, because a name appears twice while its node is being replaced.
 	reachable, outdated, setBack, lag := make(map[string]bool), make(map[string]bool), make(map[string]bool), make(map[string]uint64)
 	behind := make(map[string]string)
 	for _, m := range o.Members {

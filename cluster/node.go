@@ -26,14 +26,14 @@ type Node struct {
 	log     *slog.Logger
 	metrics *nodeMetrics
 
-	// Shared state.
+	// All parts share this state.
 	life     *lifecycle
 	identity *identity
 	raft     *raftView
 	store    *storage.Directory
 	replica  *replica
 
-	// Other nodes.
+	// These parts communicate with other nodes.
 	discovery discovery.Service
 	dialer    *peer.Dialer
 	acceptor  *peer.Acceptor
@@ -43,17 +43,17 @@ type Node struct {
 	servers   serverSet
 	progress  progress
 
-	// The path of a request.
+	// These parts handle requests.
 	noticed    *noticedEntries
 	forwarder  *forwarder
 	admission  *admission
 	batcher    *batcher
 	confirmer  *confirmer
 	waits      *waits.List
-	heavyReads chan struct{} // a semaphore
+	heavyReads chan struct{} // a semaphore that limits concurrent expensive queries
 	calls      atomic.Uint64 // numbers the calls of DoAll
 
-	// Background work.
+	// These parts work in the background.
 	joiner     *joiner
 	membership *membership
 	leader     *leaderRole
@@ -133,12 +133,12 @@ func (n *Node) onStorageError(err error) {
 	n.life.fail(err)
 }
 
-// Sealer makes and opens tokens. It is not ok until this node has the cluster's
-// secret.
+// Sealer returns the sealer that creates and opens tokens. It reports false until this node has
+// the cluster's secret.
 func (n *Node) Sealer() (fsm.Sealer, bool) { return n.replica.sealer() }
 
-// SpoolState is [fsm.CodeOK], or why a spool cannot be used. Where this node's own
-// state says that it can't, which may be behind, the leader is asked.
+// SpoolState returns [fsm.CodeOK], or the reason why a spool cannot be used. This node's state
+// may be stale, so it asks the leader before it reports a problem.
 func (n *Node) SpoolState(spool string) fsm.Code {
 	if n.replica.spoolState(spool) == fsm.CodeOK {
 		return fsm.CodeOK
@@ -147,7 +147,7 @@ func (n *Node) SpoolState(spool string) fsm.Code {
 	switch {
 	case err != nil:
 		return fsm.CodeNotInitialised
-	case a.Code == fsm.CodeQueueNotFound: // none was named
+	case a.Code == fsm.CodeQueueNotFound: // The query named no queue, so the spool itself is usable.
 		return fsm.CodeOK
 	}
 	return a.Code

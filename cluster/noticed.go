@@ -8,16 +8,16 @@ import (
 // noticedEntries lets the leader wait for the entries that followers may have applied and answered
 // before it. Until then its state may lack a change that a client knows of.
 type noticedEntries struct {
-	last    func() uint64 // the index of the last one, or 0
+	last    func() uint64 // returns the index of the last such entry, or 0
 	timeout time.Duration
 
 	ended atomic.Uint64 // the last entry that is applied and whose keys are no longer in flight
 	moved broadcast
 }
 
-// lastNoticed is the last entry of this node's leadership that a follower may have applied first,
-// after a commit notice or an ordinary commit index. That is announced once this node has fsynced
-// the entry, without waiting until it has applied it.
+// lastNoticed returns the last entry of this leadership that a follower may have applied first,
+// after a commit notice or an ordinary commit index. The leader announces a commit index as
+// soon as it has fsynced the entry, even if it has not applied it yet.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.leadership.Load(); l != nil {
 		return max(n.transport.Noticed(l.term), n.store.Log.Late.Limit(n.raft.commitIndex()))
@@ -38,7 +38,8 @@ func (e *noticedEntries) pending() uint64 {
 	return 0
 }
 
-// after calls then once the entry has ended, or when the timeout has passed. It never blocks.
+// after runs the callback once the entry at index has ended or the timeout has passed. It never
+// blocks.
 func (e *noticedEntries) after(index uint64, then func(ended bool)) {
 	if e.ended.Load() >= index {
 		then(true)

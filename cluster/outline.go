@@ -12,9 +12,9 @@ import (
 // quorumSurvey counts the voters other than one that needs a snapshot. It includes the leader.
 type quorumSurvey struct {
 	quorum        int
-	working       int  // are reachable and keep up with the log
-	complete      int  // have not reported an incomplete payload file
-	allReachable  bool // so the payloads that the leader lacks can be fetched from the others
+	working       int  // voters that are reachable and keep up with the log
+	complete      int  // voters that have not reported an incomplete payload file
+	allReachable  bool // if set, the leader can fetch its missing payloads from the others
 	leaderPartial bool
 }
 
@@ -61,7 +61,7 @@ func (r *repairer) mayOutline(to member.ID) bool {
 // strandedVoter is an old voter that needs the whole state, while the leader lacks a payload of it.
 type strandedVoter struct {
 	Name        string
-	StopsWrites bool `json:",omitempty"` // the other voters are no quorum
+	StopsWrites bool `json:",omitempty"` // whether the other voters are too few for a quorum
 }
 
 func (v strandedVoter) String() string {
@@ -82,7 +82,7 @@ func (r *repairer) findStranded() *strandedVoter {
 		first = r.store.Log.Snapshot().Index + 1
 	}
 	for _, id := range r.raft.peerVoters() {
-		// Its snapshot may be ahead of its log.
+		// The voter's snapshot may be ahead of its log.
 		if v, ok := r.mesh.view(id); ok && max(v.Last, v.Applied)+1 < first && !r.mayOutline(id) {
 			s := r.surveyWithout(id)
 			return &strandedVoter{id.Node(), s.working < s.quorum}

@@ -9,17 +9,19 @@ import (
 // This file decides when the batcher proposes an entry. DESIGN.md gives the reasons.
 
 const (
-	// holdTime is how long an entry may wait for the callers of the last one.
+	// holdTime is how long the next entry may wait for new commands from the previous entry's
+	// callers.
 	holdTime = time.Millisecond
 	// maxEntriesInFlight is below the 128 batches that Raft queues for the state machine.
 	maxEntriesInFlight = 32
-	// maxOvertaking is how many of them may consist of small commands beyond the window.
+	// maxOvertaking is how many entries of small commands may be in flight beyond the window.
 	maxOvertaking    = 3
 	maxBytesInFlight = 16 << 20
 
 	// slowRoundTrip is the network delay from which waiting for an entry costs more than another entry.
 	slowRoundTrip = 700 * time.Microsecond
-	// overlapBytes is the size from which that is so on any network.
+	// overlapBytes is the queue size from which waiting costs more than another entry, even on
+	// a fast network.
 	overlapBytes = 128 << 10
 	// The commands in flight are divided into about minEntryShares entries, plus one for each
 	// entryShareTime of the round trip.
@@ -73,9 +75,9 @@ func (b *batcher) mayAddEntry() bool {
 	return !b.storing && len(b.flying) < maxEntriesInFlight && b.mayOverlap() && b.nowMs()-b.flying[0].stampMs <= fsm.MaxOverlapMs
 }
 
-// yields reports whether the next command is larger than an entry should be, and waits for the small
-// ones that overtook it. It would delay them in every disk and processor. On a slow network, waiting
-// would leave the window empty.
+// yields reports whether the next command is oversized and should wait for the small commands
+// that overtook it. Proposing it now would delay them on every disk and processor. On a slow
+// network it does not wait, because that would leave the window empty.
 func (b *batcher) yields() bool {
 	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > maxBatchBytes
@@ -87,7 +89,8 @@ func (b *batcher) worthTickets(p *proposal) bool {
 	return b.mayOverlap() && (len(p.items) > 1 || b.networkDelay >= slowRoundTrip)
 }
 
-// overlapsSmallEntries reports whether the network is slow and the cluster's version can make up for it.
+// overlapsSmallEntries reports whether the network is slow and the cluster's version allows
+// several entries in flight.
 func (b *batcher) overlapsSmallEntries() bool {
 	return b.networkDelay >= slowRoundTrip && b.mayOverlap()
 }
@@ -101,7 +104,7 @@ func (b *batcher) overtaking() (entries int) {
 	return entries
 }
 
-// windowFull reports whether as many bytes are in flight as can be of use.
+// windowFull reports whether the bytes in flight have reached the window's size.
 func (b *batcher) windowFull() bool {
 	bytes := 0
 	for _, p := range b.flying {
@@ -113,9 +116,10 @@ func (b *batcher) windowFull() bool {
 	return bytes >= min(window, maxBytesInFlight, b.mostBytes)
 }
 
-// worthAnEntry reports whether the queue should follow the entries in flight instead of waiting
-// for them. It must be a fair share of their commands, so that a busy cluster makes larger entries
-// and not more of them. If it is not, a new command or the end of an entry changes that.
+// worthAnEntry reports whether to propose the queued commands without waiting for the entries
+// in flight. They must be a fair share of the commands in flight, so that a busy cluster makes
+// larger entries instead of more of them. If they are too few, the next command or the end of
+// an entry triggers another check.
 func (b *batcher) worthAnEntry() bool {
 	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false
@@ -127,9 +131,9 @@ func (b *batcher) worthAnEntry() bool {
 	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
 }
 
-// learn notes the end of an entry with so many commands. On a fast network it then holds the next
-// entry until about as many have arrived, so that the callers share one again. A lone caller is
-// never held.
+// onEntryEnded notes that an entry with the given number of commands has ended. On a fast
+// network, it holds the next entry until about as many commands have arrived, so that the same
+// callers share an entry again. A lone caller never waits.
 func (b *batcher) learn(commands int) {
 	b.networkDelay = b.roundTrip()
 	if len(b.flying) == 0 && commands > 1 && !b.overlapsSmallEntries() {
@@ -143,8 +147,8 @@ func (n *Node) onLogWritten(took time.Duration) {
 	n.batcher.onStored()
 }
 
-// onStored is told of the end of each write to the log. It may run in Raft's main goroutine, so it
-// must not propose.
+// onStored is called after each write to the log. It may run in Raft's main goroutine, so it
+// must leave proposing to another goroutine.
 func (b *batcher) onStored() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,66 +19,65 @@ import (
 type Overview struct {
 	ClusterID string
 	Term      uint64
-	Leader    string // "": none is known
-	SeenBy    string // whose view this is: the leader's, where it could be asked
+	Leader    string // "" if no leader is known
+	SeenBy    string // the node whose view this is: the leader, if it was reachable
 	Voters    int
-	Well      int      // voters that can be reached, are up to date, get the log and have disk space
-	Healthy   bool     // there is a leader, and a majority of the voters is well
-	MayFail   int      // how many more of the voters the cluster can lose and go on
-	Warnings  []string // what somebody has to look after, in sentences
+	Well      int      // the number of healthy voters: reachable, up to date, compatible and with disk space
+	Healthy   bool     // whether there is a leader and a quorum of healthy voters
+	MayFail   int      // how many more voters can fail without a loss of quorum
+	Warnings  []string // problems that need an operator, as sentences
 	Members   []Member
 }
 
-// The roles of members.
+// These are the values of [Member.Role].
 const (
 	RoleLeader   = "leader"
 	RoleVoter    = "voter"
-	RoleNonVoter = "non-voter" // it is catching up and gets a vote then
-	RoleJoining  = "joining"   // it waits to be taken in
+	RoleNonVoter = "non-voter" // The member is catching up, and will then become a voter.
+	RoleJoining  = "joining"   // The node is waiting to be added.
 )
 
-// Member is one node in an [Overview]. What is known of a node that cannot be
-// reached is its name, its role and when it was last heard of.
+// Member is one node in an [Overview]. For an unreachable node, only the name, the role and the
+// time of the last contact are known.
 type Member struct {
 	Name          string
 	Instance      string
 	Role          string
 	Reachable     bool
-	LastContactMs int64 // how long ago; -1: not since the node that tells this was started
+	LastContactMs int64 // the time since the last contact, or -1 if there was none since the reporting node started
 
 	PeerAddress, APIAddress, GossipAddress string
 	Version                                string
 
-	AppliedIndex  uint64 // of the log
+	AppliedIndex  uint64 // the last log entry that the member has applied
 	CommitIndex   uint64
-	LagEntries    uint64 // behind the node whose view this is
-	ClockOffsetMs int64  // ahead of that node's clock
-	StateIndex    uint64 // after which the state had the digest
-	StateHash     string // hexadecimal
-	Diverged      bool   // its state was not that of the other at the same index: a bug
+	LagEntries    uint64 // how far the member is behind the reporting node
+	ClockOffsetMs int64  // how far its clock is ahead of the reporting node's
+	StateIndex    uint64 // the log index that StateHash belongs to
+	StateHash     string // the state's digest, in hexadecimal
+	Diverged      bool   // its state differs from the reporting node's at the same index, which is a bug
 	DiskFull      bool
-	Outdated      bool // it runs a version that can't read the log any more, and gets none of it
+	Outdated      bool // its version cannot read the log, so it receives no entries
 
-	Full            string // what it has too little of to take more: memory, disk; "": none
-	MemoryBytes     int64  // that its process may use, 0: not known
-	MemoryUsedBytes int64  // that it keeps
-	DiskBytes       uint64 // of the disk of its data
+	Full            string // the resource that it has exhausted: "memory", "disk" or ""
+	MemoryBytes     int64  // its memory limit, or 0 if that is unknown
+	MemoryUsedBytes int64  // its memory in use
+	DiskBytes       uint64 // the size of its data disk
 	DiskFreeBytes   uint64
 
-	MissingPayloadBytes int64 `json:",omitempty"` // that it has yet to fetch from other members
+	MissingPayloadBytes int64 `json:",omitempty"` // payload bytes that it has yet to fetch from other members
 
-	// Behind says why the member does not keep up with the log, in one word, and BehindDetail says it
-	// for people. Both are empty if it does.
+	// Behind is a one-word reason why the member does not keep up with the log, and
+	// BehindDetail is a human-readable one. Both are empty if the member keeps up.
 	Behind       string `json:",omitempty"`
 	BehindDetail string `json:",omitempty"`
 }
 
-// overviewTimeout is how long the leader may take until this node's own view has
-// to do.
+// overviewTimeout is how long a node waits for the leader's view before it uses its own.
 const overviewTimeout = time.Second
 
-// Overview tells how the cluster is: as its leader sees it, or where that cannot
-// be asked, as this node does.
+// Overview returns the cluster's status as the leader sees it or, if the leader is unreachable,
+// as this node does.
 func (n *Node) Overview(ctx context.Context) Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
@@ -125,7 +124,7 @@ func (o *Overview) countVoters(led bool) {
 	}
 }
 
-// ownView is the cluster as this node sees it.
+// ownView returns the cluster's status as this node sees it.
 func (n *Node) ownView() Overview {
 	leader := n.raft.leaderID()
 	o := Overview{ClusterID: n.identity.clusterID(), Term: n.raft.term(), Leader: leader.Node(), SeenBy: n.self.Node()}
@@ -151,7 +150,7 @@ func (n *Node) ownView() Overview {
 	return o
 }
 
-// warnings are what this node knows to be wrong beside what the members show.
+// warnings returns the known problems that the members' fields do not show.
 func (n *Node) warnings() (texts []string) {
 	if d := n.clock.steady.last.Load().dispute; d != nil {
 		texts = append(texts, d.Error())
@@ -167,7 +166,7 @@ func (n *Node) warnings() (texts []string) {
 	return texts
 }
 
-// joiners are the nodes that are no members yet, this one among them.
+// joiners returns the nodes that are not members yet, which may include this node.
 func (n *Node) joiners(members []Member) (joining []Member) {
 	ids := n.membership.applicants.current()
 	if n.identity.retired.Load() == nil {
@@ -183,7 +182,7 @@ func (n *Node) joiners(members []Member) (joining []Member) {
 	return joining
 }
 
-// member is what this node knows of one.
+// member returns what this node knows about a member.
 func (n *Node) member(id member.ID) Member {
 	m := Member{Name: id.Node(), Instance: id.Instance(), LastContactMs: -1, Reachable: n.mesh.alive(id)}
 	v, known := n.mesh.view(id)
@@ -211,8 +210,7 @@ func (n *Node) member(id member.ID) Member {
 	return m
 }
 
-// reachableAt fills in the host of an address at which a node listens on all of
-// its own.
+// reachableAt replaces the host of a wildcard listen address with the given host.
 func reachableAt(address, host string) string {
 	h, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(h); err == nil && (h == "" || (ip != nil && ip.IsUnspecified())) {
@@ -221,10 +219,9 @@ func reachableAt(address, host string) string {
 	return address
 }
 
-// watchMembers says once when a member is not heard of any more, and once when it
-// is heard of again. Nothing else is done about it: nobody can tell one that has
-// died from one that is cut off. It also names those that get nothing of the log, and
-// those that are of another cluster.
+// watchMembers logs once when a member becomes unreachable, and once when it returns. It takes
+// no other action, because a crash cannot be told from a partition. It also logs members whose
+// version cannot read the log, and nodes that belong to another cluster.
 func (n *Node) watchMembers(stop <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
@@ -266,7 +263,7 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 	}
 }
 
-// Missing names the members of which this node has not heard for a while.
+// Missing returns the names of the members that have been unreachable for a while.
 func (n *Node) Missing() (names []string) {
 	if n.raft.Load() == nil {
 		return nil

@@ -23,7 +23,7 @@ type peerStatus struct {
 	Removed bool         `json:",omitempty"` // from the leader: the receiver is no longer a member
 	Hashes  []hashSample `json:",omitempty"`
 
-	Obstacle obstacle `json:",omitzero"` // what it knows to be in its way
+	Obstacle obstacle `json:",omitzero"` // a known reason why it cannot keep up with the log
 
 	resources
 	copyStatus
@@ -31,11 +31,11 @@ type peerStatus struct {
 
 	Knows     fsm.Version    `json:"LastOp,omitempty"` // the last version of the log that it knows
 	Noted     fsm.Version    `json:",omitempty"`       // the log version that its data directory records
-	Adopted   fsm.Version    `json:",omitempty"`       // by the cluster, as far as it has applied the log
+	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, as far as it has applied the log
 	LastFrame peer.FrameType `json:",omitempty"`       // the last type of frame that it knows
 	LogTimeMs int64          `json:",omitempty"`       // its log time, if it trusts it
 	Version   string         `json:",omitempty"`
-	API       string         `json:",omitempty"` // addresses; without a host: that of the peer port
+	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
 	Gossip    string         `json:",omitempty"`
 }
 
@@ -58,7 +58,7 @@ func (n *Node) peerStatus() peerStatus {
 	if r := n.raft.Load(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()
 	}
-	v.payloadStatus = n.repair.status() // after Applied, which must not be that of a newer state
+	v.payloadStatus = n.repair.status() // Read this after Applied, so that Applied never describes a newer state.
 	index, hash := n.replica.hash()
 	v.Hashes = append(v.Hashes, hashSample{index, hash})
 	return v
@@ -74,7 +74,7 @@ func (s *server) ping(f peer.Frame) error {
 		mine := s.n.peerStatus()
 		mine.Removed = removed
 		mine.setVerdict(verdict)
-		if answer, err := json.Marshal(mine); err == nil { // a struct of numbers and strings always encodes
+		if answer, err := json.Marshal(mine); err == nil { // A struct of numbers and strings always encodes.
 			s.Respond(f.ID, peer.FramePong, answer)
 		}
 	}
@@ -94,7 +94,7 @@ func (s *server) ping(f peer.Frame) error {
 	case isMember && s.n.checker.isAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.tasks.start(check) // It probes the process that was accepted before.
+		s.n.life.tasks.start(check) // The check may block, because it probes the previously accepted process.
 	case !s.n.raft.serving():
 		pong(stalecopy.Accept, false)
 	default:
@@ -103,7 +103,7 @@ func (s *server) ping(f peer.Frame) error {
 	return nil
 }
 
-// payloadsOf returns what this node, or a reachable member, lacks of the payloads.
+// payloadsOf returns which payloads this node or a reachable member lacks.
 func (n *Node) payloadsOf(id member.ID) payloadStatus {
 	if id == n.self {
 		return n.repair.status()
@@ -116,11 +116,11 @@ func (n *Node) payloadsOf(id member.ID) payloadStatus {
 type peerView struct {
 	peerStatus
 	at      time.Time     // when it arrived
-	rtt     time.Duration // of the ping
-	lag     uint64        // entries that it is behind
+	rtt     time.Duration // the ping's round-trip time
+	lag     uint64        // how many entries the peer is behind this node
 	behind  obstacle      // why it does not keep up with the log
-	offset  time.Duration // of the peer's clock from ours
-	differs bool          // its state was not ours at the same index
+	offset  time.Duration // how far the peer's clock is ahead of this node's
+	differs bool          // whether its state differs from this node's at the same index
 }
 
 // onPeerStatus passes the status of an accepted process to the parts that act on it.

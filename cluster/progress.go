@@ -68,7 +68,7 @@ func (n *Node) trackProgress(stop <-chan struct{}) {
 // obstacle is why a member does not keep up with the log. The zero value means that it does.
 type obstacle struct {
 	Reason string // one of the constants below
-	Detail string // for people
+	Detail string // a human-readable explanation
 }
 
 // These values appear in the HTTP API and as a label of a metric.
@@ -81,7 +81,8 @@ const (
 	reasonNotReceived    = "entries_not_received"
 )
 
-// ownObstacle returns what this node knows to be in its way. It matters only if the node is behind.
+// ownObstacle returns a known reason why this node cannot keep up with the log. It matters only
+// if the node is behind.
 func (n *Node) ownObstacle() obstacle {
 	if n.raft.Load() == nil {
 		return obstacle{}
@@ -99,7 +100,8 @@ func (n *Node) ownObstacle() obstacle {
 	return obstacle{}
 }
 
-// briefly returns one line, and no file name if the cause is a system error. The log has the rest.
+// briefly shortens an error to one line, and omits the file name of a system error. The node's
+// log has the full text.
 func briefly(err error) string {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno.Error()

@@ -10,13 +10,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Do proposes one command and waits for its result. The error is exactly one of
-// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], wrapped.
+// Do proposes one command and waits for its result. Any error wraps exactly one of
+// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 func (n *Node) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	return n.do(ctx, c, nil)
 }
 
-// do is Do; late takes a result that comes after the caller has given up.
+// do implements Do. If late is not nil, it receives a result that arrives after the caller has
+// given up.
 func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (fsm.Result, error) {
 	call := newCall(1, late)
 	call.items[0].cmd = c
@@ -25,9 +26,9 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 	return call.outs[0].Result, call.outs[0].Err
 }
 
-// DoAll proposes commands together and waits for all. Each has an outcome of its
-// own, as from Do; they are applied in their order, but not all at once. Two with
-// the same key are not in each other's way: the second is a duplicate of the first.
+// DoAll proposes several commands and waits for all of them. Each has its own outcome, as with
+// Do. They are applied in order, but not atomically. If two have the same deduplication key,
+// the second is reported as a duplicate of the first and not as in flight.
 func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	call := newCall(len(cs), nil)
 	for i := range cs {
@@ -40,10 +41,10 @@ func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return call.outs
 }
 
-// carry offers the commands of a call until each has its outcome.
+// dispatch offers the commands of a call until each has an outcome.
 //
-// While there is provably no log that holds a command, it is offered again, so
-// that a change of leader costs time rather than errors.
+// It retries a command as long as the command is provably in no log, so that a leader change
+// causes a delay instead of errors.
 func (n *Node) carry(ctx context.Context, c *call, id callID) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
@@ -72,20 +73,20 @@ func (n *Node) carry(ctx context.Context, c *call, id callID) {
 	}
 }
 
-// retry says when to offer again what was refused. Mostly the next leader rings, so
-// that thousands who wait for one need not ask all the time.
+// retry is the backoff for a rejected request. A leader change usually ends the wait, so
+// thousands of waiting requests need not poll often.
 type retry struct{ pause time.Duration }
 
 const maxRetryPause = 500 * time.Millisecond
 
-// wait waits for a change, or for a pause that grows as long as there is none. It
-// reports false where the caller has no time left.
+// wait blocks until changed is closed or the pause has passed, and doubles the pause if nothing
+// changed. It reports false if ctx ends first.
 func (r *retry) wait(ctx context.Context, changed <-chan struct{}) bool {
 	timer := time.NewTimer(r.pause)
 	defer timer.Stop()
 	select {
 	case <-changed:
-		r.pause = leaderRetry // a leader that has just been elected takes a moment to open
+		r.pause = leaderRetry // A newly elected leader needs a moment before it serves.
 	case <-timer.C:
 		r.pause = min(2*r.pause, maxRetryPause)
 	case <-ctx.Done():
@@ -94,7 +95,8 @@ func (r *retry) wait(ctx context.Context, changed <-chan struct{}) bool {
 	return true
 }
 
-// offer offers commands once, here or at the leader. It may reorder the slice.
+// offer submits commands once, to this node's batcher if it leads and to the forwarder
+// otherwise. It may reorder the slice.
 func (n *Node) offer(ctx context.Context, items []*item) {
 	switch leader, stranded := n.raft.leaderID(), n.repair.strandedError(); {
 	case stranded != nil:
@@ -104,7 +106,7 @@ func (n *Node) offer(ctx context.Context, items []*item) {
 		n.admission.accept(items...)
 	case leader == "" || leader == n.self:
 		refuse(items, errNotLeader)
-	default: // the leader may be of the version that does not know them
+	default: // The follower checks versions too, because the leader may be too old to know the commands.
 		if items = n.versions.filter(items); len(items) > 0 {
 			n.trace(ctx, items[0], "forward", trace.SpanKindClient)
 			n.forwarder.submit(items...)
@@ -112,7 +114,7 @@ func (n *Node) offer(ctx context.Context, items []*item) {
 	}
 }
 
-// bounded gives a context without a deadline one.
+// withDeadline adds the default timeout to a context that has no deadline.
 func (n *Node) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
@@ -120,13 +122,13 @@ func (n *Node) bounded(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, n.cfg.tuning.callTimeout)
 }
 
-// wellFormed refuses what would not come out of the log as it went in: an entry
-// that cannot be read stops every node.
+// wellFormed reports whether a command would decode from the log exactly as it was encoded. An
+// entry that cannot be decoded would stop every node.
 func wellFormed(c *fsm.Command) bool {
-	spooled, named := true, false // names that the command takes
+	spooled, named := true, false // whether the command needs a valid Spool and Name
 	switch c.Op {
 	case fsm.OpAdoptRules, fsm.OpResume:
-		return false // which only leaders propose
+		return false // Only the leader itself proposes these.
 	case fsm.OpSendInOrder:
 		sends := c.Sends()
 		if len(sends) > fsm.MaxOrderedSends || slices.ContainsFunc(sends, func(s fsm.Command) bool { return s.Op != fsm.OpSend || !wellFormed(&s) }) {

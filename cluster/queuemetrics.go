@@ -57,7 +57,7 @@ type queueSample struct {
 	waitingMs        int64 // how long the next message to deliver has waited
 	blockedMs        int64 // how long a message has waited behind another of its group
 	retentionMs      int64
-	deadLetterQueue  string // the setting
+	deadLetterQueue  string // the name of this queue's dead-letter queue
 	holdsDeadLetters bool   // another queue names this one as its dead-letter queue
 	stuck            uint64 // failed messages whose dead-letter queue is unavailable
 }
@@ -219,7 +219,7 @@ func perExpiry(t *fsm.Totals, yield func(outcome string, messages uint64)) {
 	yield("dead_lettered", t.FailedByExpiry)
 }
 
-// mostTelling returns at most n queues: a third each of those with the most failed messages,
+// selectQueues returns at most n queues: a third each of those with the most failed messages,
 // the most messages and the oldest messages.
 func mostTelling(queues []*queueSample, n int) []*queueSample {
 	if len(queues) <= n {
@@ -228,7 +228,7 @@ func mostTelling(queues []*queueSample, n int) []*queueSample {
 	for i, rank := range []func(s *fsm.Stats) uint64{
 		func(s *fsm.Stats) uint64 { return s.Failed },
 		func(s *fsm.Stats) uint64 { return s.Total },
-		func(s *fsm.Stats) uint64 { return -uint64(s.OldestMs) }, // 0 for none, and least
+		func(s *fsm.Stats) uint64 { return -uint64(s.OldestMs) }, // An empty queue has 0, and ranks last.
 	} {
 		slices.SortFunc(queues[i*n/3:], func(a, b *queueSample) int {
 			return cmp.Or(cmp.Compare(rank(&b.stats), rank(&a.stats)), cmp.Compare(a.number, b.number))

@@ -29,7 +29,8 @@ func newRaftView() *raftView {
 // serving reports whether this node is the leader and has applied an entry of its own term.
 func (v *raftView) serving() bool { return v.leadership.Load() != nil }
 
-// currentLeadership is nil also if Raft has seen a later term, and service is about to close.
+// currentLeadership returns the leadership, or nil if this node is not serving. It also returns
+// nil if Raft has seen a later term and the leadership is about to end.
 func (v *raftView) currentLeadership() *leadership {
 	if l := v.leadership.Load(); l != nil && l.term == v.term() {
 		return l

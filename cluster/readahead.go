@@ -8,15 +8,16 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Raft reads up to a thousand committed entries ahead of the machine, whatever their size.
-// Where a node starts on a long log, or catches up, that would be more than its memory.
+// Raft reads up to a thousand committed entries ahead of the state machine, whatever their
+// size. That could exhaust the memory of a node that starts on a long log or catches up.
 const (
 	largeEntryBytes    = 64 << 10
-	largeEntriesRead   = 32              // ahead of the machine
-	largeEntryPatience = 5 * time.Second // entries that are not the machine's don't move it
+	largeEntriesRead   = 32              // how far Raft may read ahead of the state machine
+	largeEntryPatience = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
 )
 
-// readAhead is the log as raft reads it: large entries hardly sooner than they are applied.
+// readAhead is the log store that Raft reads. It delays the read of a large entry until the
+// state machine is close to it.
 type readAhead struct {
 	*storage.Cache
 	committed, applied func() uint64
@@ -24,8 +25,8 @@ type readAhead struct {
 	stop               <-chan struct{}
 }
 
-// GetLog implements raft.LogStore. What is not committed yet never waits, since followers
-// have to get it before anything more is applied.
+// GetLog implements raft.LogStore. It never delays an uncommitted entry, because followers must
+// receive that entry before anything more can be applied.
 func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < largeEntryBytes || !r.early(index) {
 		return err
@@ -41,7 +42,7 @@ func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 		case <-moved:
 		case <-late.C:
 			return nil
-		case <-r.stop: // else each of thousands would wait as long
+		case <-r.stop: // Otherwise a shutdown would wait out the timeout for each of thousands of entries.
 			return nil
 		}
 	}

@@ -11,11 +11,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-const maxHeavyReads = 8 // at a time, each over a copy of the state
+const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds an image of the state
 
-// Read answers a query linearizably: from a state that holds every change that
-// was answered before the read began. A read changes nothing, so that its only
-// errors are [fsm.ErrNotApplied] and [fsm.ErrClosed], wrapped.
+// Read runs a linearizable query: it sees every change that was acknowledged before the read
+// began. A read changes nothing, so any error wraps [fsm.ErrNotApplied] or [fsm.ErrClosed].
 func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
@@ -48,8 +47,8 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	}
 }
 
-// ReadStale answers from this node's own state, which may be behind, also where no
-// leader is known.
+// ReadStale runs a query on this node's own state, which may be stale. It works without a
+// leader.
 func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
@@ -111,11 +110,11 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	}
 }
 
-// withoutStats tells the listing of queues by a leader of an earlier version, which has
-// their stats only where it sums them up too.
+// lacksStats reports whether a queue listing came from an older leader, which includes
+// statistics only for [fsm.QueryStats].
 func withoutStats(a *fsm.Answer) bool { return len(a.Queues) > 0 && a.Queues[0].Stats.SampledAtMs == 0 }
 
-// readHere answers from this node's state.
+// readLocal runs a query on this node's state.
 func (n *Node) readHere(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if !q.Light() {
 		select {

@@ -8,16 +8,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Receive grants the message of a queue that has been visible longest; the result's
-// code is [fsm.CodeEmpty] where there is none. A caller whose ctx is over by then
-// loses the lease again. The error is [fsm.ErrUnknown] only where the leader has been
-// asked and has not answered.
+// Receive leases the message that has been visible longest in a queue. The result's code is
+// [fsm.CodeEmpty] if there is none. If ctx has ended when the lease is granted, Receive
+// releases it. The error is [fsm.ErrUnknown] only if the request reached the leader and got no
+// response.
 func (n *Node) Receive(ctx context.Context, spool, queue string) (fsm.Result, error) {
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceive, Spool: spool, Queue: queue})
 }
 
-// ReceiveMany is Receive for up to count messages; beyond the first it grants as
-// many as have maxBytes of payload together.
+// ReceiveMany is like Receive for up to count messages. Their payloads total at most maxBytes,
+// but the first message is granted whatever its size.
 func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error) {
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
@@ -47,7 +47,7 @@ func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	return res, err
 }
 
-// giveBack releases leases that nobody works on.
+// releaseLeases releases, in the background, the leases of a receive whose caller has gone.
 func (n *Node) giveBack(spool string, r fsm.Result) {
 	deliveries := r.Deliveries
 	if len(deliveries) == 0 {
@@ -69,10 +69,12 @@ func (n *Node) giveBack(spool string, r fsm.Result) {
 	})
 }
 
-// Await has wake called once a Receive of the queue may find something: as many are
-// woken as there are messages, those first who came first, and all when the leader
-// changes. wake must not block, and may be called more than once. leave ends the wait;
-// who was woken calls it after the Receive, since until then it is that caller's turn.
+// Await calls wake when a Receive on the queue may find a message. The leader wakes one waiter
+// per message, in order of arrival, and a leader change wakes all of them. wake must not block,
+// and may be called more than once.
+//
+// leave ends the wait. A woken caller keeps its turn until then, so it should call leave after
+// its Receive.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	drop := n.raft.leaderChanged.call(wake)
 	select {
@@ -110,7 +112,8 @@ func (r *replica) knowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 	return r.m.KnowsReceiveKey(spool, queue, key, r.nowMs())
 }
 
-// queueUp joins those who wait at the leader.
+// registerWait adds a waiter to the leader's list. Without a leader, it calls wake after a
+// short pause.
 func (n *Node) queueUp(spool, queue string, wake func()) (forget func()) {
 	leader := n.mesh.leaderLink()
 	switch {

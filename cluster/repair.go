@@ -28,7 +28,7 @@ type payloadStatus struct {
 	PartialPayloads     bool  `json:",omitempty"`
 	UnavailablePayloads int   `json:",omitempty"`
 
-	Stranded *strandedVoter `json:",omitempty"` // counts only in the leader's status
+	Stranded *strandedVoter `json:",omitempty"` // used only in the leader's status
 }
 
 // repairer keeps this node's payload files complete: it scrubs them, fetches what is missing or
@@ -44,7 +44,7 @@ type repairer struct {
 	handOver  func(context.Context, eligibility) error
 	propose   func(context.Context, []fsm.Command) []fsm.Outcome
 	ready     func() error
-	scrubRate int64 // negative: no scrubbing
+	scrubRate int64 // a negative rate disables scrubbing
 	interval  time.Duration
 	log       *slog.Logger
 
@@ -74,7 +74,8 @@ func (r *repairer) run(stop <-chan struct{}) {
 	})
 	var told backlog.Health
 	every(r.interval, stop, func() {
-		// Until the log is applied, the state has messages that were gone before their file was filled.
+		// Scrub only after the log is applied. Until then, the state may have messages that
+		// were removed before their payloads were fetched.
 		if r.scrubRate > 0 && r.ready() == nil {
 			scrub()
 		}
@@ -188,8 +189,8 @@ func (r *repairer) read(ctx context.Context, s fsm.Stored) (string, backlog.Outc
 	return "", outcomes[s.ID]
 }
 
-// fetchNow fetches payloads that somebody waits for. The repair of their files runs separately.
-// It returns an outcome for each payload without a copy.
+// fetchNow fetches payloads that a request is waiting for. The repair of their files runs
+// separately. It returns an outcome for each payload without a copy.
 func (r *repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[fsm.MessageID][]byte, outcomes map[fsm.MessageID]backlog.Outcome) {
 	select {
 	case r.urgent <- struct{}{}:
@@ -205,7 +206,7 @@ func (r *repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[
 			copies[id] = c.Bytes
 			continue
 		}
-		// An I/O error may have passed, and never proves that this node's copy is bad.
+		// An I/O error may be temporary, and never proves that this node's copy is bad.
 		if b, err := own.Check(&want[i].Placed); err == nil {
 			copies[id] = slices.Clone(b)
 		} else if errors.Is(err, fsm.ErrBadCopy) {

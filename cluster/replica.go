@@ -16,56 +16,56 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// replica is this node's machine, as raft drives it and as readers see it.
+// replica is this node's state machine. Raft applies entries to it, and queries read from it.
 type replica struct {
 	clusterID func() string
 	clock     func() time.Time
 	log       *slog.Logger
 	fatal     func(error)
-	flushed   func(index uint64)                    // waits until an entry of the log is on this node's disk
-	applied   func(*fsm.Batch, *appliedBatch)       // after each batch, without the lock
-	answered  func(*raft.Log, *appliedBatch)        // after applied
-	pace      pace                                  // of writing snapshots
-	persisted func(bytes int64, took time.Duration) // after each snapshot
+	flushed   func(index uint64)                    // waits until a log entry is durable on this node
+	applied   func(*fsm.Batch, *appliedBatch)       // called after each batch, without the lock
+	answered  func(*raft.Log, *appliedBatch)        // called after applied, to settle the batch's commands
+	pace      pace                                  // throttles the writing of snapshots
+	persisted func(bytes int64, took time.Duration) // called after each snapshot
 	hashes    hashRing
-	crowded   func() bool // the state and another beside it do not fit into the memory
-	documents broadcast   // fired when a document, or who is a member, has changed
+	crowded   func() bool // reports whether two states would not fit in memory together
+	documents broadcast   // fired when a document or the membership changes
 
-	elected func(term uint64) bool // this node leads, since a later term
-	late    bool                   // the last batch was applied after that
+	elected func(term uint64) bool // reports whether this node leads in a term after the given one
+	late    bool                   // whether elected was true for the last batch
 
-	holds func(fsm.Version) // told before a batch is applied which version it needs
+	holds func(fsm.Version) // called before each batch with the version that it needs
 	rules atomic.Uint32     // see [fsm.Machine.Rules]
 
-	index    atomic.Uint64 // of the last batch applied, or of the snapshot
-	restored atomic.Uint64 // snapshots so far
-	term     atomic.Uint64 // of the last batch applied
+	index    atomic.Uint64 // the index of the last applied batch or restored snapshot
+	restored atomic.Uint64 // the number of snapshots restored so far
+	term     atomic.Uint64 // the term of the last applied batch
 
 	mu     sync.RWMutex
 	m      *fsm.Machine
-	failed error // no entry is applied any more
+	failed error // once this is set, no more entries are applied
 
 	backlog *backlog.Store
 	repair  *repairer     // supplies the payloads that cannot be read
-	toDisk  chan struct{} // holds a token when payloads are to go there
+	toDisk  chan struct{} // signals that payloads should spill to disk
 	moved   broadcast     // fired after each batch
 
-	batch   fsm.Batch // room for the commands that Apply decodes
+	batch   fsm.Batch // a buffer for the commands that Apply decodes
 	entries sharedEntries
 
-	largeBytes atomic.Int64 // of all large payloads that this process has applied
+	largeBytes atomic.Int64 // the total size of the large payloads that this process has applied
 }
 
-// appliedBatch is what Apply answers to the proposer.
+// appliedBatch is the result that Apply returns to the proposer.
 type appliedBatch struct {
 	index, term uint64
-	committed   time.Time // when this node had heard of it, and had flushed it
+	committed   time.Time // when this node knew of the commit and had fsynced the entry
 	results     []fsm.Result
-	afterLate   bool // the batch before it is of an earlier term, and may be committed only now
+	afterLate   bool // whether the previous batch is from an earlier term, and may have been committed only now
 }
 
-// Apply implements raft.FSM. An entry that this version cannot apply stops the
-// node: to skip it would be to differ from the others.
+// Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
+// skipping it would make the state diverge.
 func (r *replica) Apply(l *raft.Log) any {
 	r.flushed(l.Index)
 	committed := time.Now()
@@ -114,7 +114,7 @@ func (r *replica) Apply(l *raft.Log) any {
 	r.applied(b, a)
 	r.answered(l, a)
 	r.moved.fire()
-	clear(b.Commands) // the room must not keep payloads
+	clear(b.Commands) // The reused buffer must not keep payloads alive.
 	return a
 }
 
@@ -130,7 +130,7 @@ func (r *replica) fail(err error) {
 	}
 }
 
-// belongs refuses the state of another cluster.
+// checkCluster returns an error if a state belongs to another cluster.
 func (r *replica) belongs(m *fsm.Machine) error {
 	if got, want := m.ClusterID(), r.clusterID(); got != "" && got != want {
 		return fmt.Errorf("the state belongs to cluster %s, but this node is in cluster %s: the data directory has files of another node", got, want)
@@ -148,7 +148,8 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	return &imageSnapshot{image, r.pace, r.persisted, func() bool { return r.restored.Load() != restored }}, nil
 }
 
-// image is the state as it is, to be saved. It only takes the roots.
+// image returns a copy-on-write image of the state for a snapshot. It copies only the roots, so
+// it is fast.
 func (r *replica) image() (*fsm.Image, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,8 +159,9 @@ func (r *replica) image() (*fsm.Image, error) {
 	return r.m.Image(), nil
 }
 
-// Restore implements raft.FSM. The state stays as it was unless all of the snapshot is
-// good, or there is no room for two; a node that cannot restore one ends anyway.
+// Restore implements raft.FSM. It keeps the old state until the whole snapshot has been read,
+// unless both would not fit in memory. Dropping it early is safe, because a failed restore
+// stops the node anyway.
 func (r *replica) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	if r.crowded() {
@@ -181,7 +183,7 @@ func (r *replica) Restore(from io.ReadCloser) error {
 	return err
 }
 
-// swap makes a restored machine the state.
+// swap replaces the state machine with a restored one.
 func (r *replica) swap(m *fsm.Machine) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,21 +204,20 @@ func (r *replica) err() error {
 	return r.failed
 }
 
-// nowMs is the clock as log time, which neither goes back nor leaves the range
-// that the log can hold.
+// nowMs returns the clock's time in milliseconds, clamped to the range that the log can hold.
 func (r *replica) nowMs() int64 {
 	const maxMs = 1 << 49
 	return min(max(r.clock().UnixMilli(), 0), maxMs)
 }
 
-// grows is [fsm.Machine.Grows] as of now.
+// grows calls [fsm.Machine.Grows] with the current time.
 func (r *replica) grows(c *fsm.Command) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.m.Grows(r.nowMs(), c)
 }
 
-// logTimeMs is that of the last entry applied.
+// logTimeMs returns the time of the last applied entry.
 func (r *replica) logTimeMs() int64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -235,7 +236,7 @@ func (r *replica) spoolState(spool string) fsm.Code {
 	return r.m.SpoolState(spool)
 }
 
-// receivable is [fsm.Machine.Receivable] as of now; nowMs is that now.
+// receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.
 func (r *replica) receivable(spool, queue string) (p fsm.Prospect, nowMs int64) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -243,8 +244,8 @@ func (r *replica) receivable(spool, queue string) (p fsm.Prospect, nowMs int64) 
 	return r.m.Receivable(spool, queue, nowMs), nowMs
 }
 
-// due reports whether time has to advance in the log for something to happen that
-// has been due for so long.
+// due reports whether a deadline has been waiting for at least the given duration for log time
+// to advance.
 func (r *replica) due(since time.Duration) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -259,8 +260,8 @@ func (r *replica) hash() (index, hash uint64) {
 	return r.m.AppliedIndex(), r.m.Hash()
 }
 
-// read answers a query from this node's state. Where the answer may take long it
-// is taken from an image, so that Apply does not wait for it.
+// read runs a query on this node's state. An expensive query runs on an image, so that it does
+// not block Apply.
 func (r *replica) read(q fsm.Query) fsm.Answer {
 	if q.Light() {
 		r.mu.RLock()
@@ -270,7 +271,7 @@ func (r *replica) read(q fsm.Query) fsm.Answer {
 	return r.imageNow().Read(q)
 }
 
-// imageNow is the state with everything done that is due by now.
+// imageNow returns an image of the state in which all deadlines up to now have taken effect.
 func (r *replica) imageNow() *fsm.Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -284,8 +285,9 @@ func (n *Node) answer(l *raft.Log, a *appliedBatch) {
 	n.noticed.onEnded(l.Index)
 }
 
-// applied sees to what follows from a batch. Its dedup hits are counted unless the log
-// held them when this node started: those were counted before.
+// applied updates the memory budget, the long polls and the metrics after a batch. It does not
+// count the duplicates in entries that were already in the log at startup, because the previous
+// process counted them.
 func (n *Node) applied(b *fsm.Batch, a *appliedBatch) {
 	n.capacity.onApplied(b)
 	n.waits.Applied(b, a.results)

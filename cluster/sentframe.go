@@ -7,10 +7,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// sentFrame is the commands that a follower has forwarded in one frame. Each is settled once, by the
-// leader's response or by the follower's own state machine, whichever has its result first.
+// sentFrame holds the commands that a follower has forwarded in one frame. Each is settled
+// once, by the leader's response or by the follower's own state machine, whichever has the
+// result first.
 //
-// onResponse and onApplied report whether that very call settled the last command.
+// onResponse and onApplied return true only from the call that settles the last command.
 type sentFrame struct {
 	batch          // A settled item is nil.
 	id      uint64 // The forwarder's lock guards it.
@@ -83,7 +84,8 @@ func (f *sentFrame) settle(slot int, r fsm.Result, err error) {
 	}
 }
 
-// recycleIfComplete is for results only, which prove that the link no longer needs the payload.
+// recycleIfComplete reuses the frame's buffer once all commands are settled. Call it only after
+// a result, which proves that the link no longer needs the buffer.
 func (f *sentFrame) recycleIfComplete() bool {
 	if f.left == 0 {
 		peer.Recycle(f.payload)

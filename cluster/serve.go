@@ -22,7 +22,7 @@ type server struct {
 	*peer.Session
 	n *Node
 
-	waits map[uint64]*waits.Waiter // by request id; only the reader uses it
+	waits map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
 	open  atomic.Int64             // requests that have no response yet
 	knows atomic.Uint32            // the last log version of the peer's process, from its pings on this link
 }
@@ -65,9 +65,10 @@ func (set *serverSet) close() {
 	}
 }
 
-// handle responds to one request, now or later. An error ends the link. It waits only for the state
-// machine's lock and, if it proposes an entry, for Raft's main goroutine. If that is stalled, the
-// pings wait too and the follower gives up the link, as it would that of a leader that hangs.
+// handle responds to one request, now or later. An error ends the link. It blocks only on the
+// state machine's lock and, if it proposes an entry, on Raft's main goroutine. If that
+// goroutine stalls, pings are delayed too, and the follower closes the link as it would with
+// any hung leader.
 func (s *server) handle(f peer.Frame) error {
 	switch f.Type {
 	case peer.FramePropose, peer.FrameTracedPropose:
@@ -149,7 +150,7 @@ func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
 	switch {
 	case !done:
 	case slices.ContainsFunc(fw.outs, func(o fsm.Outcome) bool { return !o.Result.Loaded() }):
-		go func() { // whoever settles must not wait for the disk
+		go func() { // The goroutine that settles commands must not wait for the disk.
 			for i := range fw.outs {
 				fw.s.n.replica.complete(&fw.outs[i])
 			}
@@ -165,7 +166,7 @@ func (fw *forwarded) answer() {
 	if fsm.Version(fw.s.knows.Load()) < explainedRefusals {
 		for i := range fw.outs {
 			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
-				o.Err = errUnexplained // The peer would take another code for an unknown outcome.
+				o.Err = errUnexplained // An older peer would treat the more specific code as an unknown outcome.
 			}
 		}
 	}
@@ -175,7 +176,7 @@ func (fw *forwarded) answer() {
 	fw.s.open.Add(-1)
 }
 
-// query answers a read once this node has made sure that it leads.
+// query responds to a forwarded read after it has confirmed this node's leadership.
 func (s *server) query(f peer.Frame) error {
 	var q fsm.Query
 	known, err := readRequest(f.Payload, &q)
@@ -196,7 +197,7 @@ func (s *server) query(f peer.Frame) error {
 			a := s.n.readState(q)
 			switch {
 			case ctx.Err() != nil:
-				s.Respond(f.ID, peer.FrameAnswer, nil) // as if this node led no longer
+				s.Respond(f.ID, peer.FrameAnswer, nil) // An empty response means that this node is not the leader.
 			case s.n.replica.load(&a) != nil:
 				s.Respond(f.ID, peer.FrameAnswer, []byte{answerUnread})
 			default:
@@ -205,7 +206,7 @@ func (s *server) query(f peer.Frame) error {
 		}
 		switch {
 		case q.Kind == fsm.QueryInspect:
-			go answer(context.Background()) // which may read a payload
+			go answer(context.Background()) // This query may read a payload from disk.
 			return
 		case q.Light():
 			answer(context.Background())
@@ -214,7 +215,8 @@ func (s *server) query(f peer.Frame) error {
 		go func() {
 			s.n.heavyReads <- struct{}{}
 			defer func() { <-s.n.heavyReads }()
-			ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.tuning.callTimeout) // nobody waits for longer
+			// The caller has given up after this timeout.
+			ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.tuning.callTimeout)
 			defer cancel()
 			answer(ctx)
 		}()
@@ -267,8 +269,9 @@ func (s *server) forget(id uint64) {
 	}
 }
 
-// readRequest reads what a peer asks for. What is not known here may narrow it, so that
-// it must not be passed over: then the peer is of a later version, and known is false.
+// readRequest decodes a peer's request. It reports known as false if the request has an unknown
+// field, which means that the peer runs a later version. Such a field may restrict the request,
+// so it must not be ignored.
 func readRequest(data []byte, to any) (known bool, err error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
@@ -278,16 +281,17 @@ func readRequest(data []byte, to any) (known bool, err error) {
 	return false, json.Unmarshal(data, to)
 }
 
-// answerLater stands for an answer to what only a later version knows.
+// answerLater is the response to a query that only a later version knows.
 const answerLater = 1
 
-// answerUnread stands for an answer whose payload has no good copy within reach. Earlier versions
-// take it for a malformed answer, and repeat the query.
+// answerUnread is the response if no reachable node has a good copy of the payload. Earlier
+// versions treat it as malformed, and repeat the query.
 const answerUnread = 2
 
 var errLaterRequest = errors.New("the leader does not know the request")
 
-// encodeAnswer keeps the payload out of the JSON, which cannot hold all bytes.
+// encodeAnswer encodes a query's result. The payload follows the JSON document, because JSON
+// strings cannot hold arbitrary bytes.
 func encodeAnswer(a fsm.Answer) []byte {
 	payload := a.Payload
 	a.Payload = ""

@@ -10,7 +10,7 @@ import (
 
 const (
 	minSharedEntryBytes = 16 << 10
-	sharedPart          = 8 // of the process's memory
+	sharedPart          = 8 // Shared entries may use 1/sharedPart of the process's memory.
 	maxSharedBytes      = 4 << 30
 )
 
@@ -19,7 +19,7 @@ const (
 // memory, so such entries have a limit. Beyond it, payloads are copied.
 type sharedEntries struct {
 	limit int64
-	bytes atomic.Int64 // of the entries that have not been garbage collected yet
+	bytes atomic.Int64 // the size of the shared entries that are not garbage collected yet
 }
 
 // decode decodes an entry, which must have an allocation of its own.

@@ -10,10 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-const drainTime = 2 * time.Second // for calls that are under way at shutdown
+const drainTime = 2 * time.Second // how long a shutdown waits for requests in progress
 
-// Shutdown refuses new calls, finishes those under way, hands leadership over
-// and stops. It waits no longer than ctx allows, except for what is quick.
+// Shutdown rejects new requests, finishes those in progress, transfers leadership and stops the
+// node. Once ctx has ended, it performs only the steps that are quick.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.shutOnce.Do(func() { n.shutErr = n.shutdown(ctx) })
 	return n.shutErr
@@ -21,7 +21,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 
 func (n *Node) shutdown(ctx context.Context) error {
 	n.life.requests.close()
-	n.raft.leaderChanged.fire() // for those who wait
+	n.raft.leaderChanged.fire() // This wakes the long polls and the requests that wait for a leader.
 	select {
 	case <-n.life.requests.drained:
 	case <-time.After(drainTime):
@@ -51,13 +51,13 @@ func (n *Node) shutdown(ctx context.Context) error {
 	err = awaitStop(ctx, "background work", n.life.tasks.running.Wait)
 	n.replica.backlog.Close()
 	if hung == nil && err == nil {
-		n.store.Close() // not under somebody who still writes
+		n.store.Close() // Close the store only if no goroutine can still write to it.
 	}
 	return errors.Join(hung, err)
 }
 
-// Resign has another node lead, where this one does and there is another. Who is about to
-// end does so first, so that whatever holds it up then holds up nobody else.
+// Resign transfers leadership if this node leads and there is another voter. Call it early in a
+// shutdown, so that a slow shutdown does not stall the cluster.
 func (n *Node) Resign(ctx context.Context) {
 	r := n.raft.Load()
 	if r == nil || r.State() != raft.Leader || len(n.raft.peerVoters()) == 0 || n.life.hasFailed.Load() {
@@ -75,9 +75,8 @@ const (
 	lingerLook  = 5 * time.Millisecond
 )
 
-// sayGoodbye goes on answering the followers until they are likely to know the
-// next leader: what one sends into a connection that is then closed has an
-// unknown outcome for it.
+// drainFollowers keeps responding to the followers until they probably know the next leader. A
+// command that a follower sends on a connection that then closes would have an unknown outcome.
 func (n *Node) sayGoodbye(ctx context.Context) {
 	known, cancel := context.WithTimeout(ctx, goodbyeTime)
 	defer cancel()

@@ -20,7 +20,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The bounds of the number of log entries kept behind a snapshot. A nearly full disk keeps fewer.
+// These constants bound the number of log entries kept behind a snapshot. A nearly full disk
+// keeps fewer.
 const (
 	minTrailing = 128
 	maxTrailing = 1 << 20
@@ -38,7 +39,7 @@ const (
 // snapshotter decides when this node compacts its payload files and takes a snapshot, and how
 // much of the log it keeps.
 type snapshotter struct {
-	minBytes  int64 // of log growth between snapshots
+	minBytes  int64 // the minimum growth of the log between snapshots
 	store     *storage.Directory
 	replica   *replica
 	compactor *backlog.Compactor
@@ -55,13 +56,13 @@ type snapshotter struct {
 	last       lastSnapshot
 	waste      backlog.Waste
 	nextSurvey time.Time
-	nextTry    time.Time // of compaction, after it has failed
+	nextTry    time.Time // when to retry a failed compaction
 }
 
 // lastSnapshot describes the last snapshot that this node took or started on.
 type lastSnapshot struct {
 	log      int64 // bytes ever appended to the log at that time
-	entries  int64 // and their number of entries
+	entries  int64 // entries ever appended to the log at that time
 	payloads payloadMark
 	size     int64
 	index    uint64
@@ -69,24 +70,25 @@ type lastSnapshot struct {
 
 // growth is the change since the last snapshot.
 type growth struct {
-	bytes int64 // that a snapshot would free
-	limit int64 // of bytes, from which a snapshot is due
+	bytes int64 // the bytes that a snapshot would free
+	limit int64 // a snapshot is due when bytes reaches this
 	any   bool  // a snapshot would free something, however little
 }
 
-// rest notices that the log has stopped growing. The limits are absolute: a node with any steady
-// load would otherwise take early snapshots, and write more for each send the fewer there are.
+// idleDetector notices that the log has stopped growing. Its limits are absolute. With relative
+// limits, a node under a light but steady load would take early snapshots and write more for
+// each send.
 type rest struct {
 	bytes  int64 // the growth at the previous check
-	checks int   // consecutive ones at which it had hardly changed
+	checks int   // consecutive checks at which the log had hardly grown
 }
 
 const (
-	restBytes  = 512 // between two checks
+	restBytes  = 512 // the log counts as idle if it grows by less between two checks
 	restChecks = 30
 )
 
-// due reports whether the node is at rest, and its log is long enough for an early snapshot. An
+// due reports whether the node is idle and its log is long enough for an early snapshot. An
 // idle node can afford one, and its next start replays less. Call it once for each check.
 func (r *rest) due(g growth, minBytes int64) bool {
 	if r.checks++; g.bytes-r.bytes >= restBytes {
@@ -100,7 +102,7 @@ func (r *rest) due(g growth, minBytes int64) bool {
 func (s *snapshotter) run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.replica.payloadMark())
 	again := time.Now() // when a snapshot may next be taken although it frees little
-	free := 0           // consecutive checks at which one was due and no other node was writing its own
+	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
 	var idle rest
 	for wait := snapshotCheckInterval; ; {
 		needed := false
@@ -119,7 +121,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 			rested := time.Now().After(again)
 			needed = needed || g.bytes >= g.limit/4 || g.any && rested
 			if rested && !needed {
-				runtime.GC() // frees the files that a backup or a transfer held until now
+				runtime.GC() // This frees the files that a backup or a transfer held until now.
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
@@ -179,8 +181,9 @@ func (s *snapshotter) measure() growth {
 // entryHeaderBytes is about what a log entry takes beside its commands.
 const entryHeaderBytes = 72
 
-// withHeaders lets the log outgrow a snapshot by the headers of its entries, up to half. A slower
-// client shares each entry with fewer others, and would otherwise pay for more snapshots.
+// withHeaders adds the size of the entries' headers to a snapshot's size, but at most half of
+// it. A slow client shares each entry with fewer commands, and would otherwise cause more
+// snapshots per send.
 func withHeaders(snapshot, entries int64) int64 {
 	return snapshot + min(entries*entryHeaderBytes, snapshot/2)
 }
@@ -220,8 +223,9 @@ func (s *snapshotter) compact() error {
 	return nil
 }
 
-// reclaim frees the payloads that only the last snapshot still needs, so that the next one can fit.
-// It takes the files first, because a newer snapshot from the leader may be arriving.
+// reclaim frees the payloads that only the last snapshot still needs, so that the next snapshot
+// can fit. It lists the files before it takes the image, because a newer snapshot from the
+// leader may be arriving.
 func (s *snapshotter) reclaim() {
 	kept := s.replica.backlog.Kept()
 	newest, err := s.store.Snapshots.List()
@@ -237,7 +241,7 @@ func (s *snapshotter) copySparse(step backlog.Step) {
 		return
 	}
 	s.nextTry = time.Now().Add(snapshotRetry)
-	if unread := new(fsm.UnreadError); !errors.As(err, &unread) { // which is being repaired
+	if unread := new(fsm.UnreadError); !errors.As(err, &unread) { // An unreadable payload needs no warning, because it is being repaired.
 		s.log.Warn("cannot compact the payload files; retrying", "error", err)
 	}
 }
@@ -270,7 +274,7 @@ func (s *snapshotter) keep() (bytes int64, entries uint64) {
 	return bytes, minTrailing
 }
 
-// trailing converts what is to be kept into a number of entries.
+// trailing converts the amount of log to keep into a number of entries.
 func (s *snapshotter) trailing(bytes int64, entries uint64) uint64 {
 	most := uint64(maxTrailing)
 	if s.awaited() { // Raft sends a snapshot only if the first entry is gone.

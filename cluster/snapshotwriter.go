@@ -18,12 +18,12 @@ type imageSnapshot struct {
 	image     *fsm.Image
 	pace      pace
 	persisted func(int64, time.Duration)
-	outdated  func() bool // a newer state has taken the place of this one
+	outdated  func() bool // reports whether a restored snapshot has replaced this state
 }
 
 var errOutdated = errors.New("the leader has sent a newer snapshot in the meantime")
 
-// Persist implements raft.FSMSnapshot; raft cancels the sink on an error.
+// Persist implements raft.FSMSnapshot. Raft cancels the sink if it returns an error.
 func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 	if receiving, ok := sink.(*receivingSink); ok {
 		if receiving.to.err != nil {
@@ -38,14 +38,14 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	if s.outdated() {
-		return errOutdated // raft would take it for the newest
+		return errOutdated // Raft would otherwise treat this snapshot as the newest.
 	}
 	s.persisted(w.written, time.Since(start))
 	return nil
 }
 
-// write leaves out what is in files of the backlog, once no earlier program can be started
-// on the snapshot.
+// write refers to the payload files instead of copying them, but only after the cluster has
+// adopted a version. Until then, an earlier release must be able to start on the snapshot.
 func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 	if to, ok := sink.(*storage.SnapshotSink); ok && s.image.Header().Rules > 0 && s.image.PayloadSizes().Placed > 0 {
 		return snapshot.WriteReferring(w, s.image, to.Files)
@@ -56,7 +56,7 @@ func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *imageSnapshot) Release() {}
 
-// pace is how a node of a data directory writes its snapshots.
+// pace creates the writers that throttle a node's snapshots.
 type pace struct {
 	dataDir string
 	stop    <-chan struct{}
@@ -67,14 +67,13 @@ const (
 	pieceRests = 3
 )
 
-// pacedWriter writes a snapshot in pieces. Each is flushed by itself, so that no
-// flush of the log waits for more than one, and followed by a rest of pieceRests
-// times as long as it took, so that a snapshot takes a quarter of a core and of
-// the disk at most.
+// pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log
+// never waits for more than one. It then pauses for piecePauseFactor times as long as the piece
+// took, so that a snapshot uses at most a quarter of a core and of the disk's time.
 type pacedWriter struct {
 	pace
 	sink    raft.SnapshotSink
-	file    *os.File // the sink's; nil: a sink without
+	file    *os.File // the sink's file, or nil if it has none
 	written int64
 	piece   int64
 	begun   time.Time

@@ -39,7 +39,8 @@ const (
 	raftGateInterval = 100 * time.Millisecond
 )
 
-// lapse is a rejection as peers send it. The values are those of earlier releases.
+// lapse is the wire encoding of a stale-copy rejection. Its values match those of earlier
+// releases.
 type lapse uint8
 
 const (
@@ -228,7 +229,8 @@ func (c *copyChecker) probe(id member.ID) stalecopy.Probe {
 	}
 }
 
-// noProbe is for checking the accepted process, which has no rival to find.
+// noProbe is the probe for a process that is already accepted, so there is no other process to
+// look for.
 func noProbe(string) (stalecopy.Report, bool) { return stalecopy.Report{}, false }
 
 // acceptsRaft waits until a process that called this node may use Raft with it.
@@ -279,7 +281,7 @@ func (c *copyChecker) awaitRaftGate(id member.ID, open func(stalecopy.Configurat
 	timeout := time.After(raftGateTimeout)
 	for {
 		linked := c.raft.leaderChanged.wait() // It also fires for each new link.
-		running := c.raft.Load() != nil       // Before Raft runs, the configuration is empty and checks nobody.
+		running := c.raft.Load() != nil       // Before Raft runs, the configuration is empty, so the check would accept any peer.
 		config := stalecopy.Configuration{Members: c.raft.peers(), Voters: c.raft.peerVoters()}
 		if running && open(config) {
 			return true

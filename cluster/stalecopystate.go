@@ -23,7 +23,8 @@ const (
 	copyWarningTime = 10 * time.Minute
 )
 
-// copyDetector is the stale-copy guard, with its file and what the node has seen of callers.
+// copyDetector wraps the stale-copy guard. It adds the guard's file, the recent rejections and
+// the addresses of connecting processes.
 type copyDetector struct {
 	*stalecopy.Guard
 	path  string
@@ -108,7 +109,8 @@ func (d *copyDetector) memoryLimit(id member.ID) int64 {
 	return record.Memory
 }
 
-// flag notes that a process of a member was rejected, and reports whether that is news.
+// flag notes that a process of a member was rejected. It reports whether this is the first
+// recent rejection.
 func (d *copyDetector) flag(id member.ID) (news bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -169,7 +169,8 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 	}
 }
 
-// newRaft starts Raft in another goroutine, because a disk failure ends the goroutine that meets it.
+// newRaft starts Raft in another goroutine, because a disk failure ends the goroutine that
+// encounters it.
 func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 	type started struct {
 		r   *raft.Raft
@@ -187,7 +188,7 @@ func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 	case <-n.store.Fault.Struck:
 	}
 	n.life.tasks.start(func() {
-		if s := <-done; s.r != nil { // it had just started
+		if s := <-done; s.r != nil { // Raft finished starting just as the disk failed.
 			s.r.Shutdown().Error()
 		}
 	})
@@ -250,7 +251,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.self)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.cfg.tuning.heartbeat, n.cfg.tuning.heartbeat, n.cfg.tuning.lease
-	c.MaxAppendEntries = 8 // Raft reads these at once, and most have half a MiB.
+	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be half a MiB.
 	c.SnapshotThreshold = 1 << 62
 	c.TrailingLogs = minTrailing
 	c.NoLegacyTelemetry = true

@@ -13,17 +13,17 @@ import (
 // Status is a node's view of itself and of its cluster.
 type Status struct {
 	NodeID, InstanceID string
-	ClusterID          string // "": not formed yet
-	State              string // of raft: Follower, Candidate, Leader, Shutdown; or Founding
-	Serving            bool   // it leads and has applied all that came before
-	LeaderID           string // the leader's node id, "" where none is known
+	ClusterID          string // "" until the node has bootstrapped or joined a cluster
+	State              string // Raft's state (Follower, Candidate, Leader or Shutdown), or Founding before Raft starts
+	Serving            bool   // whether the node leads and has applied all earlier entries
+	LeaderID           string // the leader's node id, or "" if none is known
 	Term               uint64
-	AppliedIndex       uint64 // the last command applied
+	AppliedIndex       uint64 // the index of the last applied entry with commands
 	CommitIndex        uint64
 	LastIndex          uint64
-	Hash               uint64   // of the state at AppliedIndex
+	Hash               uint64   // the state's digest at AppliedIndex
 	NowMs              int64    // log time
-	Voters             []string // node ids
+	Voters             []string // the voters' node ids
 	DiskFull           bool
 }
 
@@ -63,9 +63,9 @@ var (
 	errNodeClosing = errors.New("this node is shutting down")
 )
 
-// Ready is nil where this node can serve and votes, else why not, for people. Who
-// replaces nodes one after the other waits for it: until a new node votes, the
-// cluster cannot do without the next one.
+// Ready returns nil if this node can serve requests and is a voter, and a human-readable reason
+// otherwise. An operator who replaces nodes one by one must wait for it, because the cluster
+// cannot spare the next node until the new one votes.
 func (n *Node) Ready() error {
 	if why := n.identity.retired.Load(); why != nil {
 		return *why

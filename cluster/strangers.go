@@ -10,11 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Gossip carries nodes of several clusters where one was ever told to join another.
+// Gossip contains nodes of several clusters if a node of one cluster was ever told to join
+// another.
 
-// ofOneCluster leaves out whom a node without a cluster need not heed: nodes of other
-// clusters than the one at its addresses to join and, where there is a cluster, those
-// that wait to found another. It says why where it can't tell which cluster is meant.
+// relevantPeers filters out the nodes that a node without a cluster should ignore. These are
+// the members of clusters other than the one at its --join addresses and, if a cluster exists,
+// new nodes with a different --expect. If it cannot tell which cluster is meant, it returns the
+// reason instead.
 func ofOneCluster(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
 	names, seeds := make(map[string][]string), make(map[string]bool)
 	for _, p := range others {
@@ -37,8 +39,8 @@ func ofOneCluster(self discovery.Peer, others []discovery.Peer) (left []discover
 	}), ""
 }
 
-// apart names nodes that belong to another cluster although this one takes them for its
-// own: they are at its addresses to join, or have the name of a member. "": there are none.
+// splitBrain returns a warning about nodes of another cluster that are at this node's --join
+// addresses or have a member's name. It returns "" if there are none.
 func (n *Node) apart() string {
 	own, members, names := n.identity.clusterID(), n.raft.members(), make(map[string][]string)
 	for _, p := range n.discovery.Peers() {
@@ -55,7 +57,7 @@ func (n *Node) apart() string {
 		"Clusters that are meant to be separate need different node ids and --join addresses"
 }
 
-// describeClusters names clusters with their nodes, the same way each time.
+// describeClusters lists clusters and their nodes in a stable order.
 func describeClusters(names map[string][]string) string {
 	var texts []string
 	for _, id := range slices.Sorted(maps.Keys(names)) {

@@ -10,8 +10,8 @@ import (
 // results from its own state machine. Tickets travel in the entry's extensions and are not stored.
 type ticket struct {
 	request  uint64 // the id of the frame
-	slot     int    // of the first command in the frame
-	position int    // of that command in the entry
+	slot     int    // the first command's position in the frame
+	position int    // the first command's position in the entry
 	count    int
 }
 
@@ -44,7 +44,8 @@ func (t ticket) continuesWith(next ticket) bool {
 
 const ticketBytes = 8 + 3*2
 
-// encodeTickets relies on maxBatchCommands, which keeps all but the request within 16 bits.
+// encodeTickets encodes tickets. All fields except the request id fit in 16 bits, because of
+// maxBatchCommands.
 func encodeTickets(tickets []ticket) []byte {
 	b := make([]byte, 0, len(tickets)*ticketBytes)
 	for _, t := range tickets {

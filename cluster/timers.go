@@ -8,15 +8,15 @@ import (
 const (
 	timeStep = 100 * time.Millisecond
 
-	// An entry takes care of about a thousand expiries. Where so many fell due that
-	// some have waited for backlogAge, backlogStep has them gone, and their memory
-	// free, ten times as fast.
+	// One entry processes about a thousand expiries. If some have been overdue for backlogAge,
+	// the leader proposes an entry every backlogStep, which frees their memory ten times as
+	// fast.
 	backlogAge  = time.Second
 	backlogStep = 10 * time.Millisecond
 )
 
-// advanceTime proposes an empty entry when something is due that no traffic
-// brings about: an expiry, or more of them than one entry takes care of.
+// advanceTime proposes an empty entry if an expiry is due and no other traffic advances log
+// time.
 func (n *Node) advanceTime(stop <-chan struct{}) {
 	for step := timeStep; ; {
 		select {

@@ -13,13 +13,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 )
 
-// A call that comes with a recorded span gets others below it: "forward" at a
-// follower, and "propose" at the leader. An entry of the log carries the commands of
-// many calls, so it has no span of its own: each "propose" tells when its entry was
-// proposed, committed and applied, and which it was.
+// A request with a sampled span gets child spans: "forward" on a follower and "propose" on the
+// leader. A log entry carries the commands of many requests, so it has no span of its own.
+// Instead, each "propose" span records its entry's index and when the entry was proposed,
+// committed and applied.
 
-// trace begins a span for a command, where its caller has one that is recorded. Of
-// commands that are offered together the first is traced.
+// trace starts a span for a command if ctx has a sampled span. Only the first command of a call
+// is traced.
 func (n *Node) trace(ctx context.Context, i *item, name string, kind trace.SpanKind) {
 	if n.cfg.Tracer != nil && trace.SpanContextFromContext(ctx).IsSampled() {
 		_, i.span = n.cfg.Tracer.Start(ctx, name, trace.WithSpanKind(kind))
@@ -37,8 +37,8 @@ func (i *item) endSpan(err error) {
 	i.span.End()
 }
 
-// describe tells the item's span, if it has one, of the entry that carried the
-// command. a is nil where the entry may not have been applied.
+// describe adds the entry's details to the item's span, if it has one. The argument a is nil if
+// the entry may not have been applied.
 func (p *proposal) describe(i *item, a *appliedBatch) {
 	if i.span == nil {
 		return
@@ -52,13 +52,12 @@ func (p *proposal) describe(i *item, a *appliedBatch) {
 	}
 }
 
-// traces are those of a proposal's commands by their place in it, each as the headers
-// traceparent and tracestate have it.
+// traces maps the position of a command in a frame to its traceparent and tracestate headers.
 type traces map[int]propagation.MapCarrier
 
 var traceContext propagation.TraceContext
 
-// tracesOf is nil where none of the items is traced.
+// tracesOf returns the trace contexts of the items, or nil if none is traced.
 func tracesOf(items []*item) (ts traces) {
 	for slot, i := range items {
 		if i.span == nil {
@@ -73,20 +72,20 @@ func tracesOf(items []*item) (ts traces) {
 	return ts
 }
 
-// resume goes on with the trace of a forwarded command.
+// resume continues the trace of a forwarded command.
 func (n *Node) resume(ts traces, i *item) {
 	if t := ts[i.slot]; t != nil {
 		n.trace(traceContext.Extract(context.Background(), t), i, "propose", trace.SpanKindServer)
 	}
 }
 
-// appendTraces encodes what stands before the proposal in a frame.
+// appendTraces encodes the trace contexts, which precede the proposal in a frame.
 func appendTraces(dst []byte, ts traces) []byte {
-	doc, _ := json.Marshal(ts) // numbers and strings always encode
+	doc, _ := json.Marshal(ts) // Numbers and strings always encode.
 	return append(binary.AppendUvarint(dst, uint64(len(doc))), doc...)
 }
 
-// decodeTraces returns the proposal that is left, too.
+// decodeTraces decodes the trace contexts, and also returns the proposal that follows them.
 func decodeTraces(data []byte) (ts traces, proposal []byte, err error) {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || size > uint64(len(data)-n) {

@@ -37,7 +37,8 @@ func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return r, nil
 }
 
-// receivingSink rewrites what is written to it. This node's own snapshots bypass it.
+// receivingSink rewrites the leader's snapshot while storing it. This node's own snapshots
+// bypass it.
 type receivingSink struct {
 	store receivingStore
 	index uint64
@@ -48,7 +49,8 @@ type receivingSink struct {
 	done   chan error
 }
 
-// patientSink keeps the first error of a sink to itself, and discards what is written after it.
+// patientSink records a sink's first error instead of returning it, and discards all later
+// writes.
 type patientSink struct {
 	sink *storage.SnapshotSink // nil if it could not be created
 	err  error
@@ -117,7 +119,7 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // It holds the old state, which may have to go before the new one fits.
+		s.intake = nil // The intake holds the old state, which may have to be freed before the new one fits.
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

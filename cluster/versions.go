@@ -16,14 +16,15 @@ import (
 // firstVersion is the version of the oldest nodes, which report none.
 const firstVersion = fsm.Version(fsm.OpReceiveMany)
 
-// known is the last version that a node knows, given what it reported.
+// known returns the last version that a node supports, given the one that it reported.
 func known(reported fsm.Version) fsm.Version { return max(reported, firstVersion) }
 
 // supportsVersion reports whether the process at the other end of a link knows a version, and
 // with it the queries and administrative requests of that version.
 func supportsVersion(l *peer.Link, v fsm.Version) bool { return v <= known(l.Process().LogVersion) }
 
-// sharedBy is the last version that all founders know, or 0 if one of them reported none.
+// sharedBy returns the last version that all initial members know, or 0 if one of them reported
+// none.
 func sharedBy(founders []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
 	v := self.Knows
 	for _, p := range others {
@@ -42,11 +43,12 @@ func needs(b *fsm.Batch) (v fsm.Version) {
 	return v
 }
 
-// versionGate keeps commands out of the log until every member can apply them, and has the
+// versionGate keeps commands out of the log until every member can apply them, and makes the
 // cluster adopt a new version at the end of a rolling upgrade.
 //
-// Up to [fsm.BaseVersion], a command may enter the log as soon as all members know it. A command
-// of a later version waits until the cluster has adopted that version, which is permanent.
+// Up to [fsm.BaseVersion], a command may enter the log as soon as all members know it. A
+// command of a later version waits until the cluster has adopted that version, which is
+// permanent.
 type versionGate struct {
 	supported fsm.Version        // the last version that this binary knows
 	applied   func() fsm.Version // the adopted version, as far as this node has applied the log
@@ -92,7 +94,8 @@ func (g *versionGate) dropUnsupportedTrace(c *fsm.Command) error {
 		return nil
 	}
 	leader := g.raft.remoteLeader()
-	informed := g.raft.serving() || g.mesh.contact(leader).view != nil // A status updates adopted before the view.
+	// A peer's status updates adopted before it sets the view, so read the view first.
+	informed := g.raft.serving() || g.mesh.contact(leader).view != nil
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
 	case informed:
@@ -141,11 +144,11 @@ func (g *versionGate) behind(v fsm.Version) (nodes []string) {
 
 func (g *versionGate) run(stop <-chan struct{}) { every(g.interval, stop, g.adopt) }
 
-// adopt has the leader take the next step toward the last version that all members know.
+// adopt takes the leader's next step toward the last version that all members know.
 //
 // Older binaries cannot read the adoption entry, so rollback is ruled out first. The leader
-// records the version in its data directory, the others do so when they hear of it, and only
-// then does the leader propose the entry.
+// records the version in its data directory, the others do so when they see it in the leader's
+// status, and only then does the leader propose the entry.
 func (g *versionGate) adopt() {
 	if !g.raft.serving() {
 		return
@@ -177,7 +180,7 @@ func (g *versionGate) shared() (v, recorded fsm.Version) {
 	return v, recorded
 }
 
-// follow takes in a member's status. It records that member's log version in the background.
+// follow processes a member's status. It records that member's log version in the background.
 func (g *versionGate) follow(s *peerStatus) {
 	if seen := g.reported.Load(); uint32(s.Adopted) > seen {
 		g.reported.CompareAndSwap(seen, uint32(s.Adopted))
@@ -187,7 +190,7 @@ func (g *versionGate) follow(s *peerStatus) {
 	}
 }
 
-// persistMinVersion records that the log may need a version, before it does.
+// persistMinVersion records a version in the data directory before any log entry needs it.
 func (g *versionGate) persistMinVersion(v fsm.Version) {
 	if err := g.record(v); err != nil {
 		g.log.Warn("cannot record a version in the data directory, so the cluster cannot adopt it yet", "version", v, "error", err)

@@ -10,10 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// deafDiscovery hears of nobody's new address.
+// deafDiscovery never discovers a node's new address by itself.
 type deafDiscovery struct {
 	discovery.Service
-	hub *discovery.Hub // what was heard by other ways
+	hub *discovery.Hub // the addresses that the node learned from connections
 }
 
 func (d deafDiscovery) Heard(p discovery.Peer) { d.hub.Service().Heard(p) }
@@ -25,8 +25,7 @@ func (d deafDiscovery) Address(node, instance string) (string, bool) {
 	return d.Service.Address(node, instance)
 }
 
-// TestPeersTellTheirAddress restarts a node with another address, of which the
-// others hear only when it calls them.
+// A node restarts with another address, which the others learn only when it connects to them.
 func TestPeersTellTheirAddress(t *testing.T) {
 	t.Parallel()
 	frozen := make(map[string]*discovery.Hub)
@@ -38,7 +37,7 @@ func TestPeersTellTheirAddress(t *testing.T) {
 	})
 	c.settled()
 	moved := c.otherNames(name(c.leader()))[0]
-	// What the others have now is all that discovery will ever tell them.
+	// From here on, discovery gives the other nodes no new addresses.
 	for _, n := range c.others() {
 		for _, other := range c.others(name(n)) {
 			frozen[name(n)].Service().Heard(other.announcement())
@@ -59,8 +58,8 @@ func TestPeersTellTheirAddress(t *testing.T) {
 	c.settled()
 }
 
-// TestOneAddressForTwo has a node hear of another at its own address, as where both
-// announce that of a network which each machine has for itself.
+// A peer announces this node's own address, as happens if both use a machine-local network. The
+// dial error must point to --advertise.
 func TestOneAddressForTwo(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]

@@ -25,7 +25,7 @@ func emptyBacklog(t *testing.T) *backlog.Store {
 	return s
 }
 
-// inMemory has a node keep no more than so many bytes of payloads in memory.
+// inMemory limits the payload bytes that a node keeps in memory.
 func inMemory(bytes int64) func(string, *Config) {
 	return func(_ string, cfg *Config) {
 		cfg.Memory = budget.New(backlogPart*bytes, func() int64 { return 0 })
@@ -34,7 +34,7 @@ func inMemory(bytes int64) func(string, *Config) {
 
 func payloadOf(i int) string { return strings.Repeat(fmt.Sprintf("payload %06d ", i), 64) }
 
-// stockBacklog sends messages until most of them are on every disk.
+// stockBacklog sends messages and waits until every node has moved most of them to disk.
 func stockBacklog(t *testing.T, c *testCluster, count int) {
 	t.Helper()
 	makeQueue(t, c.leader(), "q")
@@ -63,7 +63,7 @@ func onDisk(t *testing.T, c *testCluster, least int) {
 	}
 }
 
-// drain receives and acks messages by way of each node in turn.
+// drain receives and acks messages through each node in turn.
 func drain(t *testing.T, c *testCluster, from, to int) {
 	t.Helper()
 	nodes := []*Node{c.leader()}
@@ -83,8 +83,8 @@ func drain(t *testing.T, c *testCluster, from, to int) {
 	}
 }
 
-// TestTheBacklogIsOnTheDisk: it is delivered whole from there, also after a restart and by
-// another leader, and what a node kept on its disk is gone with the messages.
+// A backlog on disk is delivered intact, also after a restart and by another leader. The disk
+// space is freed once the messages are gone.
 func TestTheBacklogIsOnTheDisk(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -108,20 +108,23 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 	c.settled()
 	for _, n := range c.nodes {
 		await.Until(t, "the disk of "+name(n)+" is free again", func() bool {
-			return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20 // of 5; a snapshot keeps the rest, and another would cost more
+			// Of the original 5 MiB, the last snapshot keeps a remainder that is not worth
+			// another snapshot.
+			return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
 		})
 		if err := n.snapshots.take(1, 1); err != nil {
 			t.Fatal(err)
 		}
 		await.Until(t, "nothing is left on the disk of "+name(n), func() bool {
-			runtime.GC() // which files go with
+			runtime.GC() // A file is deleted when it is garbage collected.
 			left, err := os.ReadDir(filepath.Join(n.cfg.DataDir, storage.BacklogDir))
 			return err == nil && len(left) == 0
 		})
 	}
 }
 
-// TestANewNodeGetsTheBacklogWhole, although the snapshots of the others only refer to it.
+// A new node receives every payload, although the other nodes' snapshots only refer to their
+// files.
 func TestANewNodeGetsTheBacklogWhole(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {

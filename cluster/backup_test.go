@@ -14,7 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// backedUp is what a node saves, and the machine that is in it.
+// backedUp takes a backup of a node, and returns its bytes and the state machine that it
+// contains.
 func backedUp(t *testing.T, n *Node, before func()) (data []byte, m *fsm.Machine) {
 	t.Helper()
 	saved, err := n.Backup(within(t))
@@ -39,8 +40,8 @@ func messagesIn(m *fsm.Machine) uint64 {
 	return m.Image().Read(fsm.Query{Kind: fsm.QuerySpool, Spool: fsm.DefaultSpool}).Spools[0].Messages
 }
 
-// TestBackup takes backups of nodes that do not lead, one while the leader goes,
-// and founds a cluster on it.
+// The test takes backups from followers, one of them while the leader stops, and restores a
+// cluster from a backup.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -92,7 +93,8 @@ func TestBackup(t *testing.T) {
 		t.Errorf("%v, whose lease is over, is not delivered again: %v", lease.ID, all)
 	}
 
-	// A live node's directory is never replaced, any other only where that is asked for.
+	// A restore never replaces a running node's directory, and replaces another only on
+	// request.
 	again := func() *fsm.Machine {
 		m, err := snapshot.Read(bytes.NewReader(data))
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// outcomes is a sink that keeps what it is told.
+// outcomes is a sink that records the outcomes it receives.
 type outcomes struct {
 	mu  sync.Mutex
 	got map[int]fsm.Outcome
@@ -31,7 +31,7 @@ func (o *outcomes) settle(slot int, r fsm.Result, err error) {
 
 func (o *outcomes) item(slot int, cmd fsm.Command) *item { return &item{cmd: &cmd, to: o, slot: slot} }
 
-// testBatcher serves, but its loop does not run.
+// testBatcher returns a batcher that accepts commands but does not propose them.
 func testBatcher() *batcher {
 	b := newBatcher(nil)
 	b.checkClock = func() error { return nil }
@@ -63,7 +63,7 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	if o.got[5].Result.Code != fsm.CodeDedupInFlight {
 		t.Errorf("while it is proposed: %+v", o.got[5])
 	}
-	// The lead is lost and won again before the outcome is known.
+	// The node loses and regains leadership before the outcome is known.
 	b.serve(false)
 	b.serve(true)
 	b.submit(o.item(6, keyed("q", "k", "")))
@@ -75,7 +75,7 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	if o.got[7].Result.Code != fsm.CodeDedupInFlight {
 		t.Error("the end of an old proposal freed the key of a new one")
 	}
-	// Its own proposal fails.
+	// The new leadership's own proposal fails.
 	b.observe = func(int, time.Duration) {}
 	items = b.queue.take().items
 	b.end(&proposal{batch: batch{items: items}}, nil, errNotLeader)
@@ -85,8 +85,8 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// TestARetryKeepsItsPlaceInItsCall has a key in flight whose send a follower may have answered. If
-// that send fails instead, the retry is stored, and must still precede the rest of its call.
+// A key is in flight, and a follower may already have responded to its send. If that send fails
+// instead, the retry is stored, and it must still precede the rest of its call.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.noticed.last = func() uint64 { return 7 }
@@ -174,8 +174,8 @@ func TestBatcherBoundsAnEntry(t *testing.T) {
 		}
 		sizes = append(sizes, len(items))
 	}
-	// Each half with its overhead is over the half: they go alone; the large one
-	// goes alone; then as many small ones as an entry takes.
+	// Two half-size commands exceed an entry because of their overhead, so each gets its own
+	// entry. So does the large command. The small ones then fill an entry up to its limit.
 	want := []int{1, 1, 1, 1, 1, maxBatchCommands, 1}
 	if len(sizes) != len(want) {
 		t.Fatalf("entries of %v commands, want %v", sizes, want)
@@ -217,8 +217,8 @@ func TestWellFormed(t *testing.T) {
 	}
 }
 
-// TestWellFormedComesBack: what is taken is read from the log as it went in,
-// whatever the command. One that is not would stop every node.
+// Every well-formed command must decode from the log exactly as it was encoded. One that did
+// not would stop every node.
 func TestWellFormedComesBack(t *testing.T) {
 	for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 		for _, name := range []string{"", "in", "a b", strings.Repeat("n", fsm.MaxNameBytes), strings.Repeat("n", fsm.MaxNameBytes+1)} {

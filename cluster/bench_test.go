@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// BenchmarkKeyedSend sends 256 bytes over all nodes of a cluster of three, in a
+// BenchmarkKeyedSend sends 256-byte messages through all nodes of a three-node cluster, in a
 // closed loop.
 func BenchmarkKeyedSend(b *testing.B) {
 	for _, clients := range []int{1, 16, 64, 256} {

@@ -68,8 +68,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestJudgeNamesTheNumber has five nodes start at once that expect three. Any three could
-// found a cluster, and the other two with one of them a second, so none does.
+// Five nodes that each expect three start at once. Different groups of three could bootstrap
+// separate clusters, so no node bootstraps.
 func TestJudgeNamesTheNumber(t *testing.T) {
 	v := judge(announced("a", nil), []discovery.Peer{announced("b", nil), announced("c", nil), announced("d", nil), announced("e", nil)})
 	if v.founders != nil || !v.warn || !strings.Contains(v.why, "--expect 5") {
@@ -77,7 +77,7 @@ func TestJudgeNamesTheNumber(t *testing.T) {
 	}
 }
 
-// TestFoundingIsResumed stops a founder between the decision and raft's start.
+// An initial member stops after it has decided to bootstrap, but before Raft starts.
 func TestFoundingIsResumed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -101,8 +101,7 @@ func TestFoundingIsResumed(t *testing.T) {
 	}
 }
 
-// identify makes the identity of a node that has not been started, or was and is back with
-// an empty directory but for that.
+// identify writes a data directory that contains only a node's identity.
 func (c *testCluster) identify(name, instance string) *storage.Identity {
 	c.t.Helper()
 	dir := filepath.Join(c.dir, name)
@@ -113,8 +112,8 @@ func (c *testCluster) identify(name, instance string) *storage.Identity {
 	return id
 }
 
-// TestFounderThatWasAway has a found the cluster with b and c when b has just gone. Then
-// c goes and b comes: two of three are there, and b has a vote that it never gave.
+// Node a bootstraps the cluster with b and c just after b has stopped. Then c stops and b
+// returns. The quorum needs b, which may vote because it has never voted before.
 func TestFounderThatWasAway(t *testing.T) {
 	t.Parallel()
 	c := unfounded(t, 3, nil)
@@ -135,8 +134,8 @@ func TestFounderThatWasAway(t *testing.T) {
 	c.votersAre(founders...)
 }
 
-// TestFounderThatForgot has b come back without anything but its name and instance, as
-// from a copy that is older than the cluster: it may have voted, and does not again.
+// Node b returns with only its name and instance, as if from a copy made before the bootstrap.
+// It may have voted already, so it must not vote again.
 func TestFounderThatForgot(t *testing.T) {
 	t.Parallel()
 	for _, away := range []string{"", "c"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// offered returns a call of keyed sends whose items are with the batcher.
+// offered returns a call of keyed sends whose items are queued in the batcher.
 func offered(b *batcher, number uint64, late func(fsm.Result), keys ...string) *call {
 	c := newCall(len(keys), late)
 	for slot, k := range keys {
@@ -69,7 +69,8 @@ func TestWithdrawnIsNeverProposed(t *testing.T) {
 	}
 }
 
-// TestAbandonedCall gives each command of a call the outcome that it has by then.
+// When the caller gives up, each command of the call gets the outcome that it has at that
+// moment.
 func TestAbandonedCall(t *testing.T) {
 	b := testBatcher()
 	c := offered(b, 1, nil, "settled", "taken", "queued")
@@ -89,8 +90,8 @@ func TestAbandonedCall(t *testing.T) {
 	}
 }
 
-// TestSiblingsShareAKey lets the commands of one call have the same key in flight,
-// and nobody else while any of them is.
+// The commands of one call may have the same key in flight. Other calls are rejected while any
+// of those commands is in flight.
 func TestSiblingsShareAKey(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	c := offered(b, 1, nil, "k", "k")
@@ -132,8 +133,7 @@ func codesOf(outs []fsm.Outcome) (codes []fsm.Code) {
 	return codes
 }
 
-// TestMixedCallThroughEveryNode gives a duplicate, new messages and bad ones to
-// each node in one call, one key twice.
+// Each node gets one call with a duplicate, new messages, invalid commands and a repeated key.
 func TestMixedCallThroughEveryNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -164,8 +164,7 @@ func TestMixedCallThroughEveryNode(t *testing.T) {
 	c.settled()
 }
 
-// TestCallOfManyEntries is larger than an entry and a frame may be, with its
-// first key again at its end.
+// The call is too large for one entry or frame, and its last command repeats its first key.
 func TestCallOfManyEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -190,8 +189,8 @@ func TestCallOfManyEntries(t *testing.T) {
 	c.settled()
 }
 
-// TestCallsThroughAHandover repeats keyed calls while the lead moves. Each key has
-// one message in the end, the one that was answered.
+// Clients retry keyed calls while leadership moves. Each key ends up with exactly one message,
+// the one that its response named.
 func TestCallsThroughAHandover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

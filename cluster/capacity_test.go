@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// usage is the memory of a test's nodes, in MiB.
+// usage simulates the memory use of a test's nodes.
 type usage struct {
 	used   map[string]*atomic.Int64
 	memory map[string]*budget.Memory
@@ -33,7 +33,8 @@ func (u *usage) set(name string, mib int64) {
 	u.memory[name].Look()
 }
 
-// refusedFor waits until a send is refused, and returns for which node.
+// refusedFor waits until a send is rejected, and returns the full node that the rejection
+// names.
 func refusedFor(t *testing.T, n *Node) (full fsm.FullNode) {
 	t.Helper()
 	await.Until(t, "a send is refused at "+name(n), func() bool {
@@ -47,14 +48,14 @@ func refusedFor(t *testing.T, n *Node) (full fsm.FullNode) {
 	return full
 }
 
-// taken waits until a command is taken.
+// taken retries a command until the cluster accepts it.
 func taken(t *testing.T, n *Node, cmd fsm.Command) {
 	t.Helper()
 	await.Until(t, "a send is taken at "+name(n), func() bool { return mustDo(t, n, cmd).Code == fsm.CodeOK })
 }
 
-// TestAFullNode: where one has no memory for more, every node refuses sends and names it.
-// What landed is still known, and what makes room goes on.
+// If one node is out of memory, every node rejects sends and names that node. Retries of stored
+// sends are still recognized, and commands that free memory still work.
 func TestAFullNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
@@ -96,7 +97,8 @@ func TestAFullNode(t *testing.T) {
 	c.settled()
 }
 
-// TestAFullNodeThatIsDown has to hold what the others hold when it is back, and no less.
+// A node that is down still limits the cluster, because it must hold the same state as the
+// others when it returns.
 func TestAFullNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 100})
@@ -114,7 +116,7 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 	}
 }
 
-// TestACriticalNode limits keyed receives to a share, and never refuses plain ones.
+// While memory is critical, keyed receives are rationed and plain receives are never rejected.
 func TestACriticalNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000})
@@ -158,7 +160,7 @@ func TestACriticalNode(t *testing.T) {
 	}
 }
 
-// TestTheReserveCountsAsUsed: a backlog fills a node whose heap does not grow at all.
+// The memory reserved for a backlog's growth fills a node, even though its heap does not grow.
 func TestTheReserveCountsAsUsed(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})
@@ -175,7 +177,7 @@ func TestTheReserveCountsAsUsed(t *testing.T) {
 	taken(t, n, keyed("q", "fits", ""))
 }
 
-// TestALowDisk keeps what is left for making room.
+// On a low disk, the remaining space is kept for commands that free space.
 func TestALowDisk(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
@@ -206,7 +208,7 @@ func TestALowDisk(t *testing.T) {
 	taken(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "after"})
 }
 
-// TestWhoCallsTellsItsRoom: a member that is full says so at once, not when it is asked next.
+// A member's own ping reports that it is full, so the leader need not wait for its next pong.
 func TestWhoCallsTellsItsRoom(t *testing.T) {
 	m := &mesh{contacts: make(map[member.ID]contact)}
 	m.setView("a", peerView{peerStatus: peerStatus{Applied: 7}})
@@ -216,7 +218,8 @@ func TestWhoCallsTellsItsRoom(t *testing.T) {
 	}
 }
 
-// TestAFollowerLearnsWhyTheLeaderRefused, unless its release would not understand the cause.
+// A follower receives the cause of the leader's rejection, unless its release would not
+// understand it.
 func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
@@ -242,7 +245,7 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	}
 }
 
-// TestReceiptsBorrowTheReserve, so that workers which free no memory keep their rate.
+// Receipts may use the memory reserve, so that workers that free no memory keep their rate.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})

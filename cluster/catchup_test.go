@@ -11,8 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 )
 
-// TestCatchUpWithLargeEntries has a follower miss more than its network carries in the
-// time that a request may take.
+// A follower misses more data than its network can carry within one request timeout.
 func TestCatchUpWithLargeEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -30,7 +29,8 @@ func TestCatchUpWithLargeEntries(t *testing.T) {
 	c.settled()
 }
 
-// TestLeaderLostAmidASnapshot: whoever was being sent one votes for the next leader.
+// The leader fails while it sends a snapshot. The receiving follower must still vote for the
+// next leader.
 func TestLeaderLostAmidASnapshot(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -27,13 +27,13 @@ func TestAgreement(t *testing.T) {
 		ok      bool
 	}{
 		{s(0, 1, -1), 2, 0, 0, true},
-		{s(0, 3600, 3601), 2, 0, 3600, true},    // this clock is wrong
-		{s(0, 3600), 2, 0, 0, false},            // one of two is
-		{s(0, 3600), 2, 3600, 0, false},         // whatever was before
+		{s(0, 3600, 3601), 2, 0, 3600, true},    // This node's clock is wrong.
+		{s(0, 3600), 2, 0, 0, false},            // One of two clocks is wrong.
+		{s(0, 3600), 2, 3600, 0, false},         // The previous offset does not break the tie.
 		{s(0, 4), 2, 5, 4, true},                //
 		{s(0, 10, 20), 2, 0, 0, false},          //
-		{s(0, 1, 60, 61), 3, 0, 0, false},       // two and two
-		{s(0, 4, 8, 12, 16), 2, 13, 12, true},   // the pair that is closest
+		{s(0, 1, 60, 61), 3, 0, 0, false},       // Neither pair is a quorum.
+		{s(0, 4, 8, 12, 16), 2, 13, 12, true},   // The pair closest to the previous offset wins.
 		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true}, //
 	} {
 		got, ok := agreement(x.offsets, x.quorum, limit, time.Duration(x.before)*time.Second)
@@ -43,9 +43,9 @@ func TestAgreement(t *testing.T) {
 	}
 }
 
-// TestAWrongClockBesideADeadNode has one node down, and an hour between the clocks of
-// the two that are left. Either leads, right after its start too: nothing ends early,
-// what is due by the time that has passed happens, and people are told.
+// One node is down, and the clocks of the other two differ by an hour. Whichever of them leads,
+// even right after its start, nothing expires early, deadlines follow the elapsed time, and the
+// operator gets a warning.
 func TestAWrongClockBesideADeadNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -95,13 +95,12 @@ func TestAWrongClockBesideADeadNode(t *testing.T) {
 	same("in the end")
 }
 
-// TestNowOfLeases: a node whose clock differs knows the time that leases end by, which
-// is the leader's.
+// A node whose clock differs still reports the leader's time, by which leases expire.
 func TestNowOfLeases(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	leader, other := c.leader(), c.others()[0]
-	c.skew[name(other)].Store(int64(3 * time.Second)) // too little to be a wrong clock
+	c.skew[name(other)].Store(int64(3 * time.Second)) // This is too small to count as a wrong clock.
 	await.Until(t, "both know the same time", func() bool {
 		apart := time.Duration(other.NowMs()-leader.NowMs()) * time.Millisecond
 		return apart.Abs() < time.Second
@@ -116,7 +115,7 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	const gap = 2 * time.Hour
 	for title, x := range map[string]struct {
 		restart bool
-		errorB  time.Duration // of b's clock after the gap
+		errorB  time.Duration // the error of b's clock after the gap
 	}{
 		"sleep":                              {},
 		"sleep, clocks apart":                {errorB: 10 * time.Second},
@@ -165,7 +164,7 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	}
 }
 
-// TestARestartedFollowerKnowsTheTime from the moment it is ready, even if its own clock is wrong.
+// A restarted follower knows log time as soon as it is ready, even if its own clock is wrong.
 func TestARestartedFollowerKnowsTheTime(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.pingInterval = defaultTuning().pingInterval })

@@ -104,7 +104,7 @@ func TestRestart(t *testing.T) {
 			for i := range 10 {
 				send(c.nodes["a"], i, fsm.CodeOK)
 			}
-			// One node comes back, with another address, and learns what it missed.
+			// One node restarts with another address and catches up.
 			leader := c.leader()
 			old := c.addressOf(name(leader))
 			c.stop(name(leader))
@@ -129,9 +129,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// TestRestartsApplyEachEntryOnce: an entry that was skipped would lose a message or
-// bring an acked one back, and one that was applied again would do more than that, as
-// the messages have no keys.
+// Skipping an entry would lose a message or bring back an acked one. Applying an entry twice
+// would duplicate messages, because they have no keys.
 func TestRestartsApplyEachEntryOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -145,7 +144,7 @@ func TestRestartsApplyEachEntryOnce(t *testing.T) {
 		}
 		return r
 	}
-	work := func() { // two come and one goes
+	work := func() { // Each round sends two messages and acks one.
 		t.Helper()
 		rounds++
 		for range 2 {
@@ -207,7 +206,8 @@ func TestTheFirstCapsComeFromTheConfiguration(t *testing.T) {
 		}
 	}
 
-	// Later they are the cluster's, whatever the next leader is configured with.
+	// After the first start, the replicated quotas apply, whatever the next leader's
+	// configuration says.
 	update := fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, CapFields: fsm.FieldMaxMessages, Caps: fsm.Caps{MaxMessages: 3}}
 	if r := mustDo(t, c.nodes["c"], update); r.Code != fsm.CodeOK {
 		t.Fatalf("update: %+v", r)
@@ -221,8 +221,7 @@ func TestTheFirstCapsComeFromTheConfiguration(t *testing.T) {
 	}
 }
 
-// TestASpoolIsThereAtEveryNodeAtOnce: a node that has not applied its creation yet
-// must not say that there is none.
+// A node that has not yet applied a spool's creation must not report the spool as missing.
 func TestASpoolIsThereAtEveryNodeAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -267,7 +266,7 @@ func TestReads(t *testing.T) {
 	}
 }
 
-// TestReadAfterWrite reads at one node what was written at another.
+// A read at one node sees what was written through another.
 func TestReadAfterWrite(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -280,15 +279,14 @@ func TestReadAfterWrite(t *testing.T) {
 	}
 }
 
-// TestUnreadableEntryStopsTheNode puts an entry into the log that this version
-// does not know.
+// The test appends a log entry that this version cannot decode.
 func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
 	entry := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "x"}}})
-	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // the op, after the count
+	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // This overwrites the op, which follows the count.
 	if _, err := fsm.DecodeBatch(entry); err == nil {
 		t.Fatal("the entry can be read")
 	}
@@ -305,7 +303,7 @@ func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	if _, err := n.Do(t.Context(), &cmd); !errors.Is(err, fsm.ErrClosed) {
 		t.Errorf("a failed node answered %v", err)
 	}
-	// It fails again when it is started again, rather than skip the entry.
+	// After a restart, the node fails again instead of skipping the entry.
 	c.stop("a")
 	n = c.start("a")
 	select {

@@ -22,8 +22,8 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 	}
 }
 
-// TestDeletingAQueueOnALowDisk frees its space within the reserve, whichever share of the files
-// it had, and also if the node restarts before it has compacted them.
+// Deleting a queue frees its space without exceeding the disk reserve, whatever share of the
+// files it had. This also holds if the node restarts before it has compacted them.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -55,7 +55,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 				send("logs", strings.Repeat("l", tc.deleted))
 			}
 			dir := n.cfg.DataDir
-			size.Store(25 << 20) // the payloads alone leave less than the reserve
+			size.Store(25 << 20) // The payloads alone leave less free space than the reserve.
 			await.Until(t, "the disk is low and the log is cut", func() bool {
 				return n.capacity.disk.low.Load() && n.capacity.disk.freeBytes.Load() > 4<<20 && !n.capacity.disk.full.Load()
 			})
@@ -80,7 +80,8 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	}
 }
 
-// TestARestartedFollowerCompactsInAnIdleCluster, although its snapshot covers the whole log.
+// A restarted follower compacts its files in an idle cluster, although its snapshot covers the
+// whole log.
 func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -93,7 +94,8 @@ func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.compact() == nil })
 }
 
-// TestALowDiskCutsTheLogOfAnAbsentMember needs no further write to do so.
+// On a low disk, a node removes the log that it kept for an absent member without waiting for
+// another write.
 func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
 	t.Parallel()
 	var size atomic.Int64

@@ -24,8 +24,8 @@ const worker = "c"
 type episode struct {
 	name     string
 	from, to int
-	messages int  // that the queue "q" held
-	damaged  int  // payloads that may be bad in a complete file
+	messages int  // the number of messages in the queue "q"
+	damaged  int  // the number of payloads that may be bad in a complete file
 	filling  bool // files may be absent or partial
 }
 
@@ -128,7 +128,7 @@ func (d *recordedDisk) crashesDuring(e episode, random *rand.Rand, all bool) (po
 	const sample = 40
 	for _, i := range random.Perm(e.to - e.from) {
 		crashes := slices.DeleteFunc(d.crashes(e.from+i+1), func(c crashPoint) bool {
-			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // It loses nothing of this episode.
+			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // This crash point loses no operation of the episode.
 		})
 		if all {
 			points = append(points, crashes...)

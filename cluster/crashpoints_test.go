@@ -17,11 +17,11 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// crashPoint is a moment at which the process or the power went.
+// crashPoint is a moment at which the process crashed or the power failed.
 type crashPoint struct {
-	ops  int   // that had been done
-	lost []int // that a power cut took, in their order
-	torn bool  // of the only one that is lost, the first half was written
+	ops  int   // the number of disk operations completed before the crash
+	lost []int // the operations that the power failure undid, in order
+	torn bool  // whether the first half of the only lost write reached the disk
 }
 
 func (c crashPoint) String() string {
@@ -34,10 +34,11 @@ func (c crashPoint) String() string {
 	return fmt.Sprintf("after %d operations", c.ops)
 }
 
-// crashes are what may be left after some operations: with all that was not flushed,
-// with nothing of it, without each one alone, and with the last one torn.
+// crashes returns the possible disk states after the given number of operations. The unsynced
+// operations may all survive or all be lost, any one of them may be lost, or the last may be
+// torn.
 func (d *recordedDisk) crashes(ops int) []crashPoint {
-	flushed := make(map[int]int) // by file, how many operations its latest flush covers
+	flushed := make(map[int]int) // for each file, how many operations its latest fsync covers
 	var open []int
 	newer := make(map[string]bool)
 	for i := ops - 1; i >= 0; i-- {
@@ -50,7 +51,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 		switch {
 		case o.kind == opFlush:
 			flushed[o.file] = max(flushed[o.file], o.at)
-		case i >= flushed[of] && !newer[what]: // else it makes no difference any more
+		case i >= flushed[of] && !newer[what]: // Losing a synced or superseded operation would change nothing.
 			newer[what] = true
 			open = append(open, i)
 		}
@@ -68,7 +69,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 	}
 	for i, lost := range open {
 		c := crashPoint{ops: ops, lost: []int{lost}}
-		if d.ops[lost].kind >= opLink { // names go in their order
+		if d.ops[lost].kind >= opLink { // Directory operations reach the disk in order.
 			for _, later := range open[i+1:] {
 				if d.ops[later].kind >= opLink {
 					c.lost = append(c.lost, later)
@@ -82,7 +83,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 
 const sectorBytes = 512
 
-// leave writes what a crash leaves of the disk's root into a directory.
+// leave writes the files that survive a crash into a directory.
 func (d *recordedDisk) leave(c crashPoint, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -124,12 +125,13 @@ func write(files []*diskFile, file int, path string) error {
 	return nil
 }
 
-// crashSegment is the size of the log's files, so that many get full.
+// crashSegment is the size of the log's files. It is small so that many of them fill up.
 const crashSegment = 4 << 10
 
-// survives opens what a crash has left and holds it against what was told to others by
-// then. The marks say so where nothing is lost: they are written after each flush, and
-// before anybody hears of it. Then it goes on, and is opened again.
+// survives checks that a crashed directory still has the entries and the vote that the node may
+// have acknowledged. The expected values come from the mark files of a crash without loss,
+// because a node writes them after each fsync and before it responds. It then writes more
+// entries and reopens the directory.
 func survives(dir string, held uint64, vote []byte) error {
 	cfg := alone(dir, "")
 	cfg.tuning.Segment = crashSegment
@@ -149,7 +151,7 @@ func survives(dir string, held uint64, vote []byte) error {
 		return fmt.Errorf("it ends with entry %d, and entry %d was stored", last, held)
 	}
 	term, _ := s.Stable.GetUint64([]byte(storage.CurrentTerm))
-	for range 5 { // more than a segment holds
+	for range 5 { // Five entries are more than one segment holds.
 		last++
 		l := &raft.Log{Index: last, Term: term + 1, Data: make([]byte, crashSegment/4)}
 		stored := make(chan error, 1)
@@ -174,9 +176,9 @@ func survives(dir string, held uint64, vote []byte) error {
 	return nil
 }
 
-// crashedLife is the life of a node of three, on a recorded disk: founding, leading,
-// full segments, snapshots, a log whose end is cut off, a snapshot from another leader,
-// a member that goes, and a few starts.
+// crashedLife records the disk operations of one node in a three-node cluster. The node
+// bootstraps, leads, fills segments, takes snapshots, truncates its log, installs another
+// leader's snapshot, sees a member removed and restarts several times.
 func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 	dir := t.TempDir()
 	d = mountRecorded(t, dir)
@@ -208,7 +210,7 @@ func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 	say()
 
 	c.fabric.isolate("a", "b", "c")
-	for range 3 { // entries that nobody else gets
+	for range 3 { // No other node receives these entries.
 		a.raft.Load().Apply(fsm.AppendBatch(nil, fsm.Batch{NowMs: 1}), time.Second)
 	}
 	other := c.leader("a")
@@ -237,13 +239,14 @@ func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 	return d, said
 }
 
-// applied is an entry that a node had applied after some operations on its disk.
+// applied records which entry a node had applied after a number of disk operations.
 type applied struct {
 	ops   int
 	index uint64
 }
 
-// moments are those to try of a life: all with CRASHPOINTS=all, else a sample.
+// moments returns the crash points to test: all of them with CRASHPOINTS=all, and otherwise a
+// sample.
 func (d *recordedDisk) moments(t *testing.T, sample int) []crashPoint {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -262,8 +265,8 @@ func (d *recordedDisk) moments(t *testing.T, sample int) []crashPoint {
 	return all
 }
 
-// TestCrashPoints ends a node's life after each operation on its disk, with what a power
-// cut may take: the storage opens what is left, holds what others were told, and goes on.
+// The test simulates a power failure after each disk operation of a node. The storage must
+// open, contain everything that the node acknowledged, and accept more writes.
 func TestCrashPoints(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -288,9 +291,9 @@ func TestCrashPoints(t *testing.T) {
 	}
 }
 
-// TestCrashPointsOfALoneNode does the same to one that is its whole cluster, from its
-// founding on, and starts all of it: it has each send that was answered, also where the
-// payload went to a file meanwhile, and takes more.
+// The test crashes a single-node cluster at each disk operation from its bootstrap on, and
+// restarts the whole node. It must have every acknowledged send, even if the payload has moved
+// to a file, and must accept more.
 func TestCrashPointsOfALoneNode(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -314,7 +317,7 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 		}
 	}
 	payload := func(i int) string { return strings.Repeat(key(i), 60<<10/len(key(i))) }
-	var answered []int // by key, how many operations there were
+	var answered []int // for each key, the number of disk operations when its send was acknowledged
 	for range 2 {
 		n := start(filepath.Join(dir, "a"), "at first")
 		if len(answered) == 0 {
@@ -352,7 +355,7 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 	}
 }
 
-// TestCrashPointsOfARestore: a backup becomes a data directory whole or not at all.
+// A restore that crashes leaves either a complete data directory or none.
 func TestCrashPointsOfARestore(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -402,7 +405,7 @@ func saveAndCut(t *testing.T, n *Node) {
 	}
 }
 
-// marks reads what a data directory says of its log and of its votes.
+// marks reads the last log index and the vote that a data directory has recorded.
 func marks(dir string) (last uint64, vote []byte) {
 	if m, err := storage.OpenLogMark(filepath.Join(dir, storage.MarkFile)); err == nil {
 		last, _ = m.Get()

@@ -76,8 +76,8 @@ type credentials struct {
 func (c *credentials) Certificate() *tls.Certificate { return c.cert.Load() }
 func (c *credentials) Authorities() *x509.CertPool   { return c.roots }
 
-// TestEncryptedPeers runs a cluster over TLS, replaces the certificate of a node
-// while it runs, and has strangers knock.
+// The test runs a cluster over TLS, rotates a running node's certificate, and tries to connect
+// without valid credentials.
 func TestEncryptedPeers(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
@@ -93,7 +93,7 @@ func TestEncryptedPeers(t *testing.T) {
 		mustDo(t, n, keyed("q", key(i), "x"))
 	}
 
-	// A node whose certificate does not name it is talked to by nobody.
+	// No peer talks to a node whose certificate does not name it.
 	follower := c.otherNames(name(c.leader()))[0]
 	good := issued[follower].Certificate()
 	issued[follower].cert.Store(ca.issue("z").Certificate())

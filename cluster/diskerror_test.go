@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// brokenStable is a disk that takes no votes any more.
+// brokenStable is a stable store that can fail to write votes.
 type brokenStable struct {
 	raft.StableStore
 	broken atomic.Bool
@@ -31,7 +31,7 @@ func (b *brokenStable) Set(key, val []byte) error {
 	return b.StableStore.Set(key, val)
 }
 
-// brokenLog is a disk that fails as told.
+// brokenLog is a log store that returns the errors that the test sets.
 type brokenLog struct {
 	storage.LogStore
 	write, read atomic.Pointer[error]
@@ -51,8 +51,8 @@ func (b *brokenLog) GetLog(index uint64, l *raft.Log) error {
 	return b.LogStore.GetLog(index, l)
 }
 
-// TestVotesCannotBeWritten ends a node with one line when its disk takes no
-// votes, where raft would panic. The others go on.
+// A node that cannot store its vote stops with a one-line error, where Raft would panic. The
+// other nodes keep running.
 func TestVotesCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*brokenStable)
@@ -66,11 +66,11 @@ func TestVotesCannotBeWritten(t *testing.T) {
 	victim := c.otherNames(name(c.leader()))[0]
 	n := c.nodes[victim]
 	disks[victim].broken.Store(true)
-	_ = c.leader().leader.handOver(within(t), anybody) // to it or to another: a new term to write down
+	_ = c.leader().leader.handOver(within(t), anybody) // Any transfer starts a new term, which the node must store.
 	mustFailWith(t, n, "votes.db", "rejects writes", "start the node again")
 	rest := c.leader(victim)
 	retryUntilKnown(t, rest, keyed("q", "k", ""))
-	c.stop(victim) // and nothing of it hangs
+	c.stop(victim) // The failed node must shut down without hanging.
 }
 
 func mustFailWith(t *testing.T, n *Node, parts ...string) {
@@ -90,8 +90,8 @@ func mustFailWith(t *testing.T, n *Node, parts ...string) {
 	}
 }
 
-// TestLogCannotBeWritten ends a leader whose disk does not take the log; where it
-// is only full, the node stays. The key of a send that was not stored is free.
+// A leader stops if it cannot write its log, but keeps running if the disk is only full. The
+// key of a send that was not stored can be used again.
 func TestLogCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	logs := make(map[string]*brokenLog)
@@ -135,9 +135,8 @@ func TestLogCannotBeWritten(t *testing.T) {
 	c.stop(name(leader))
 }
 
-// TestNoRoomForTheLogsMark has the disk take an entry, but not the note that the
-// log ends with it. Raft must not take the entry for refused: the node ends, and
-// has it when it is back.
+// The disk stores an entry, but has no space for the mark that records the log's end. Raft must
+// not treat the entry as rejected, so the node stops. It has the entry after a restart.
 func TestNoRoomForTheLogsMark(t *testing.T) {
 	t.Parallel()
 	const full = "/dev/full"
@@ -163,7 +162,7 @@ func TestNoRoomForTheLogsMark(t *testing.T) {
 	c.settled()
 }
 
-// fullFS is a file system that may have no room for another file.
+// fullFS is a file system that can refuse to create files for lack of space.
 type fullFS struct {
 	types.VFS
 	full    atomic.Bool
@@ -178,7 +177,7 @@ func (f *fullFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 	return f.VFS.Create(dir, name, size)
 }
 
-// TestNoRoomForAnotherSegment has a follower go on once there is room again.
+// A follower that cannot create a log segment continues once there is space again.
 func TestNoRoomForAnotherSegment(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*fullFS)
@@ -198,8 +197,8 @@ func TestNoRoomForAnotherSegment(t *testing.T) {
 	c.settled()
 }
 
-// TestNoRoomAfterTheLogWasCut ends the node, whose raft would believe in what was
-// cut off. Without a cut raft may try again.
+// If a write fails for lack of space right after a truncation, the node stops, because Raft
+// would still rely on the truncated entries. Without a truncation, Raft may retry.
 func TestNoRoomAfterTheLogWasCut(t *testing.T) {
 	t.Parallel()
 	full := error(syscall.ENOSPC)
@@ -227,8 +226,7 @@ func TestNoRoomAfterTheLogWasCut(t *testing.T) {
 	}
 }
 
-// TestDiskFailsAtStart tells a disk that answers with errors from files that are
-// damaged.
+// At startup, an I/O error must be reported differently from a damaged file.
 func TestDiskFailsAtStart(t *testing.T) {
 	t.Parallel()
 	dir := dataDir(t, storage.Bolt)
@@ -247,7 +245,7 @@ func TestDiskFailsAtStart(t *testing.T) {
 	if d := (storage.DiskError{}); !errors.As(err, &d) || strings.Contains(err.Error(), "empty") || !strings.Contains(err.Error(), "log.db") {
 		t.Errorf("it says %v", err)
 	}
-	// Raft, too, may be the first to notice.
+	// Raft may also be the first to encounter the error.
 	cfg = alone(dir, storage.Bolt)
 	cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return &failingLater{LogStore: s} }
 	n, err = Start(t.Context(), cfg)
@@ -260,7 +258,7 @@ func TestDiskFailsAtStart(t *testing.T) {
 	}
 }
 
-// failingLater can be read once.
+// failingLater is a log store whose reads fail after the first.
 type failingLater struct {
 	storage.LogStore
 	reads atomic.Int64

@@ -35,8 +35,7 @@ func TestEveryNodeHearsOfAChangedDocument(t *testing.T) {
 	}
 }
 
-// TestAClaimedSendWakesAWaitingReceive: a message that comes by a channel is one
-// like any other.
+// A message that arrives through a channel wakes a long poll like any other.
 func TestAClaimedSendWakesAWaitingReceive(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

@@ -11,8 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestTranslate lists the errors of raft: "not applied" is only what cannot be
-// in a log.
+// A Raft error becomes "not applied" only if the entry cannot be in any log.
 func TestTranslate(t *testing.T) {
 	tests := []struct {
 		err  error
@@ -25,7 +24,7 @@ func TestTranslate(t *testing.T) {
 		{raft.ErrLeadershipLost, fsm.ErrUnknown},
 		{raft.ErrAbortedByRestore, fsm.ErrUnknown},
 		{raft.ErrRaftShutdown, fsm.ErrUnknown},
-		{io.ErrUnexpectedEOF, fsm.ErrUnknown}, // the log could not be written
+		{io.ErrUnexpectedEOF, fsm.ErrUnknown}, // The log could not be written.
 	}
 	for _, tt := range tests {
 		got := translate(tt.err)
@@ -41,7 +40,7 @@ func TestTranslate(t *testing.T) {
 		if want := 1; tt.err != nil && kinds != want {
 			t.Errorf("%v is %d of the three", got, kinds)
 		}
-		// Between nodes the meaning stays.
+		// The error keeps its meaning when it is sent to another node.
 		if back := codeOf(got).err(); !errors.Is(back, tt.want) {
 			t.Errorf("%v arrives as %v", got, back)
 		}
@@ -56,7 +55,7 @@ func TestTranslate(t *testing.T) {
 	}
 }
 
-// TestARefusalNamesTheLeaderThatIsKnown instead of saying that there is none.
+// If a leader is known, the error names it instead of saying that there is none.
 func TestARefusalNamesTheLeaderThatIsKnown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 0 })

@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// ramDir is a directory whose flushes cost nothing, where the machine has one.
+// ramDir returns a temporary directory in memory, where fsync is free, if the machine has one.
 func ramDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "spoolraft-test-")
@@ -28,7 +28,7 @@ func ramDir(t *testing.T) string {
 	return dir
 }
 
-// holdings is all that a node finds in its data directory.
+// holdings describes everything that a node reads from its data directory.
 func holdings(t *testing.T, s *testStorage) string {
 	t.Helper()
 	var b strings.Builder
@@ -40,7 +40,7 @@ func holdings(t *testing.T, s *testStorage) string {
 	}
 	fmt.Fprintf(&b, "%s\n%x\n", text, s.Stable.Latest())
 	last, _ := s.Log.LastIndex()
-	for i := s.Newest.Index + 1; i <= last; i++ { // what is before is for followers that lack it, and could be missing
+	for i := s.Newest.Index + 1; i <= last; i++ { // Earlier entries only serve lagging followers, and may be missing.
 		var l raft.Log
 		if err := s.Log.Read(i, &l); err != nil {
 			fmt.Fprintln(&b, err)
@@ -60,7 +60,7 @@ func holdings(t *testing.T, s *testStorage) string {
 	return b.String()
 }
 
-// difference is the first line that differs.
+// difference returns the first line that differs.
 func difference(got, want string) string {
 	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
 	for i := range min(len(g), len(w)) {
@@ -71,8 +71,8 @@ func difference(got, want string) string {
 	return fmt.Sprintf("%d lines, and held %d", len(g), len(w))
 }
 
-// positions are all bytes of a small file, and of a large one some of those that
-// hold something and some of the others.
+// positions returns the offsets to corrupt: all of a small file, and a sample of a large one
+// that favors nonzero bytes.
 func positions(data []byte, choice *rand.Rand) (at []int) {
 	const small, sample = 2 << 10, 100
 	if len(data) <= small {
@@ -94,9 +94,8 @@ func positions(data []byte, choice *rand.Rand) (at []int) {
 	return at
 }
 
-// TestEveryByteCounts, or makes no difference: whatever byte of whatever file of a data
-// directory is changed, the storage names the file and does not open, or holds what it
-// held.
+// The test changes single bytes in every file of a data directory. The storage must either
+// refuse to open and name the file, or return the same contents as before.
 func TestEveryByteCounts(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// fabric is a network of named nodes whose connections can be cut, each
-// direction by itself. What was sent into a cut arrives when it is healed, as
-// TCP has it, unless the connection was given up meanwhile.
+// fabric is a network of named nodes whose connections can be cut in each direction separately.
+// As with TCP, data sent during a cut arrives after it heals, unless the connection has been
+// closed.
 type fabric struct {
 	mu      sync.Mutex
-	names   map[string]string // by address
+	names   map[string]string // node names by address
 	cuts    map[[2]string]bool
 	changed broadcast
-	rate    atomic.Int64 // bytes a second of each connection; 0: no limit
+	rate    atomic.Int64 // each connection's bytes per second, or 0 for no limit
 }
 
 func newFabric() *fabric {
@@ -26,7 +26,7 @@ func newFabric() *fabric {
 
 func (f *fabric) node(name string) Network { return &fabricNode{f, name} }
 
-// cut stops what from sends to to.
+// cut blocks the traffic in one direction between two nodes.
 func (f *fabric) cut(from, to string) { f.set(from, to, true) }
 
 func (f *fabric) set(from, to string, cut bool) {
@@ -57,7 +57,7 @@ func (f *fabric) isCut(from, to string) bool {
 	return f.cuts[[2]string{from, to}]
 }
 
-// pass waits until from reaches to.
+// pass waits until traffic can flow from one node to the other.
 func (f *fabric) pass(from, to string, deadline time.Time, closed <-chan struct{}) error {
 	var timeout <-chan time.Time
 	if !deadline.IsZero() {

@@ -14,7 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// answersNothing asks a leader that must not answer, and reads through others too.
+// answersNothing checks that a leader rejects reads and commands, and that reads through the
+// given nodes fail too.
 func answersNothing(t *testing.T, leader *Node, readers ...*Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -38,15 +39,16 @@ func answersNothing(t *testing.T, leader *Node, readers ...*Node) {
 	asked.Wait()
 }
 
-// TestANewLeaderFirstAppliesTheLog elects a node that has stored what was answered
-// before, but not applied it. Until it has, it knows neither message nor key.
+// The test elects a node that has stored acknowledged entries but has not applied them. It must
+// not serve until it has, because it knows neither the message nor its key.
 func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	lead(t, c, "a")
 	makeQueue(t, c.nodes["a"], "q")
 
-	// A node tells of a changed document before it applies the next entry.
+	// A node signals a changed document before it applies the next entry, so holding this lock
+	// stalls it.
 	b := c.nodes["b"]
 	b.replica.documents.mu.Lock()
 	goOn := sync.OnceFunc(b.replica.documents.mu.Unlock)
@@ -73,14 +75,13 @@ func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	c.settled()
 }
 
-// TestAStalledLeaderEndsNoLease stalls the leader until another node leads and has
-// renewed a lease. When it wakes it still takes itself for the leader, and the lease
-// for one that is over.
+// The leader stalls until another node leads and has renewed a lease. When it resumes, it still
+// believes that it leads and that the lease has expired.
 func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	t.Parallel()
 	var disk *hangingLog
 	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.clockLimit = time.Hour // log time follows the clocks of the test
+		cfg.tuning.clockLimit = time.Hour // This lets log time follow the test's clocks.
 		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
 		if name == "a" {
 			cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
@@ -103,7 +104,7 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 		}
 	}
 
-	<-disk.gate // raft waits for its log, and so does not notice that nobody follows
+	<-disk.gate // Raft now blocks on its log, and does not notice that it has lost its followers.
 	wake := sync.OnceFunc(func() { disk.gate <- struct{}{} })
 	t.Cleanup(wake)
 	c.fabric.isolate("a", "b", "c")
@@ -129,8 +130,8 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	c.settled()
 }
 
-// TestANodeThatSleptThroughAWindow replays what the others did meanwhile: they gave a
-// key to another message after its window, and made a queue again.
+// A node replays what happened while it was down: a key was reused for another message after
+// its window, and a queue was recreated.
 func TestANodeThatSleptThroughAWindow(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -162,8 +163,8 @@ func TestANodeThatSleptThroughAWindow(t *testing.T) {
 	c.settled()
 }
 
-// TestKeyOfAnOutage: a send that is committed only after an outage as long as the
-// window is still known to who repeats it then.
+// A send is committed only after an outage as long as the deduplication window. A retry at that
+// time must still be recognized as a duplicate.
 func TestKeyOfAnOutage(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(_ string, cfg *Config) { cfg.tuning.clockLimit = 24 * time.Hour })

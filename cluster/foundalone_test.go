@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// TestFoundsNoSecondCluster starts a node that is told to join another, and to found a
-// cluster alone. It may where it has state already.
+// A node is configured both to join another and to bootstrap alone. It may start only if it
+// already has state.
 func TestFoundsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t.TempDir(), "")

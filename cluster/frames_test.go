@@ -26,7 +26,7 @@ func FuzzFrame(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// Whatever a payload claims to be, its decoder returns.
+		// No decoder may panic or hang, whatever the payload contains.
 		_, _, _ = decodeResults(x.Payload)
 		if runs, cmds, err := decodeProposal(x.Payload); err == nil && len(runs) > len(cmds) {
 			t.Errorf("%d runs of %d commands", len(runs), len(cmds))

@@ -14,10 +14,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestFramesOfEarlierVersions reads what earlier versions wrote. Nodes of two versions
-// talk while a cluster is upgraded: a frame's document can gain members, and anything
-// else that is new needs a type of its own, see [peer.Link.Supports]. The golden file has each
-// type as the first version with it wrote it, and only grows.
+// This version must read the frames of earlier ones, because both run together during an
+// upgrade. A frame's JSON document may gain fields, and any other change needs a new frame type
+// (see [peer.Link.Supports]). The golden file has each type as it was first written, and its
+// lines never change.
 func TestFramesOfEarlierVersions(t *testing.T) {
 	data, err := os.ReadFile("testdata/frames.golden")
 	if err != nil {
@@ -57,7 +57,8 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 	}
 }
 
-// documentOf is what a type of frame carries as JSON, nil where it is something else.
+// documentOf returns a value for decoding a frame type's JSON, or nil if the type does not
+// carry JSON.
 func documentOf(typ peer.FrameType) any {
 	switch typ {
 	case peer.FrameRead:
@@ -76,7 +77,7 @@ func documentOf(typ peer.FrameType) any {
 	return nil
 }
 
-// rewritten reads a payload as its receiver does, and writes what it found.
+// rewritten decodes a payload as its receiver would, and encodes it again.
 func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 	t.Helper()
 	var err error
@@ -121,7 +122,7 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 		for _, a := range answers {
 			again = append(append(again, a.code), a.bytes...)
 		}
-	case peer.FrameWoken, peer.FrameForget: // a flag, and nothing
+	case peer.FrameWoken, peer.FrameForget: // These carry only a flag or nothing.
 		again = f.Payload
 	default:
 		t.Fatalf("say how frames of type %d are read", f.Type)

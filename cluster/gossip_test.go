@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestGossip founds a cluster of nodes that find each other by gossip, with
-// rubbish at the gossip ports, moves one to another address and empties another.
+// The nodes find each other by gossip while their gossip ports receive random data. One node
+// then moves to another address, and another loses its directory.
 func TestGossip(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -49,8 +49,8 @@ func TestGossip(t *testing.T) {
 	makeQueue(t, nodes["b"], "q")
 	mustDo(t, nodes["c"], keyed("q", "k", ""))
 
-	// The node that the others were told to join moves away and comes back with
-	// other ports and nobody to join: it remembers the others.
+	// The node that the others joined restarts with other ports and no join address. It finds
+	// the others from the addresses that it has saved.
 	old := nodes["a"].peerAddress()
 	if err := nodes["a"].Shutdown(within(t)); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestGossip(t *testing.T) {
 	if r := mustRetry(t, nodes["a"], "k"); r.Code != fsm.CodeDuplicate {
 		t.Errorf("retry: %+v", r)
 	}
-	// Another one loses its directory, and is taken in again.
+	// Another node loses its directory and joins again.
 	if err := nodes["c"].Shutdown(within(t)); err != nil {
 		t.Fatal(err)
 	}

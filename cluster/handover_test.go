@@ -16,7 +16,7 @@ func transferError(t *testing.T, at *Node, to string) error {
 	return err
 }
 
-// TestTransfer moves the lead to each node, asked at each, while others send.
+// The test asks each node to transfer leadership to each node, while clients send.
 func TestTransfer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -59,8 +59,7 @@ func TestTransferRefusals(t *testing.T) {
 	refusedWith(t, "one that has left", transferRefusal(servers, "b/1"), RefusedNotFound)
 }
 
-// TestHandoversToAHungDisk: whoever asks a voter with such a disk to lead goes on
-// leading.
+// A leader that tries to transfer leadership to a voter with a hung disk keeps leading.
 func TestHandoversToAHungDisk(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
@@ -87,7 +86,7 @@ func TestHandoversToAHungDisk(t *testing.T) {
 	c.settled()
 }
 
-// TestAskedWithoutALeader: what nobody can carry out is refused for good.
+// Without a leader, an operator's request fails with a definite error.
 func TestAskedWithoutALeader(t *testing.T) {
 	long(t)
 	t.Parallel()

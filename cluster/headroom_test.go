@@ -10,11 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAFollowerKeepsSpaceForASnapshot, unless the quorum needs it. All payloads are in memory, so
-// the follower has no payload files to free, and the cluster is idle once the backlog is deleted.
+// A follower keeps disk space for a snapshot, unless the quorum needs that follower. All
+// payloads are in memory, so it has no payload files to free, and the cluster is idle once the
+// backlog is deleted.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 	t.Parallel()
-	const backlogBytes = 400 << 10 // less than makes a snapshot due
+	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.
 	for name, needed := range map[string]bool{"the backlog is deleted": false, "the other follower stops": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,8 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestHistory: each node remembers what the queues were like. One that was started anew has
-// the others tell.
+// Each node records the history of its queues. A restarted node gets it from the others.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -28,7 +27,7 @@ func TestHistory(t *testing.T) {
 	for _, n := range c.nodes {
 		await.Until(t, name(n)+" remembers something", func() bool { return len(past(n).TimesMs) > 0 })
 	}
-	later := time.Now() // each further sample is a minute after the last
+	later := time.Now() // Each further sample is a minute after the previous one.
 	sample := func() {
 		t.Helper()
 		c.settled()

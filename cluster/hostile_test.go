@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestHostilePeerPort sends rubbish to the peer port, before a preamble and
-// after one, while the cluster works.
+// The test sends random data to a node's peer port, before and after a valid preamble, while
+// the cluster keeps working.
 func TestHostilePeerPort(t *testing.T) {
 	long(t)
 	c := newCluster(t, 3, nil)
@@ -51,7 +51,7 @@ func TestHostilePeerPort(t *testing.T) {
 			knock(p.Bytes(), rubbish())
 		}
 	}
-	// More silent strangers than are let in; the rest are turned away.
+	// Open more silent connections than the node admits, so that it rejects the rest.
 	var silent []net.Conn
 	for range 2 * peer.MaxHandshakes {
 		conn, err := net.Dial("tcp", address)
@@ -69,7 +69,7 @@ func TestHostilePeerPort(t *testing.T) {
 	c.settled()
 }
 
-// TestStrangersAreRefused has a node of one cluster call one of another.
+// A node of one cluster connects to a node of another.
 func TestStrangersAreRefused(t *testing.T) {
 	t.Parallel()
 	one, two := newCluster(t, 1, nil), newCluster(t, 1, nil)

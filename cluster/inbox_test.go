@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestAHeartbeatEndsALeadership: once a leader has answered the heartbeat of a later
-// one, it puts nothing into its log. It would carry the term of the other's entries.
+// Once a leader has responded to a later leader's heartbeat, it must append nothing to its log.
+// Such an entry would have the later leader's term.
 func TestAHeartbeatEndsALeadership(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -33,8 +33,7 @@ func TestAHeartbeatEndsALeadership(t *testing.T) {
 	c.settled()
 }
 
-// TestFollowersWithSlowDisksFollow: a leader keeps its followers while their disks take
-// longer than an election.
+// A leader keeps its followers even if their disk writes take longer than an election timeout.
 func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)

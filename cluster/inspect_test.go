@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// tree is the digest of every file in a directory.
+// tree returns the digest of every file in a directory.
 func tree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
@@ -43,7 +43,7 @@ func inspect(t *testing.T, dir string) *storage.Inspection {
 	return i
 }
 
-// payloads are those of the sends among the entries, in their order.
+// payloads returns the payloads of the sends in the entries, in order.
 func payloads(entries []storage.LogEntry) (all []string) {
 	for _, e := range entries {
 		for _, c := range e.Batch.Commands {
@@ -55,8 +55,8 @@ func payloads(entries []storage.LogEntry) (all []string) {
 	return all
 }
 
-// TestInspectReadsWhatTheNodeWrote compares a log, read from the disk and
-// replayed, with what was sent and with the node's own state.
+// The test replays a log from disk, and compares it with what was sent and with the node's own
+// state.
 func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
@@ -111,7 +111,7 @@ func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 
 func mapsEqual(a, b map[string]string) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 
-// TestInspectGoesOnFromASnapshot replays a log whose beginning is gone.
+// The test replays a log whose first entries have been replaced by a snapshot.
 func TestInspectGoesOnFromASnapshot(t *testing.T) {
 	t.Parallel()
 	i := inspect(t, dataDir(t, storage.WAL))
@@ -133,8 +133,7 @@ func TestInspectGoesOnFromASnapshot(t *testing.T) {
 	}
 }
 
-// TestInspectTellsASnapshotThatIsNotTheLogs puts another state's snapshot in the
-// place of one.
+// The test replaces a node's snapshot with one of a different state.
 func TestInspectTellsASnapshotThatIsNotTheLogs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -157,12 +156,12 @@ func TestInspectTellsASnapshotThatIsNotTheLogs(t *testing.T) {
 	}
 }
 
-// TestInspectTellsDamage breaks a directory in every way that a node refuses,
-// votes apart: each is named, and what is whole is read.
+// The test applies every kind of damage that stops a node, except damage to its votes. The
+// inspection must name each and read whatever is intact.
 func TestInspectTellsDamage(t *testing.T) {
 	t.Parallel()
 	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
-	survive := map[string]int{ // sends that can still be read, of 8; fewer elsewhere
+	survive := map[string]int{ // how many of the 8 sends are still readable; other cases leave fewer
 		"bit in an entry": 7, "bit in an entry, bolt": 7, "bit in the last entry": 7,
 		"page in the list of log files overwritten": 8, "identity missing": 8, "identity garbled": 8,
 		"bit in a snapshot": 8, "snapshot's description garbled": 8, "snapshots missing": 8,
@@ -215,6 +214,6 @@ func TestInspectRefuses(t *testing.T) {
 	if _, err := Start(t.Context(), alone(dir, "")); err == nil {
 		t.Error("a node started on a directory that is being read")
 	}
-	inspect(t, dir) // by two at once
+	inspect(t, dir) // Two inspections may be open at once.
 	i.Close()
 }

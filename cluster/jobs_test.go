@@ -16,8 +16,8 @@ func jobOf(t *testing.T, n *Node, queue, id string) fsm.Job {
 	return a.Jobs[0]
 }
 
-// TestAJobOutlivesItsLeader cuts the leader off in the middle of a move. The next one goes
-// on, so that each message is in one of the queues, and what was sent meanwhile stays.
+// The leader is partitioned in the middle of a move, and the next leader continues it. Each
+// message ends up in one of the queues, and messages sent in the meantime stay where they are.
 func TestAJobOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	const messages = 60 * pieceMessages

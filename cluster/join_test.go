@@ -78,7 +78,7 @@ func (c *testCluster) wipe(name string) {
 	c.empty(name)
 }
 
-// empty empties the directory of a node that does not run.
+// empty empties the directory of a stopped node.
 func (c *testCluster) empty(name string) {
 	c.t.Helper()
 	if err := os.RemoveAll(filepath.Join(c.dir, name)); err != nil {
@@ -86,7 +86,7 @@ func (c *testCluster) empty(name string) {
 	}
 }
 
-// votersAre waits until exactly these nodes vote, as all running nodes have it.
+// votersAre waits until every running node sees exactly these voters.
 func (c *testCluster) votersAre(want ...member.ID) {
 	c.t.Helper()
 	slices.Sort(want)
@@ -118,8 +118,8 @@ func ready(t *testing.T, n *Node) {
 	await.Until(t, name(n)+" is ready", func() bool { return n.Ready() == nil })
 }
 
-// TestNewNodeJoins starts a fourth node: it gets everything, then a vote, and the
-// cluster gets along with it and without another.
+// A fourth node receives the whole state and becomes a voter. The cluster then keeps working
+// when another node stops.
 func TestNewNodeJoins(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 64 << 10 })
@@ -141,7 +141,7 @@ func TestNewNodeJoins(t *testing.T) {
 			t.Fatalf("send %d: %+v", i, r)
 		}
 	}
-	// It is a member for good.
+	// It is still a member after a restart.
 	c.stop("d")
 	n = c.start("d")
 	ready(t, n)
@@ -151,7 +151,7 @@ func TestNewNodeJoins(t *testing.T) {
 	c.settled()
 }
 
-// TestAFullCluster has as many members as it can, of which one is there.
+// A cluster with the maximum number of members rejects one more.
 func TestAFullCluster(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).leader()
@@ -169,8 +169,7 @@ func TestAFullCluster(t *testing.T) {
 	}
 }
 
-// TestJoiningIsResumed stops a node between taking on the cluster's id and being
-// added.
+// A node stops after it has adopted the cluster's id, but before the leader has added it.
 func TestJoiningIsResumed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -192,9 +191,9 @@ func TestJoiningIsResumed(t *testing.T) {
 	c.settled()
 }
 
-// TestEveryNodeIsReplaced empties one directory after the other, each as soon as
-// the node before is ready, as who replaces machines does. A node that were ready
-// without a vote would not make up for the next one, and the cluster be lost.
+// The test empties one directory after another, each as soon as the previous node is ready, as
+// an operator who replaces machines would. If a node were ready before it could vote, the
+// cluster would lose its quorum.
 func TestEveryNodeIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = 2 * time.Second })
@@ -210,8 +209,8 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 	}
 }
 
-// TestWipedNodeIsReplaced empties the directory of a node while others send. It
-// is taken in again under its name, nothing is lost, and its old self is gone.
+// A node loses its directory while clients send. It rejoins under the same name, no message is
+// lost, and its old instance is removed.
 func TestWipedNodeIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -257,12 +256,12 @@ func TestWipedNodeIsReplaced(t *testing.T) {
 			t.Fatalf("%s: %+v, was %v", k, r, id)
 		}
 	}
-	// The vote of the new one counts: with it, another can go.
+	// The new instance's vote counts, so another node can stop.
 	c.stop(c.otherNames(victim)[0])
 	retryUntilKnown(t, n, keyed("q", "last", ""))
 }
 
-// TestSecondNodeOfAName starts a node under the name of a living one.
+// A second node starts with the name of a running member.
 func TestSecondNodeOfAName(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -288,7 +287,7 @@ func TestSecondNodeOfAName(t *testing.T) {
 	mustDo(t, c.nodes["b"], keyed("q", "k", ""))
 }
 
-// TestASilentNodeIsNotGone: nobody takes the place of a node that was heard of lately.
+// A member that was in contact recently cannot be replaced.
 func TestASilentNodeIsNotGone(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.goneAfter = time.Hour })
@@ -296,7 +295,7 @@ func TestASilentNodeIsNotGone(t *testing.T) {
 	c.fabric.isolate("b", "a", "c")
 	await.Until(t, "it is missed", func() bool {
 		leader := c.leader("b")
-		servers, _ := leader.membership.survey(&leadership{}, nil) // since ever
+		servers, _ := leader.membership.survey(&leadership{}, nil) // The zero leadership began infinitely long ago.
 		i := slices.IndexFunc(servers, func(m memberView) bool { return m.id == silent.self })
 		if servers[i].gone {
 			t.Fatal("it is gone as soon as it is missed")
@@ -305,8 +304,8 @@ func TestASilentNodeIsNotGone(t *testing.T) {
 	})
 }
 
-// TestReplacedNodeComesBack cuts a node off, replaces it, and lets it back in: it
-// changes nothing and says that it has been replaced.
+// A node is partitioned and replaced, and then reconnects. It must change nothing and report
+// that it has been replaced.
 func TestReplacedNodeComesBack(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -339,8 +338,7 @@ func TestReplacedNodeComesBack(t *testing.T) {
 	}
 }
 
-// TestLeaderChangesWhileANodeJoins moves the lead on at every step of a
-// replacement.
+// Leadership changes at every step of a replacement.
 func TestLeaderChangesWhileANodeJoins(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -366,15 +364,15 @@ func TestLeaderChangesWhileANodeJoins(t *testing.T) {
 			t.Fatal("it goes round in circles")
 		}
 		other := rest[steps%2]
-		_ = other.raft.Load().LeadershipTransfer().Error() // one of the two leads
+		_ = other.raft.Load().LeadershipTransfer().Error() // One of the two nodes is the leader.
 	}
 	c.votersAre(c.ids()...)
 	ready(t, n)
 	c.settled()
 }
 
-// TestWipedNodeStaysOut empties two of three directories: the one that is left
-// is no majority, and nothing new is formed.
+// Two of three nodes lose their directories. The remaining node is not a quorum, and no new
+// cluster is bootstrapped.
 func TestWipedNodeStaysOut(t *testing.T) {
 	long(t)
 	t.Parallel()

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// fill sends many messages to a queue, at all nodes.
+// fill sends many messages to a queue through all nodes.
 func (c *testCluster) fill(queue string, messages int, delaySeconds uint32) {
 	c.t.Helper()
 	const each = 1000
@@ -36,8 +36,8 @@ func (c *testCluster) fill(queue string, messages int, delaySeconds uint32) {
 	sending.Wait()
 }
 
-// work has messages go all the way at every node until stop is closed, and
-// returns how many did. Nothing may fail.
+// work sends, receives and acks messages at every node until stop is closed, and returns their
+// number. Any error fails the test.
 func (c *testCluster) work(queue string, stop <-chan struct{}) (through int64) {
 	var done atomic.Int64
 	var working sync.WaitGroup
@@ -61,7 +61,7 @@ func (c *testCluster) work(queue string, stop <-chan struct{}) (through int64) {
 	return done.Load()
 }
 
-// pass sends, receives and acks.
+// pass sends, receives and acks one message.
 func (n *Node) pass(ctx context.Context, queue string) error {
 	do := func(c fsm.Command) (fsm.Result, error) {
 		c.Spool = fsm.DefaultSpool
@@ -82,8 +82,8 @@ func (n *Node) pass(ctx context.Context, queue string) error {
 	return err
 }
 
-// TestALargeQueueIsRemovedWhileOthersWork: the removal is one entry, which costs
-// nobody an error, and leaves every node in the same state.
+// Removing a large queue takes one entry, causes no errors for other clients, and leaves every
+// node in the same state.
 func TestALargeQueueIsRemovedWhileOthersWork(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -110,8 +110,7 @@ func TestALargeQueueIsRemovedWhileOthersWork(t *testing.T) {
 	c.settled()
 }
 
-// TestManyFallDueWhileOthersWork: as many messages as wait for the same moment
-// become visible, and every receive that waits for one wakes.
+// Many delayed messages become visible at the same moment, and every waiting receive is woken.
 func TestManyFallDueWhileOthersWork(t *testing.T) {
 	long(t)
 	t.Parallel()

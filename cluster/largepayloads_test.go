@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestLargePayloadsInMemoryPostponeASnapshot sends more than makes a snapshot due, and then
-// removes it.
+// The test sends more large payloads than would normally make a snapshot due, and then removes
+// them.
 func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	t.Parallel()
 	const sent = minRewriteBytes + 8<<20

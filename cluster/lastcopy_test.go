@@ -29,7 +29,7 @@ func moveAll(t *testing.T, n *Node, from, to string) {
 	await.Until(t, "the messages have moved", func() bool { return stats(t, n, from).Visible == 0 })
 }
 
-// cutAllLogs makes every running node forget the entries so far.
+// cutAllLogs makes every running node remove its current log entries.
 func cutAllLogs(t *testing.T, c *testCluster) {
 	t.Helper()
 	for range 4 {
@@ -41,22 +41,23 @@ func cutAllLogs(t *testing.T, c *testCluster) {
 	}
 }
 
-// withOldVoter is smallMemory, with node c on the log version before [fsm.PayloadIdentity].
+// withOldVoter is like smallMemory, but runs node c on the log version before
+// [fsm.PayloadIdentity].
 func withOldVoter(name string, cfg *Config) {
 	if smallMemory(name, cfg); name == "c" {
 		cfg.tuning.version = fsm.PayloadRepair
 	}
 }
 
-// suspectAll has a node check all its payload files, as the scrubber would.
+// suspectAll makes a node check all its payload files, as the scrubber would.
 func suspectAll(n *Node) {
 	for s := range n.replica.shared().Image().Stored() {
 		s.In.(fsm.RepairablePlace).ReadFailed()
 	}
 }
 
-// TestTheLogSuppliesAPayloadThatNoFileHas, whichever node has the entry. It is not cut before that,
-// although nobody has noticed the damage.
+// A payload that is damaged in every file is repaired from the log of any node that has its
+// entry. That entry must not be removed first, even though no node has noticed the damage.
 func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
@@ -97,7 +98,8 @@ func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 	}
 }
 
-// TestAStartKeepsTheLastCopyBeforeDamagedEntries, and removes the damaged files after the repair.
+// At startup, a node keeps the log entries before a damaged segment, because they may have the
+// last copy of a payload. It removes them after the repair.
 func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 	t.Parallel()
 	for what, fromEnd := range map[string]int{"the last segment": 1, "a sealed segment": 2} {
@@ -134,7 +136,7 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 	}
 }
 
-// TestAMessageThatFailedAsLostIsRecovered once a copy of its payload turns up at any node.
+// A message that failed as lost can be recovered once any node has a copy of its payload again.
 func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -165,8 +167,8 @@ func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 	})
 }
 
-// TestAReturningNodeKeepsTheLastCopy when it installs a snapshot, wherever it has the payload and
-// whatever has become of the message.
+// A node that installs a snapshot keeps the last copy of a payload, wherever it stores that
+// copy and whatever has happened to the message.
 func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 	t.Parallel()
 	for what, test := range map[string]struct{ inSnapshot, moved, upgraded bool }{
@@ -219,7 +221,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 	}
 }
 
-// TestAMissingFileStopsOnlyItsMessages, although the quorum needs a follower that needs a snapshot.
+// A missing payload file blocks only its own messages, even if the quorum depends on a follower
+// that needs a snapshot.
 func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -275,7 +278,7 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	awaitWrites(t, c.start("a"))
 }
 
-// TestAStrandedVoterIsNamed by the status and by errors, and its upgrade ends the outage.
+// The status and the errors name a stranded voter, and upgrading that voter ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
@@ -317,7 +320,7 @@ func TestAnOldVoterGetsAnOutlineOnlyIfItIsNeeded(t *testing.T) {
 	}
 }
 
-// TestABackupFindsAPayloadThatHasMoved since the backup began.
+// A backup finds the payload of a message that was moved after the backup began.
 func TestABackupFindsAPayloadThatHasMoved(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -339,14 +342,15 @@ func TestABackupFindsAPayloadThatHasMoved(t *testing.T) {
 	}
 }
 
-// fullSnapshotStore is on a disk without any free space.
+// fullSnapshotStore simulates a disk without any free space.
 type fullSnapshotStore struct{ raft.SnapshotStore }
 
 func (fullSnapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
 	return nil, syscall.ENOSPC
 }
 
-// TestAFullDiskFreesWhatTheLeadersSnapshotLacks, although it cannot store that snapshot.
+// A node with a full disk frees the payloads that the leader's snapshot no longer has, although
+// it cannot store that snapshot.
 func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	t.Parallel()
 	if !storage.IsNoSpace(syscall.ENOSPC) {

@@ -14,10 +14,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// gatedFS is a file system whose flushes can be held, and made to fail.
+// gatedFS is a file system whose fsyncs can be blocked or made to fail.
 type gatedFS struct {
 	types.VFS
-	gate chan error // holds what the next flush answers; empty: flushes hang
+	gate chan error // holds the result of the next fsync; fsyncs block while it is empty
 }
 
 func newGatedFS(below types.VFS) *gatedFS {
@@ -50,7 +50,7 @@ func (f *gatedFile) Sync() error {
 	return f.WritableFile.Sync()
 }
 
-// newGatedCluster is one of three nodes with gated disks, led by a.
+// newGatedCluster starts three nodes with gated disks, and makes a the leader.
 func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	disks := make(map[string]*gatedFS)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -63,8 +63,8 @@ func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	return c, disks
 }
 
-// hold has a's flushes hang, sends a message, and returns when a majority has
-// it, but a's disk does not.
+// hold blocks the fsyncs of node a and sends a message. It returns when a quorum has stored the
+// entry, but a has not.
 func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan error) {
 	<-a.gate
 	n := c.nodes["a"]
@@ -79,8 +79,8 @@ func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan e
 	return before + 1, answer
 }
 
-// TestNothingDependsOnAnEntryBeforeItsFlush: while the leader's flush hangs, the
-// followers store the entry, and nobody takes it for committed.
+// While the leader's fsync hangs, the followers store the entry, but no node treats it as
+// committed.
 func TestNothingDependsOnAnEntryBeforeItsFlush(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -112,8 +112,7 @@ func TestNothingDependsOnAnEntryBeforeItsFlush(t *testing.T) {
 	c.settled()
 }
 
-// TestAMajorityFlushesBeforeTheAnswer hangs the flushes of both followers, and then of
-// one.
+// The test blocks the fsyncs of both followers, and then of only one.
 func TestAMajorityFlushesBeforeTheAnswer(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -133,7 +132,7 @@ func TestAMajorityFlushesBeforeTheAnswer(t *testing.T) {
 	c.settled()
 }
 
-// TestALateFlushThatFails gives the leader up. Whoever follows has the entry.
+// A leader whose late fsync fails stops. The next leader has the entry.
 func TestALateFlushThatFails(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -153,7 +152,7 @@ func TestALateFlushThatFails(t *testing.T) {
 	}
 }
 
-// heldRemovals is a file system that removes nothing until it is let go.
+// heldRemovals is a file system that blocks deletions until the test releases them.
 type heldRemovals struct {
 	types.VFS
 	begun, letGo chan struct{}
@@ -162,14 +161,13 @@ type heldRemovals struct {
 func (h *heldRemovals) Delete(dir, name string) error {
 	select {
 	case h.begun <- struct{}{}:
-	default: // not the first
+	default: // An earlier deletion has already sent the signal.
 	}
 	<-h.letGo
 	return h.VFS.Delete(dir, name)
 }
 
-// TestNobodyWaitsForOldFilesToGo: sends go on while the files of a log that was
-// cut are being removed.
+// Sends continue while the files of removed log entries are being deleted.
 func TestNobodyWaitsForOldFilesToGo(t *testing.T) {
 	t.Parallel()
 	held := &heldRemovals{begun: make(chan struct{}, 1), letGo: make(chan struct{})}
@@ -188,8 +186,8 @@ func TestNobodyWaitsForOldFilesToGo(t *testing.T) {
 	send()
 }
 
-// TestAFullSegmentThatIsNotFlushed ends the node, which can be shut down: the WAL
-// waits for the flush with its lock held.
+// If the fsync of a full segment fails, the node stops. It must still shut down, although the
+// WAL holds its lock while it waits for that fsync.
 func TestAFullSegmentThatIsNotFlushed(t *testing.T) {
 	t.Parallel()
 	var disk *gatedFS

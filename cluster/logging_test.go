@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestRaftLogger: what raft says of itself hides nothing that is ours, and can be read.
+// Raft's log attributes must be readable, and must not hide the node's own.
 func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
 	l := raftLogger(slog.New(slog.NewJSONHandler(&out, nil)).With("node", "a"))

@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// TestMain fails where a test leaves a goroutine of a node behind.
+// TestMain fails if a test leaves a node's goroutine running.
 func TestMain(m *testing.M) {
-	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // else the process may not
+	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // The process may not be allowed to lock memory.
 		storage.BoltLocked = syscall.Munlock(some) == nil
 	}
 	code := m.Run()

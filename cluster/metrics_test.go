@@ -20,7 +20,8 @@ func counterValue(t *testing.T, m prometheus.Metric) float64 {
 	return d.GetCounter().GetValue()
 }
 
-// gathered are a node's metrics by their names, without the first, and labels.
+// gathered returns a node's metrics. Each key is the name without "spoolraft_", followed by the
+// label values.
 func gathered(t *testing.T, n *Node) map[string]float64 {
 	t.Helper()
 	reg := prometheus.NewPedanticRegistry()
@@ -42,7 +43,7 @@ func gathered(t *testing.T, n *Node) map[string]float64 {
 	return got
 }
 
-// TestMessagesGrowOldWithoutTraffic, which is when nobody receives them.
+// The age of messages must keep growing while no client sends or receives.
 func TestMessagesGrowOldWithoutTraffic(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]
@@ -84,8 +85,8 @@ func TestCollectors(t *testing.T) {
 	}
 }
 
-// TestDedupHitsOfTheCluster: every node counts every hit, wherever it was sent, and
-// a node that starts again counts none twice.
+// Every node counts every duplicate, whichever node received it. A restarted node counts none
+// twice.
 func TestDedupHitsOfTheCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

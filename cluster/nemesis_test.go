@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestNothingLostNothingTwice sends through every node while links are cut and
-// leaders change. A sender retries what is unknown with the same key. In the end
-// every key that was confirmed, and no other, is one message.
+// Clients send through every node while links are cut and leaders change, and retry unknown
+// outcomes with the same key. In the end, each confirmed key has exactly one message, and no
+// other key has any.
 func TestNothingLostNothingTwice(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -80,8 +80,8 @@ func TestNothingLostNothingTwice(t *testing.T) {
 	}
 }
 
-// sendUntilKnown retries until the send is confirmed, or was refused at its very
-// first try, when it left no trace.
+// sendUntilKnown retries a send until it is confirmed. It gives up only if the first attempt is
+// rejected, which leaves nothing in the log.
 func sendUntilKnown(t *testing.T, n *Node, key string) (id fsm.MessageID, confirmed bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

@@ -72,8 +72,8 @@ func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
 	return index, outcome
 }
 
-// answerAheadOfTheLeader has b acknowledge a send that a cannot commit: a no longer hears b, and
-// c's fsync hangs until release is called.
+// answerAheadOfTheLeader makes b acknowledge a send that a cannot commit: b's responses do not
+// reach a, and c's fsync hangs until release is called.
 func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release func()) {
 	<-c.disks["b"].gate
 	<-c.disks["c"].gate
@@ -180,8 +180,8 @@ func TestFollowersWithFullDisksHoldUpNoRead(t *testing.T) {
 	}
 }
 
-// TestAMembershipChangeHoldsUpNoRead makes a configuration the last entry that b may have applied.
-// The state machine never sees that entry.
+// The last entry that b may have applied is a configuration change, which the state machine
+// never sees.
 func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)
@@ -208,7 +208,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	<-outcome
 }
 
-// TestALeaderStopsWhoseFsyncFailsBeforeANotice has both pipelines wait for that fsync.
+// Both pipelines are waiting for the leader's fsync when it fails.
 func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)

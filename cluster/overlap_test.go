@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// planner is a batcher whose decisions are taken one at a time, without Raft.
+// planner is a batcher without Raft, whose decisions the test triggers one at a time.
 type planner struct {
 	*batcher
 	outcomes
@@ -153,7 +153,8 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	}
 }
 
-// overlapping has a leader overlap entries as on a slow network, by a clock that only the test moves.
+// overlapping makes a leader overlap entries as it would on a slow network. Only the test
+// advances its clock.
 type overlapping struct {
 	t       *testing.T
 	n       *Node
@@ -172,8 +173,8 @@ func overlapAt(t *testing.T, n *Node) *overlapping {
 	return o
 }
 
-// send starts the next keyed send after some time, and waits until the batcher has so many
-// entries in flight and commands queued.
+// send advances the clock and starts the next keyed send. It waits until the batcher has the
+// given numbers of entries in flight and commands queued.
 func (o *overlapping) send(afterMs int64, flying, queued int) {
 	o.now.Add(afterMs)
 	cmd, result := keyed("q", key(len(o.results)), "x"), make(chan error, 1)
@@ -283,7 +284,7 @@ func TestAnEntryWaitsForTheFsyncOfTheOneBefore(t *testing.T) {
 	index, first := hold(t, c, disks["a"])
 	second := make(chan error, 1)
 	go func() {
-		_, err := a.batcher.catchUp() // It does not wait for the batcher's entries.
+		_, err := a.batcher.catchUp() // catchUp does not wait for the batcher's entries.
 		second <- err
 	}()
 	await.Until(t, "both followers have the first entry", func() bool {

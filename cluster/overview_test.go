@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestOverview asks each node, with all there and with fewer and fewer.
+// The test asks each node for the overview, first with all nodes running and then as they stop.
 func TestOverview(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) { cfg.Version, cfg.API = "v-"+name, "[::]:80" })
@@ -56,7 +56,7 @@ func TestOverview(t *testing.T) {
 	await.Until(t, "both are missed", func() bool { return fmt.Sprint(left.Missing()) == fmt.Sprint(c.otherNames(name(left))) })
 }
 
-// level reports whether all members have told that they applied the same.
+// level reports whether all members have reported the same applied index.
 func level(o Overview) bool {
 	for _, m := range o.Members {
 		if m.AppliedIndex == 0 || m.AppliedIndex != o.Members[0].AppliedIndex {
@@ -66,7 +66,7 @@ func level(o Overview) bool {
 	return true
 }
 
-// TestOverviewOfOneThatJoins: it is seen before it is a member, by itself too.
+// A joining node appears in the overview before it is a member, including in its own.
 func TestOverviewOfOneThatJoins(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = patience / 10 })

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestPartitionedLeader cuts the leader off. It can confirm nothing any more;
-// the others go on; when it comes back nothing is lost or doubled.
+// A partitioned leader can confirm nothing, while the other nodes continue. After the partition
+// heals, no message is lost or duplicated.
 func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -52,9 +52,9 @@ func TestPartitionedLeader(t *testing.T) {
 	c.settled()
 }
 
-// TestLeadershipLostInFlight loses the lead while keyed sends are in flight:
-// their outcome is unknown, no key stays in flight, and retries make one message
-// of each. Those that are said to be in no log are in none.
+// The leader is deposed while keyed sends are in flight. Their outcome is unknown, no key stays
+// in flight, and retries store one message for each. A send that is reported as not applied is
+// in no log.
 func TestLeadershipLostInFlight(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -62,7 +62,7 @@ func TestLeadershipLostInFlight(t *testing.T) {
 	old := c.leader()
 	others := c.otherNames(name(old))
 	for _, o := range others {
-		c.fabric.cut(o, name(old)) // entries get out, acknowledgements do not come back
+		c.fabric.cut(o, name(old)) // Entries reach the followers, but their acknowledgements are blocked.
 	}
 	const sends = 8
 	var errs [sends]error
@@ -101,15 +101,15 @@ func TestLeadershipLostInFlight(t *testing.T) {
 	c.settled()
 }
 
-// TestForwardOverABrokenLink breaks the link to the leader after a command was
-// written to it: the outcome is unknown, and a retry at any node does not double it.
+// The link to the leader breaks after a command was written to it. The outcome is unknown, and
+// a retry at any node creates no duplicate.
 func TestForwardOverABrokenLink(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
 	leader := c.leader()
 	follower := c.nodes[c.otherNames(name(leader))[0]]
-	c.fabric.cut(name(leader), name(follower)) // the answer does not come
+	c.fabric.cut(name(leader), name(follower)) // The response is blocked.
 	cmd := keyed("q", "k", "")
 	if r, err := follower.attempt(within(t), &cmd); !errors.Is(err, fsm.ErrUnknown) {
 		t.Errorf("answer over a cut link: %+v, %v", r, err)
@@ -149,7 +149,7 @@ func TestWithoutAMajority(t *testing.T) {
 	}
 }
 
-// TestSurvivorsGoOn stops the leader without a word, as a crash does.
+// The leader disappears without a transfer, as in a crash.
 func TestSurvivorsGoOn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -164,7 +164,7 @@ func TestSurvivorsGoOn(t *testing.T) {
 	}
 }
 
-// retryUntilKnown sends as a careful client does.
+// retryUntilKnown repeats a command until its outcome is known, as a careful client does.
 func retryUntilKnown(t *testing.T, n *Node, cmd fsm.Command) fsm.Result {
 	t.Helper()
 	for ctx := within(t); ; {

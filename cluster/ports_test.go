@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// TestPrivateNode: a node that is made for itself listens to this machine alone, also when
-// it is started again, until it is told otherwise. From then on others may have joined it.
+// A node that was created as private listens only on loopback, also after a restart. Once it
+// has been started without Private, it stays public, because other nodes may have joined it.
 func TestPrivateNode(t *testing.T) {
 	for _, made := range []bool{true, false} {
 		dir, private := t.TempDir(), true

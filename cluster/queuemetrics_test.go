@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestManyQueues has those reported that need a look, wherever their names stand.
+// With too many queues to report, the metrics include those that need attention, regardless of
+// their names.
 func TestManyQueues(t *testing.T) {
 	t.Parallel()
 	var queues []*queueSample
@@ -139,8 +140,8 @@ func TestExpiryMetrics(t *testing.T) {
 	}
 }
 
-// TestTenThousandQueues: a failed message in the last of them is told, and so is a spool
-// that comes behind them all.
+// The metrics report a failed message in the last of 10,000 queues, and a spool that sorts
+// after all of them.
 func TestTenThousandQueues(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]

@@ -13,7 +13,7 @@ type plainLog struct{ *raft.InmemStore }
 
 func (plainLog) IsMonotonic() bool { return false }
 
-// TestReadAhead: large entries that are committed wait for the machine, and no others.
+// Only reads of large committed entries wait for the state machine.
 func TestReadAhead(t *testing.T) {
 	store := storage.NewCache(plainLog{raft.NewInmemStore()}, nil)
 	const last = 2 * largeEntriesRead

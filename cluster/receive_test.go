@@ -55,7 +55,7 @@ func receiving(ctx context.Context, n *Node, queue string) <-chan received {
 	return ch
 }
 
-// waiting waits until so many wait for the queue at the leader.
+// waiting blocks until the leader has the given number of waiters for a queue.
 func waiting(t *testing.T, leader func() *Node, queue string, want int) {
 	t.Helper()
 	await.Until(t, "the receives wait", func() bool {
@@ -91,13 +91,14 @@ func TestWaitingReceiveWakesOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestAPauseOutlivesItsLeader: a receive waits through it, and is woken by its end.
+// A queue stays paused across a leader change. A receive keeps waiting, and is woken when the
+// pause ends.
 func TestAPauseOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
 	setPaused := func(paused bool) {
-		for _, n := range c.others() { // so that the answer travels too
+		for _, n := range c.others() { // Use every node, so that forwarded responses are covered too.
 			r := retryUntilKnown(t, n, fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: paused}}})
 			if r.Code != fsm.CodeOK || r.Queue.Settings.Paused != paused {
 				t.Fatalf("%s: %+v", name(n), r)
@@ -145,8 +146,7 @@ func TestEmptyReceiveLeavesNoEntry(t *testing.T) {
 	}
 }
 
-// TestWakeByTime wakes receives by a delay and by a lease that run out, with no
-// other traffic.
+// An expiring delay and an expiring lease each wake a receive, without any other traffic.
 func TestWakeByTime(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -166,7 +166,7 @@ func TestWakeByTime(t *testing.T) {
 	}
 }
 
-// TestExpiryWithoutTraffic has time advance in the log although nobody asks.
+// Log time advances although no client sends a request.
 func TestExpiryWithoutTraffic(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -200,7 +200,7 @@ func TestWaitSurvivesFailover(t *testing.T) {
 	mustReceive(t, ch)
 }
 
-// TestWaitsOfADeadNode: who waits at a node that lost power stands before nobody.
+// The waiters of a crashed node must not delay the waiters of other nodes.
 func TestWaitsOfADeadNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.turnTimeout = 2 * patience })
@@ -219,7 +219,7 @@ func TestWaitsOfADeadNode(t *testing.T) {
 	c.fabric.heal()
 }
 
-// TestWaitSurvivesHandover keeps a receive that waits at the leader itself.
+// A receive that waits at the leader itself survives a leadership transfer.
 func TestWaitSurvivesHandover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -236,8 +236,8 @@ func TestWaitSurvivesHandover(t *testing.T) {
 	mustReceive(t, ch)
 }
 
-// TestGoneReceiver gives no lease to a client that went away, whether it was
-// waiting or already being granted a message.
+// A client that disconnects keeps no lease, whether it was still waiting or was just being
+// granted a message.
 func TestGoneReceiver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -251,7 +251,8 @@ func TestGoneReceiver(t *testing.T) {
 		<-ch
 		waiting(t, fixed(leader), "q", 0)
 	}
-	mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout}}) // leases never end
+	// Leases now never expire.
+	mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout}})
 	mustDo(t, leader, keyed("q", "k", "x"))
 	for _, n := range c.others() {
 		for _, ctx := range []context.Context{ended(), endsLast{t.Context()}} {
@@ -266,13 +267,13 @@ func TestGoneReceiver(t *testing.T) {
 	}
 }
 
-// endsLast is the context of a client that goes just as its message arrives.
+// endsLast is the context of a client that disconnects just as its message arrives.
 type endsLast struct{ context.Context }
 
 func (endsLast) Err() error { return context.Canceled }
 
-// TestReceiveMany grants messages of several sizes through every node, and
-// gives back what its client is not there to take.
+// The test receives messages of several sizes through every node. Messages granted to a
+// disconnected client must be released.
 func TestReceiveMany(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -284,7 +285,7 @@ func TestReceiveMany(t *testing.T) {
 			mustDo(t, leader, keyed("q", name(n)+key(i), payload))
 		}
 		var got []string
-		for _, want := range []int{2, 2} { // the second large one does not fit
+		for _, want := range []int{2, 2} { // The second large message does not fit.
 			r, err := n.ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, peer.ChunkBytes+100)
 			if err != nil || r.Code != fsm.CodeOK || len(r.Deliveries) != want {
 				t.Fatalf("%s: %d deliveries, code %d, %v", name(n), len(r.Deliveries), r.Code, err)
@@ -313,7 +314,7 @@ func TestReceiveMany(t *testing.T) {
 		if _, err := n.ReceiveMany(ended, fsm.DefaultSpool, "q", 100, 0); err == nil {
 			t.Errorf("%s: a client that has gone received", name(n))
 		}
-		for left := 2; left > 0; { // one after the other, where they come back so
+		for left := 2; left > 0; { // The released messages may become visible one at a time.
 			r, err := n.ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, 100)
 			if err != nil || r.Code != fsm.CodeOK && r.Code != fsm.CodeEmpty {
 				t.Fatalf("%s: %d messages do not come back: %+v, %v", name(n), left, r, err)
@@ -323,7 +324,7 @@ func TestReceiveMany(t *testing.T) {
 	}
 }
 
-// TestReceiveWithoutAnswer: nobody knows whether it got something.
+// If the leader's response is lost, the outcome of a receive is unknown.
 func TestReceiveWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -331,7 +332,7 @@ func TestReceiveWithoutAnswer(t *testing.T) {
 	leader := c.leader()
 	mustDo(t, leader, keyed("q", "k", ""))
 	follower := c.nodes[c.otherNames(name(leader))[0]]
-	c.fabric.cut(name(leader), name(follower)) // the grant does not come back
+	c.fabric.cut(name(leader), name(follower)) // The response with the grant is blocked.
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	if r, err := follower.Receive(ctx, fsm.DefaultSpool, "q"); !errors.Is(err, fsm.ErrUnknown) {
@@ -341,8 +342,7 @@ func TestReceiveWithoutAnswer(t *testing.T) {
 	c.leader()
 }
 
-// TestReceiveWaitsOutAFullDisk has a message fall due for a receive that waits,
-// while the leader takes no writes.
+// A message becomes visible for a waiting receive while the leader rejects all writes.
 func TestReceiveWaitsOutAFullDisk(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
@@ -363,14 +363,13 @@ func TestReceiveWaitsOutAFullDisk(t *testing.T) {
 	full.Store(true)
 	n.capacity.disk.check()
 	c.skew["a"].Add(int64(101 * time.Second))
-	waiting(t, fixed(n), "q", 0) // it has been woken and asks, in vain
+	waiting(t, fixed(n), "q", 0) // The receive has been woken, and its attempts are rejected.
 	full.Store(false)
 	n.capacity.disk.check()
 	mustReceive(t, ch)
 }
 
-// TestWaitersAreServedInOrder: who came first gets the first message, at
-// whichever node it waits.
+// The first waiter gets the first message, whichever node it waits at.
 func TestWaitersAreServedInOrder(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -390,7 +389,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	}
 }
 
-// TestManyWaiters wakes as many as there are messages.
+// The leader wakes only as many waiters as there are messages.
 func TestManyWaiters(t *testing.T) {
 	long(t)
 	t.Parallel()

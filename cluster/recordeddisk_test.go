@@ -17,25 +17,25 @@ import (
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
-// recordedDisk is a file system in memory that remembers all that was done to it, also
-// below bolt, which nothing in this process can get between.
+// recordedDisk is an in-memory FUSE file system that records every operation. It also sees
+// Bolt's writes, which no hook in this process can intercept.
 type recordedDisk struct {
 	mu    sync.Mutex
-	files []*diskFile // by number; the first is the root
+	files []*diskFile // indexed by file number; the first is the root
 	ops   []diskOp
 }
 
 // diskFile is a file or a directory.
 type diskFile struct {
-	names map[string]int // of a directory
+	names map[string]int // a directory's entries
 	data  []byte
 }
 
 type diskOp struct {
 	kind  opKind
-	file  int    // that is written, resized or flushed, or gets a name
-	at    int    // where it is written; its new size; how many operations its flush covers
-	data  []byte // that is written
+	file  int    // the file that is written, resized, fsynced or linked
+	at    int    // the offset of a write, the new size, or how many operations an fsync covers
+	data  []byte // the bytes of a write
 	names [2]diskName
 }
 
@@ -45,9 +45,9 @@ const (
 	opWrite opKind = iota
 	opResize
 	opFlush
-	opLink   // the first name is the file's
-	opUnlink // the first name goes
-	opRename // the first name becomes the second
+	opLink   // gives the file the first name
+	opUnlink // removes the first name
+	opRename // renames the first name to the second
 )
 
 type diskName struct {
@@ -55,7 +55,7 @@ type diskName struct {
 	name string
 }
 
-// apply does an operation to files that have all numbers.
+// apply performs the operation on files, which must have an element for every file number.
 func (o *diskOp) apply(files []*diskFile) {
 	f := files[o.file]
 	switch o.kind {
@@ -94,7 +94,7 @@ func mountRecorded(t *testing.T, dir string) *recordedDisk {
 	long := time.Hour
 	server, err := fs.Mount(dir, &recordedNode{disk: d}, &fs.Options{
 		MountOptions: fuse.MountOptions{DirectMount: true, FsName: "recorded", Name: "recorded", MaxWrite: 128 << 10, ExplicitDataCacheControl: true, DisableXAttrs: true},
-		EntryTimeout: &long, AttrTimeout: &long, // only the kernel changes what it has cached
+		EntryTimeout: &long, AttrTimeout: &long, // Caching is safe, because all changes go through the kernel.
 	})
 	if err != nil {
 		t.Skip("no disk can be recorded here: ", err)
@@ -107,7 +107,7 @@ func mountRecorded(t *testing.T, dir string) *recordedDisk {
 	return d
 }
 
-// done is how many operations there were so far.
+// done returns the number of operations so far.
 func (d *recordedDisk) done() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -119,7 +119,7 @@ func (d *recordedDisk) do(o diskOp) {
 	d.ops = append(d.ops, o)
 }
 
-// recordedNode gives a file to the kernel.
+// recordedNode exposes a file to the kernel.
 type recordedNode struct {
 	fs.Inode
 	disk *recordedDisk

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// examined returns what is left in a directory, to be closed with the test.
+// examined opens a directory for recovery, and closes it when the test ends.
 func examined(t *testing.T, dir string) *storage.Remains {
 	t.Helper()
 	r, err := storage.Examine(dir)
@@ -27,7 +27,7 @@ func examined(t *testing.T, dir string) *storage.Remains {
 	return r
 }
 
-// startOn starts a node on another directory than its own.
+// startOn starts a node on a directory other than its own.
 func (c *testCluster) startOn(node, dir string) *Node {
 	c.t.Helper()
 	cfg := c.config(node)
@@ -40,9 +40,8 @@ func (c *testCluster) startOn(node, dir string) *Node {
 	return n
 }
 
-// TestRecover loses two of three nodes and goes on with the third, which keeps all
-// that it had. Then the others come back, with their old directories and with
-// empty ones.
+// Two of three nodes are lost, and the cluster is recovered from the third with all its data.
+// The other two then return, first with their old directories and then with empty ones.
 func TestRecover(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -112,7 +111,8 @@ func TestRecover(t *testing.T) {
 				t.Error("a lease of the old cluster is one of the new")
 			}
 
-			// The others are the old cluster, and no part of the new one.
+			// With their old directories, the other nodes form the old cluster and stay out of
+			// the new one.
 			for _, other := range lost {
 				c.start(other)
 			}

@@ -14,12 +14,12 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// refusingLog is a disk without room while it is told to be.
+// refusingLog is a log store that reports a full disk on demand.
 type refusingLog struct {
 	storage.LogStore
 	full    atomic.Bool
 	refused atomic.Int64
-	pause   sync.Mutex // A refusal waits while it is held.
+	pause   sync.Mutex // A rejection blocks while the test holds this lock.
 }
 
 func (r *refusingLog) StoreLogs(logs []*raft.Log) error {
@@ -32,9 +32,8 @@ func (r *refusingLog) StoreLogs(logs []*raft.Log) error {
 	return r.LogStore.StoreLogs(logs)
 }
 
-// TestReplicationGoesOnAfterARefusal has a follower answer failure to appends, as
-// one without room does, again and again: the others go on meanwhile, and so does
-// replication to it afterwards, under the same leader.
+// A follower repeatedly rejects appends, as one with a full disk does. The other nodes
+// continue, and the same leader later resumes replication to that follower.
 func TestReplicationGoesOnAfterARefusal(t *testing.T) {
 	long(t)
 	t.Parallel()

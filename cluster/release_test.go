@@ -19,10 +19,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// releases are what releases left on disks, by commit: data directories of both log
-// stores, written by one node that used the commands of its version, with the digest of the state
-// after each entry; and a backup. They never change, which the sum is for, and each
-// release adds one.
+// releases lists the data that each release wrote, by commit. Each has a backup, and a single
+// node's data directory for both log stores. The node used every command of its version, and
+// the state's digest is recorded after each entry. A checksum ensures that this data never
+// changes. Each new release adds an entry.
 var releases = map[string]releasedData{
 	"72eb2f2": {
 		sum:       "a6b8415a8f59dc5969749b7d7072b56e5a62a83c55a2035b80b301fda783412a",
@@ -68,7 +68,7 @@ func (d releasedData) checkBacklog(t *testing.T, c *testCluster) {
 	drain(t, c, 0, d.backlog)
 }
 
-// unpacked returns a copy of what a release left.
+// unpacked returns a temporary copy of a release's data.
 func unpacked(t *testing.T, release, sum string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", release+".zip"))
@@ -89,7 +89,7 @@ func unpacked(t *testing.T, release, sum string) string {
 	return dir
 }
 
-// TestReleasedDirectories replays logs of releases, and has a node go on from them.
+// The test replays the logs of each release, and then runs a node on them.
 func TestReleasedDirectories(t *testing.T) {
 	t.Parallel()
 	for release, data := range releases {
@@ -133,7 +133,7 @@ func TestReleasedDirectories(t *testing.T) {
 	}
 }
 
-// TestReleasedBackups restores them.
+// The test restores the backup of each release.
 func TestReleasedBackups(t *testing.T) {
 	t.Parallel()
 	for release, data := range releases {

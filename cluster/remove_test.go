@@ -70,7 +70,7 @@ func removeNode(t *testing.T, at *Node, node string) {
 	}
 }
 
-// endsRemoved waits until a node has been told that it was removed, and stops it.
+// endsRemoved waits until a node has learned of its removal, and stops it.
 func (c *testCluster) endsRemoved(node string) {
 	c.t.Helper()
 	n := c.nodes[node]
@@ -95,8 +95,8 @@ func (c *testCluster) endsRemoved(node string) {
 	}
 }
 
-// TestRemove takes each of three nodes out in turn, the leader too, asked at each
-// of the others and at itself, and takes it in again with an empty directory.
+// The test removes each of three nodes in turn, including the leader, and adds it back with an
+// empty directory. It sends the request to the other nodes and to the node itself.
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -130,8 +130,8 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestRemoveDeadNode removes a node that is down. It comes back with its old
-// directory, changes nothing and is told; then it comes back as a new one.
+// A node is removed while it is down. When it returns with its old directory, it changes
+// nothing and learns of its removal. It then joins as a new node.
 func TestRemoveDeadNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -192,8 +192,7 @@ func TestRemoveToTheLast(t *testing.T) {
 	mustDo(t, last, keyed("q", "alone", ""))
 }
 
-// TestRemovalsAtOnce asks for the removal of two of five nodes at the same time,
-// each at two nodes.
+// Two of five nodes are removed at the same time, and each removal is requested at two nodes.
 func TestRemovalsAtOnce(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -208,7 +207,8 @@ func TestRemovalsAtOnce(t *testing.T) {
 			wg.Go(func() {
 				var r *Refusal
 				err := at.Remove(within(t), victim, "")
-				if err != nil && !(errors.As(err, &r) && r.Reason == RefusedNotFound) { // the other was first
+				// The other request may have removed the node first.
+				if err != nil && !(errors.As(err, &r) && r.Reason == RefusedNotFound) {
 					t.Errorf("remove %s at %s: %v", victim, name(at), err)
 				}
 			})
@@ -223,7 +223,7 @@ func TestRemovalsAtOnce(t *testing.T) {
 	c.settled()
 }
 
-// TestRemoveOneWithoutAVote removes a node before it has got its vote.
+// The test removes a node before it becomes a voter.
 func TestRemoveOneWithoutAVote(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = time.Hour })
@@ -248,8 +248,7 @@ func TestRemoveOneWithoutAVote(t *testing.T) {
 	c.votersAre(c.ids()...)
 }
 
-// TestRemoveSparesTheReplacement asks for the removal of a dead node while a new one of
-// its name is taking its place.
+// The operator removes a dead node while a new node with the same name is replacing it.
 func TestRemoveSparesTheReplacement(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = time.Hour })
@@ -268,8 +267,8 @@ func TestRemoveSparesTheReplacement(t *testing.T) {
 	}
 }
 
-// TestMembershipThatWasUndone: a leader that is cut off adds a node, which gets the
-// entry and nobody else does. The entry is undone, and the node still joins.
+// A partitioned leader adds a node, and only that node receives the entry. The entry is undone,
+// and the node must still join.
 func TestMembershipThatWasUndone(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -278,7 +277,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 	cut := c.leader()
 	rest := c.otherNames(name(cut))
 	for _, n := range c.others() {
-		n.membership.changing <- struct{}{} // nobody is added yet
+		n.membership.changing <- struct{}{} // Holding this lock keeps the node from being added yet.
 	}
 	n := c.add("d")
 	await.Until(t, "the new node waits to be added", func() bool { return n.raft.Load() != nil && len(cut.membership.applicants.current()) > 0 })
@@ -304,8 +303,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 	c.settled()
 }
 
-// TestChangeNamesItsConfiguration: a change that was decided on a configuration
-// which is not the latest any more is not made.
+// A change that was decided on an outdated configuration is rejected.
 func TestChangeNamesItsConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 64 << 10 })
@@ -322,7 +320,7 @@ func TestChangeNamesItsConfiguration(t *testing.T) {
 		t.Error("it was changed")
 	}
 	c.votersAre(c.ids()...)
-	// A node that is behind a snapshot learns the configuration from it.
+	// A node that installs a snapshot learns the configuration from it.
 	late := c.otherNames(name(leader))[0]
 	c.stop(late)
 	makeQueue(t, leader, "q")
@@ -370,8 +368,8 @@ func load(t *testing.T, nodes []*Node) (stop func() (sent int64)) {
 	}
 }
 
-// TestMembersChangeOnlyFromWhatWasSeen: whether a change leaves a majority was decided
-// by looking at the members, who may be others by now.
+// The leader decides from the current members whether a change keeps a quorum. The change must
+// fail if the members have changed since.
 func TestMembersChangeOnlyFromWhatWasSeen(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -388,7 +386,7 @@ func TestMembersChangeOnlyFromWhatWasSeen(t *testing.T) {
 	}
 }
 
-// TestRemoveLeaderUnderLoad: nobody gets an unknown outcome, and nothing is lost.
+// Removing the leader under load causes no unknown outcome and loses no message.
 func TestRemoveLeaderUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -121,7 +121,7 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 	drain(t, c, 0, 1000)
 }
 
-// TestAReceiveFetchesADamagedPayload: clients see nothing of it, at whichever node they ask.
+// A receive at any node returns the intact payload, although the local copy is damaged.
 func TestAReceiveFetchesADamagedPayload(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -141,7 +141,7 @@ func TestAReceiveFetchesADamagedPayload(t *testing.T) {
 	}
 }
 
-// TestAStartFindsMissingAndShortFiles without a scrubber or a read.
+// A node finds missing and truncated payload files at startup, without a scrub or a read.
 func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -163,8 +163,8 @@ func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 	awaitComplete(t, c.start(name(n)))
 }
 
-// TestAPayloadWaitsForAMemberThatIsDown: it is not lost, costs no retry, blocks no other message,
-// and keeps that member from being removed.
+// A payload that only an unreachable member may have is not declared lost. It uses up no retry,
+// blocks no other message, and prevents that member's removal.
 func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -209,7 +209,7 @@ func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	}
 }
 
-// TestALostPayloadAffectsOnlyItsMessage, which is named and fails. A new node can still join.
+// The message of a lost payload is reported and marked as failed. A new node can still join.
 func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
@@ -247,8 +247,8 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 	}
 }
 
-// TestANodeIsNotPromotedBeforeItHasThePayloads, and continues after a restart. Its disk is too
-// full to fetch them at first.
+// A new node stays a non-voter until it has fetched all payloads, and continues fetching after
+// a restart. At first its disk is too full to fetch them.
 func TestANodeIsNotPromotedBeforeItHasThePayloads(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
@@ -286,7 +286,8 @@ func TestANodeIsNotPromotedBeforeItHasThePayloads(t *testing.T) {
 	}
 }
 
-// TestAReturningFollowerFetchesOnlyWhatItLacks, and frees what was consumed meanwhile.
+// A returning follower fetches only the payloads that it lacks, and frees those that were
+// consumed in the meantime.
 func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -317,8 +318,8 @@ func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 	})
 }
 
-// TestAnInterruptedTransferLeavesNothing on the disk, and a whole one, as older nodes send it,
-// writes each payload once.
+// An interrupted transfer leaves nothing on disk. A full snapshot, as older nodes send it,
+// writes each payload only once.
 func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	t.Parallel()
 	from, to := newCluster(t, 1, smallMemory), newCluster(t, 1, smallMemory).leader()
@@ -354,8 +355,8 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestAnOutdatedConfigurationProvesNoLoss: a new node has the members of its snapshot until it
-// receives the log, and they may not include the nodes that have the payloads.
+// A new node knows only its snapshot's members until it receives the log. They may not include
+// the nodes that have the payloads, so it must not declare a payload lost.
 func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
 	t.Parallel()
 	config := raft.DefaultConfig()

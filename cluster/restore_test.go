@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// testMachine is a machine of a cluster, with some messages and keys.
+// testMachine returns a cluster's state machine with some messages and keys.
 func testMachine(clusterID string, messages int) *fsm.Machine {
 	m := fsm.New()
 	window := fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
@@ -35,9 +35,8 @@ func saved(t *testing.T, m *fsm.Machine) []byte {
 	return b.Bytes()
 }
 
-// TestABrokenRestoreLeavesTheStateAsItWas cuts a snapshot off at every byte, and
-// changes every byte: the state that was there stays whole, the node is given up
-// with a reason, and applies nothing any more.
+// The test truncates a snapshot at every byte, and corrupts every byte. Each time, the old
+// state stays intact, and the node fails with a reason and applies no more entries.
 func TestABrokenRestoreLeavesTheStateAsItWas(t *testing.T) {
 	t.Parallel()
 	const ours = "c1"

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestRefusedCallsAskSeldom: thousands of them may wait for the next leader.
+// Rejected requests must back off, because thousands of them may be waiting for the next
+// leader.
 func TestRefusedCallsAskSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changed broadcast

@@ -40,7 +40,7 @@ func firstFile(t *testing.T, n *Node) string {
 	return ""
 }
 
-// replayDamages returns what a replay of a data directory finds.
+// replayDamages replays a data directory and returns the damage that it finds.
 func replayDamages(t *testing.T, dir string) []storage.Damage {
 	t.Helper()
 	i := inspect(t, dir)
@@ -50,7 +50,8 @@ func replayDamages(t *testing.T, dir string) []storage.Damage {
 	return i.Damages()
 }
 
-// TestADamagedLastCopy costs one message, which is named. Backup and recovery save the others.
+// Damage to the last copy of a payload loses one message, which is reported. Backup and
+// recovery save the others.
 func TestADamagedLastCopy(t *testing.T) {
 	t.Parallel()
 	c, file := lastCopy(t)
@@ -90,7 +91,7 @@ func TestADamagedLastCopy(t *testing.T) {
 	}
 }
 
-// TestAnIOErrorIsNotDamage: no tool gives up a payload that it merely cannot read at the moment.
+// No tool may discard a payload that it only temporarily cannot read.
 func TestAnIOErrorIsNotDamage(t *testing.T) {
 	t.Parallel()
 	c, file := lastCopy(t)
@@ -126,7 +127,8 @@ func TestAnIOErrorIsNotDamage(t *testing.T) {
 	}
 }
 
-// TestABackupWithoutAPayloadFile saves the other files' messages, also after a restart.
+// If a payload file is missing, a backup saves the messages of the other files, also after a
+// restart.
 func TestABackupWithoutAPayloadFile(t *testing.T) {
 	t.Parallel()
 	c, file := lastCopy(t)
@@ -145,7 +147,7 @@ func TestABackupWithoutAPayloadFile(t *testing.T) {
 	}
 }
 
-// TestABackupFetchesADamagedPayload from another node, so that it lacks nothing.
+// A backup fetches a damaged payload from another node, so that it is complete.
 func TestABackupFetchesADamagedPayload(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, inMemory(64<<10))

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestARunningNodeReplacesItsDamagedFiles, so that it can start again and be recovered.
+// A running node replaces its damaged files, so that it can later restart or be recovered.
 func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 	t.Parallel()
 	const segmentBytes, segments, snapshots = 16 << 10, "log/*.wal", storage.SnapshotsDir + "/*/state.bin"
@@ -34,7 +34,7 @@ func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 		return func(path string, _ []byte, _ int) error { return os.RemoveAll(filepath.Join(path, up)) }
 	}
 	for name, damage := range map[string]struct {
-		store, files, text string // The file that has the text is damaged.
+		store, files, text string // The test damages the file that contains text.
 		do                 func(path string, data []byte, text int) error
 	}{
 		"a bit in the snapshot":          {storage.WAL, snapshots, "in the snapshot", flipText},

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// votesAsked tells of the votes that these nodes are asked for.
+// votesAsked returns a channel of the vote requests that the given nodes receive.
 func votesAsked(of []*Node) <-chan raft.Observation {
 	asked := make(chan raft.Observation, 64)
 	for _, n := range of {
@@ -25,8 +25,8 @@ func votesAsked(of []*Node) <-chan raft.Observation {
 	return asked
 }
 
-// TestShutdownHandsOver stops the leader while others send. Nobody gets an
-// unknown outcome, and the lead changes by handover, not by timeout.
+// The leader shuts down while clients send. No client gets an unknown outcome, and leadership
+// moves by a transfer instead of a timeout.
 func TestShutdownHandsOver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -79,7 +79,7 @@ func TestShutdownHandsOver(t *testing.T) {
 	}
 }
 
-// TestShutdownEndsWaits answers the receives that wait at a node that stops.
+// A shutdown ends the receives that are waiting at the node.
 func TestShutdownEndsWaits(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestDirectoriesThatAreThere has clusters made where volumes are, which exist, are empty
-// but for what their file system keeps there, and can't be replaced.
+// The test creates clusters in directories that resemble mount points: they already exist,
+// contain only the file system's own entries, and cannot be replaced.
 func TestDirectoriesThatAreThere(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -61,14 +61,14 @@ func TestDirectoriesThatAreThere(t *testing.T) {
 	}
 }
 
-// TestRecoverThatFailsLast leaves the old directory as it was.
+// A recovery that fails at its last step leaves the old directory unchanged.
 func TestRecoverThatFailsLast(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	makeQueue(t, c.nodes["a"], "q")
 	c.stop("a")
 	r := examined(t, filepath.Join(c.dir, "a"))
-	into := filepath.Join(c.dir, "link") // which is free, and no directory can take its name
+	into := filepath.Join(c.dir, "link") // A dangling symlink looks unused, but a directory cannot be renamed over it.
 	if err := os.Symlink("nowhere", into); err != nil {
 		t.Fatal(err)
 	}

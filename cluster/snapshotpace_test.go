@@ -35,7 +35,7 @@ func TestSnapshotTurn(t *testing.T) {
 	}
 }
 
-// savedSink is where raft has a snapshot written.
+// savedSink is a snapshot sink in memory.
 type savedSink struct {
 	bytes.Buffer
 	id string
@@ -47,8 +47,8 @@ func (s *savedSink) Close() error  { return nil }
 
 var _ raft.SnapshotSink = (*savedSink)(nil)
 
-// TestSnapshotsAreWrittenInPieces, whole where the node goes on, and not at all
-// where it stops.
+// The paced writer writes the whole snapshot while the node runs, and fails once the node
+// stops.
 func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	dir := t.TempDir()
 	sink := &savedSink{id: "2-7-1"}
@@ -75,7 +75,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Errorf("%d bytes arrived of %d, and %d were counted", sink.Len(), len(want), w.written)
 	}
 	close(stop)
-	for range 100 { // the rest may be over before the stop is seen
+	for range 100 { // Repeat, because the pause may end before the writer sees the stop.
 		if _, err := w.Write(want[:pieceBytes]); err != nil {
 			if !errors.Is(err, errNodeClosing) {
 				t.Error(err)

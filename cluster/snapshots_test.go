@@ -67,7 +67,7 @@ func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 					t.Fatalf("retry %d: %+v", i, r)
 				}
 			}
-			// What it installed is good to start on, and to be looked at.
+			// The installed snapshot must support an inspection and a restart.
 			c.stop(behind)
 			i := inspect(t, filepath.Join(c.dir, behind))
 			for range i.Replay(0, math.MaxUint64) {
@@ -83,7 +83,7 @@ func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 	}
 }
 
-// TestALeaderWithADamagedSnapshot takes another for the follower that needs one.
+// A leader whose snapshot is damaged takes a new one for a follower that needs it.
 func TestALeaderWithADamagedSnapshot(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -101,7 +101,7 @@ func TestALeaderWithADamagedSnapshot(t *testing.T) {
 	c.settled()
 }
 
-// TestASnapshotIsOvertaken by one that the leader sends while it is written.
+// The leader's snapshot arrives while the node is writing its own.
 func TestASnapshotIsOvertaken(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]
@@ -139,16 +139,15 @@ func TestASnapshotIsOvertaken(t *testing.T) {
 	}
 }
 
-// noState is a machine without a state.
+// noState is a Raft state machine that stores nothing.
 type noState struct{}
 
 func (noState) Apply(*raft.Log) any                 { return nil }
 func (noState) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
 func (noState) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// TestASnapshotInPlaceOfAStaleLog is sent to a follower whose log goes on behind it
-// with entries that were never committed. It takes what follows once it was started
-// again.
+// A follower receives a snapshot while its log has later entries that were never committed. It
+// stops, and accepts the entries after the snapshot once it has restarted.
 func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
@@ -204,8 +203,8 @@ func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 	}
 }
 
-// TestALogGoesOnBehindASnapshotThatIsItsOwn: a leader may send one to a follower that
-// has more, and has promised to keep it.
+// A leader may send a snapshot to a follower that has already acknowledged later entries. The
+// follower must keep them.
 func TestALogGoesOnBehindASnapshotThatIsItsOwn(t *testing.T) {
 	t.Parallel()
 	s := openTestStorage(t, alone(t.TempDir(), ""))
@@ -222,7 +221,7 @@ func TestALogGoesOnBehindASnapshotThatIsItsOwn(t *testing.T) {
 	}
 }
 
-// TestSnapshotsBoundTheLog writes much more than is kept.
+// The test writes far more log than a node keeps.
 func TestSnapshotsBoundTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.SnapshotBytes = 128 << 10 })
@@ -244,8 +243,8 @@ func TestSnapshotsBoundTheLog(t *testing.T) {
 	})
 }
 
-// TestASnapshotLeavesEnoughOfTheLog: a follower that installs it has to find what came
-// meanwhile, or it would need the next one, and so on.
+// The log must keep the entries that arrive while a follower installs a snapshot. Otherwise the
+// follower would need one snapshot after another.
 func TestASnapshotLeavesEnoughOfTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -268,8 +267,8 @@ func TestASnapshotLeavesEnoughOfTheLog(t *testing.T) {
 	}
 }
 
-// TestDivergenceIsNoticed changes the state of one node behind raft's back. It ends, as
-// the odd one.
+// The test changes one node's state without going through Raft. That node must retire, because
+// it differs from the quorum.
 func TestDivergenceIsNoticed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -290,8 +289,8 @@ func TestDivergenceIsNoticed(t *testing.T) {
 	ends(t, odd, storage.RetiredOdd)
 }
 
-// TestLeaderWithABadClock hands over when its clock is off, forwards or back,
-// while log time makes no step, so that no lease, window or message ends early.
+// A leader transfers leadership if its clock is ahead or behind. Log time must not jump, so
+// that no lease, deduplication window or message expires early.
 func TestLeaderWithABadClock(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -308,15 +307,15 @@ func TestLeaderWithABadClock(t *testing.T) {
 			retryUntilKnown(t, old, keyed("q", "k", ""))
 			follows(c.leader())
 
-			lead(t, c, name(old)) // its clock is still off
+			lead(t, c, name(old)) // Its clock is still wrong.
 			retryUntilKnown(t, old, keyed("q", "again", ""))
 			follows(old)
 		})
 	}
 }
 
-// TestLoneNodeFollowsItsClock at once: it may have slept for hours, and a key that is
-// claimed now is to be remembered for its whole window.
+// A single node follows a clock step immediately. It may have slept for hours, and a key that
+// is claimed now must last for its whole window.
 func TestLoneNodeFollowsItsClock(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -330,19 +329,20 @@ func TestLoneNodeFollowsItsClock(t *testing.T) {
 	}
 }
 
-// steadily returns a check that log time has gone on since as real time has.
+// steadily returns a function that checks that log time has since advanced as much as real
+// time.
 func steadily(t *testing.T, n *Node) func(*Node) {
 	began, before := time.Now(), n.Status().NowMs
 	return func(n *Node) {
 		t.Helper()
-		const tolerance = 10_000 // a step of less than five seconds is followed
+		const tolerance = 10_000 // Log time follows a clock step of less than five seconds.
 		if log, real := n.Status().NowMs-before, time.Since(began).Milliseconds(); log < 0 || log > real+tolerance {
 			t.Errorf("log time went on by %d ms in %d ms", log, real)
 		}
 	}
 }
 
-// TestSnapshotHalfRemoved has the power go while an old snapshot is removed.
+// The power fails while an old snapshot is being deleted.
 func TestSnapshotHalfRemoved(t *testing.T) {
 	t.Parallel()
 	dir := dataDir(t, storage.WAL)

@@ -27,7 +27,8 @@ func (c *testCluster) copyOf(name string) (dir string) {
 	return dir
 }
 
-// putBack has a node that is stopped run on another directory, and returns the one it had.
+// putBack replaces a stopped node's directory with another, and returns the path of the
+// previous one.
 func (c *testCluster) putBack(name, dir string) (was string) {
 	c.t.Helper()
 	was = dir + ".was"
@@ -37,7 +38,7 @@ func (c *testCluster) putBack(name, dir string) (was string) {
 	return was
 }
 
-// ends waits until a node has given itself up, for good.
+// ends waits until a node has retired permanently.
 func ends(t *testing.T, n *Node, why error) {
 	t.Helper()
 	select {
@@ -50,7 +51,7 @@ func ends(t *testing.T, n *Node, why error) {
 	}
 }
 
-// knows waits until a node has heard of the latest start of another.
+// knows waits until a node has recorded the latest start of another.
 func knows(t *testing.T, n, other *Node) {
 	t.Helper()
 	await.Until(t, name(n)+" has heard of "+name(other), func() bool {
@@ -63,8 +64,8 @@ func warnsOf(n *Node, text string) bool {
 	return strings.Contains(strings.Join(n.ownView().Warnings, "\n"), text)
 }
 
-// TestOlderCopyHasNoVote puts the directory of b back as it was before messages were
-// acknowledged by a and b alone. Were b to vote, c would lead without them.
+// Node b restarts on a copy from before messages that only a and b stored. If b could vote, c
+// would become the leader without those messages.
 func TestOlderCopyHasNoVote(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -103,8 +104,8 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 	same("with the latest directory of b")
 }
 
-// TestCloneEnds starts a clone of a running node of a quiet cluster. The clone has the
-// original's latest start, so only the original's being alive tells the two apart.
+// A clone of a running node starts in an idle cluster. It has the same start history as the
+// original, so the only difference is that the original is still running.
 func TestCloneEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -145,8 +146,8 @@ func TestCloneEnds(t *testing.T) {
 	ready(t, c.start("b"))
 }
 
-// TestCloneThatOthersTurnedAway has a node hear only of a clone's address: it ended
-// before it called here.
+// A node learns a clone's address by gossip, but the clone stops before it connects. The node
+// must go back to the original's address.
 func TestCloneThatOthersTurnedAway(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -154,7 +155,7 @@ func TestCloneThatOthersTurnedAway(t *testing.T) {
 	knows(t, a, b)
 	clone := b.announcement()
 	clone.Started++
-	clone.Address = c.addressOf("c") // No process of b answers there.
+	clone.Address = c.addressOf("c") // No process of b listens at this address.
 	a.discovery.Heard(clone)
 	await.Until(t, "the original is found where it is", func() bool {
 		at, _ := a.discovery.Address("b", b.self.Instance())
@@ -162,8 +163,8 @@ func TestCloneThatOthersTurnedAway(t *testing.T) {
 	})
 }
 
-// TestMajorityOfOlderCopies cannot be prevented, where nobody is there that remembers
-// more. The one that comes back with what they lost keeps it.
+// Stale copies can form a quorum if no reachable node remembers more. The node that returns
+// with the data they lost must keep it.
 func TestMajorityOfOlderCopies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -186,7 +187,7 @@ func TestMajorityOfOlderCopies(t *testing.T) {
 		c.putBack(name, dir)
 		c.start(name)
 	}
-	for _, name := range []string{"b", "c", "b", "c"} { // into a term that a has not seen
+	for _, name := range []string{"b", "c", "b", "c"} { // These restarts reach a term that a has not seen.
 		lead(t, c, name)
 	}
 	mustDo(t, c.leader(), keyed("q", "other", ""))
@@ -323,7 +324,7 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 		mustDo(t, copies.leader(), keyed("q", key(i), ""))
 	}
 
-	// The live side hears of one copy by gossip.
+	// A node of the live cluster discovers one copy by gossip.
 	liveA, copyB, copyC := live.nodes["a"], copies.nodes["b"], copies.nodes["c"]
 	live.fabric.heal()
 	await.Until(t, "a live node reports the copy of b", func() bool {

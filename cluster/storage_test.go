@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// damage is a way to break a data directory. want names the file.
+// damage is a way to break a data directory. The error must name the file in want.
 type damage struct {
 	name  string
 	store string
@@ -36,7 +36,7 @@ func flip(t *testing.T, path string, find []byte) {
 	if !bytes.Contains(data, find) {
 		t.Fatalf("%s does not hold %q", path, find)
 	}
-	// Everywhere: bolt leaves old copies behind.
+	// Change every occurrence, because Bolt leaves old copies in its file.
 	data = bytes.ReplaceAll(data, find, append([]byte{find[0] ^ 1}, find[1:]...))
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
@@ -163,7 +163,8 @@ func alone(dir, store string) Config {
 	return cfg
 }
 
-// TestDamageBehindTheSnapshot: the entry counts as missing, so a follower gets the snapshot instead.
+// A damaged entry that the snapshot covers counts as missing, so a follower gets the snapshot
+// instead.
 func TestDamageBehindTheSnapshot(t *testing.T) {
 	t.Parallel()
 	dir := dataDir(t, storage.WAL)
@@ -194,7 +195,7 @@ func TestDamageBehindTheSnapshot(t *testing.T) {
 	}
 }
 
-// TestBoltKeepsNothingBeforeAGap: those entries may never have been committed.
+// The Bolt store drops the entries before a gap, because they may never have been committed.
 func TestBoltKeepsNothingBeforeAGap(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t.TempDir(), storage.Bolt)
@@ -244,7 +245,7 @@ func tryStorage(cfg Config) (*testStorage, error) {
 	return s, err
 }
 
-// failure is what the storage gives its node up over.
+// failure waits for the fatal error that the storage reports to its node.
 func (s *testStorage) failure(t *testing.T) error {
 	t.Helper()
 	select {
@@ -256,14 +257,14 @@ func (s *testStorage) failure(t *testing.T) error {
 	}
 }
 
-// end lets go of who waits for the end of the node, and closes the directory.
+// end releases the goroutines that wait for the node to stop, and closes the directory.
 func (s *testStorage) end() {
 	close(s.stop)
 	s.Close()
 }
 
-// dataDir makes the data directory of a node that has been in use: a snapshot,
-// and entries before and after it that are still in the log.
+// dataDir creates the data directory of a node that has been in use. It has a snapshot, and log
+// entries before and after it.
 func dataDir(t *testing.T, store string) string { return usedDir(t, store, 1<<20) }
 
 // usedDir is dataDir with a size for the log's segments.
@@ -305,10 +306,10 @@ func TestDataDirectoryIsUsedOnce(t *testing.T) {
 	}
 }
 
-// hangingLog is a disk that can stop answering.
+// hangingLog is a log store whose writes can hang.
 type hangingLog struct {
 	storage.LogStore
-	gate chan struct{} // holds a token while the disk answers
+	gate chan struct{} // holds a token while the disk responds
 }
 
 func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
@@ -316,8 +317,8 @@ func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
 	return h.LogStore.StoreLogs(logs)
 }
 
-// TestHangingDisk hangs the leader's disk: the others elect somebody, and the
-// node that hangs gives itself up, or goes on when the disk answers again.
+// The leader's disk hangs, and the other nodes elect a new leader. The old leader either stops
+// or, if its disk recovers, continues.
 func TestHangingDisk(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -367,11 +368,10 @@ func TestHangingDisk(t *testing.T) {
 	disks["a"].gate <- struct{}{}
 }
 
-// TestHangingDiskWithoutWrites: the disk of a leader to which nobody writes hangs, and it
-// has another elected.
+// An idle leader notices that its disk hangs, and makes another node take over.
 func TestHangingDiskWithoutWrites(t *testing.T) {
 	t.Parallel()
-	disks := make(map[string]chan struct{}) // hold a token while the disk answers
+	disks := make(map[string]chan struct{}) // Each channel holds a token while its disk responds.
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		gate := make(chan struct{}, 1)
 		gate <- struct{}{}
@@ -407,15 +407,15 @@ func lead(t *testing.T, c *testCluster, name string) {
 	})
 }
 
-// TestFullDiskLeader fills one disk after the other: the leader hands over as long
-// as anybody has room, then refuses everything. Sends end before: with two of three full
-// nothing would be committed soon.
+// The disks fill one after another. The leader transfers leadership as long as a voter has
+// space, and then rejects all writes. Sends are rejected earlier, because commits would soon
+// stop with two of three disks full.
 func TestFullDiskLeader(t *testing.T) {
 	t.Parallel()
 	var free sync.Map
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		free.Store(name, uint64(1<<30))
-		cfg.tuning.peerTimeout = patience // nobody dies here, but a busy machine may be silent
+		cfg.tuning.peerTimeout = patience // No node crashes here, but a busy machine may look silent.
 		cfg.tuning.minFreeBytes = 1 << 20
 		cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
 			v, _ := free.Load(name)
@@ -424,7 +424,7 @@ func TestFullDiskLeader(t *testing.T) {
 	})
 	makeQueue(t, c.nodes["a"], "q")
 	filled := make(map[string]bool)
-	// An election may bring a full one back for a moment.
+	// An election may briefly make a full node the leader again.
 	withRoom := func() (leader *Node) {
 		await.Until(t, "a node with room leads", func() bool {
 			leader = c.leader()
@@ -442,7 +442,7 @@ func TestFullDiskLeader(t *testing.T) {
 	for i := range 2 {
 		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.successor(hasDiskSpace) != "" })
 		fill()
-		for _, n := range c.others() { // also while the full one leads yet
+		for _, n := range c.others() { // This also holds while the full node is still the leader.
 			if i == 0 {
 				retryUntilKnown(t, n, keyed("q", name(n)+key(i), ""))
 			} else if full := refusedFor(t, n); !filled[full.Name] || full.On != fsm.OnDisk {
@@ -466,7 +466,7 @@ func TestFullDiskLeader(t *testing.T) {
 	c.settled()
 }
 
-// TestFullDisk refuses writes while the disk is nearly full, and recovers.
+// A node rejects writes while its disk is nearly full, and accepts them again afterwards.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	free := make(chan uint64, 1)

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAStrangerHoldsNothingUp has a node of another cluster in the gossip. A new node
-// still joins the cluster that it was told to, and nobody keeps the stranger's address.
+// Gossip includes a node of another cluster. A new node still joins the cluster at its join
+// address, and no member saves the foreign node's address.
 func TestAStrangerHoldsNothingUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -55,7 +55,7 @@ func TestAStrangerHoldsNothingUp(t *testing.T) {
 	}
 }
 
-// TestAMemberOfAnotherCluster: two operators have recovered a node each.
+// Two operators have each recovered a different node, which creates two clusters.
 func TestAMemberOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -84,7 +84,7 @@ func TestOfOneCluster(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		others []discovery.Peer
-		want   string // the nodes that are left, or what it says
+		want   string // the remaining nodes, or the reason for waiting
 	}{
 		{"one cluster, not at the addresses", []discovery.Peer{announced("b", in("1", false)), announced("c", nil)}, "bc"},
 		{"one of two is meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", false))}, "bc"},

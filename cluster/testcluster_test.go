@@ -17,22 +17,22 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// patience bounds every wait of a test; none is expected to take this long.
+// testTimeout bounds every wait in a test. No wait is expected to take this long.
 const patience = 30 * time.Second
 
-// testCluster is a few nodes in this process.
+// testCluster is a cluster whose nodes all run in this process.
 type testCluster struct {
 	t      testing.TB
 	fabric *fabric
 	hub    *discovery.Hub
 	dir    string
 	names  []string
-	nodes  map[string]*Node // those that run
+	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
-	change func(name string, c *Config) // of each node's configuration
+	change func(name string, c *Config) // adjusts each node's configuration
 }
 
-// newCluster founds a cluster of n nodes, named a, b, c and so on.
+// newCluster bootstraps a cluster of n nodes, named a, b, c and so on.
 func newCluster(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	t.Helper()
 	c := unfounded(t, n, change)
@@ -42,7 +42,7 @@ func newCluster(t testing.TB, n int, change func(string, *Config)) *testCluster 
 	return c
 }
 
-// unfounded is a cluster whose nodes were never started.
+// newUnstartedCluster returns a cluster whose nodes have not been started.
 func unfounded(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	c := &testCluster{
 		t: t, fabric: newFabric(), hub: discovery.NewHub(), dir: t.TempDir(),
@@ -57,8 +57,8 @@ func unfounded(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	return c
 }
 
-// elect has a node stand for leader as soon as all have founded the cluster and hear
-// of each other, since the time after which one would by itself is long here.
+// elect starts an election as soon as all nodes have bootstrapped and are linked, because the
+// tests' election timeout is long.
 func (c *testCluster) elect() {
 	c.t.Helper()
 	await.Until(c.t, "all have founded the cluster and hear of each other", func() bool {
@@ -75,7 +75,7 @@ func (c *testCluster) elect() {
 		return true
 	})
 	if len(c.names) == 1 {
-		return // Its timeout is short.
+		return // A single node already has a short timeout.
 	}
 	r := c.nodes[c.names[0]].raft.Load()
 	config := r.ReloadableConfig()
@@ -101,9 +101,9 @@ func (c *testCluster) config(name string) Config {
 		Clock:  func() time.Time { return time.Now().Add(time.Duration(skew.Load())) },
 		tuning: defaultTuning(),
 	}
-	// Generous, so that a busy machine does not look like a lost leader.
+	// The timeouts are long, so that a busy machine does not look like a lost leader.
 	cfg.tuning.heartbeat, cfg.tuning.lease = 2*time.Second, 1500*time.Millisecond
-	if len(c.names) == 1 { // it can lose no lead
+	if len(c.names) == 1 { // A single node cannot lose leadership.
 		cfg.tuning.heartbeat, cfg.tuning.lease = 100*time.Millisecond, 100*time.Millisecond
 	}
 	cfg.tuning.rpcTimeout, cfg.tuning.pingInterval, cfg.tuning.peerTimeout = time.Second, 100*time.Millisecond, 2*time.Second
@@ -171,8 +171,8 @@ func (c *testCluster) stopAll() {
 	}
 }
 
-// leader waits for the one node that serves and returns it. Cut off nodes are
-// to be left out.
+// leader waits until exactly one node is the serving leader, and returns it. Pass the names of
+// partitioned nodes to exclude them.
 func (c *testCluster) leader(without ...string) (leader *Node) {
 	c.t.Helper()
 	await.Until(c.t, "a leader serves and all know it", func() bool {
@@ -195,7 +195,7 @@ func (c *testCluster) leader(without ...string) (leader *Node) {
 	return leader
 }
 
-// others returns the running nodes but some, by name.
+// others returns the running nodes except the given ones, in order of name.
 func (c *testCluster) others(without ...string) (ns []*Node) {
 	skip := make(map[string]bool)
 	for _, w := range without {
@@ -238,7 +238,7 @@ func mustDo(t testing.TB, n *Node, cmd fsm.Command) fsm.Result {
 	return r
 }
 
-// makeQueue makes a queue that remembers keys.
+// makeQueue creates a queue with a deduplication window.
 func makeQueue(t testing.TB, n *Node, queue string) {
 	t.Helper()
 	patch := fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
@@ -260,7 +260,7 @@ func stats(t *testing.T, n *Node, queue string) fsm.Stats {
 	return a.Queues[0].Stats
 }
 
-// settled waits until all running nodes have applied the same and are equal.
+// settled waits until all running nodes have the same applied index and state.
 func (c *testCluster) settled() {
 	c.t.Helper()
 	await.Until(c.t, "all nodes have the same state", func() bool {
@@ -289,7 +289,7 @@ func (c *testCluster) addressOf(node string) string { return c.nodes[node].peerA
 
 func key(i int) string { return fmt.Sprintf("key-%d", i) }
 
-// someEntries are for a log that no machine reads.
+// someEntries returns placeholder entries for a log that no state machine applies.
 func someEntries(from, to uint64) []*raft.Log {
 	logs := make([]*raft.Log, 0, to-from+1)
 	for i := from; i <= to; i++ {

@@ -27,7 +27,7 @@ func TestTicketsNameForwardedSendsAndAcks(t *testing.T) {
 	}
 }
 
-// TestAForwardedCommandIsSettledOnce relies on outcomes, which panics at a second result.
+// The outcomes sink panics if a command is settled twice.
 func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)
@@ -41,9 +41,9 @@ func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	own := []fsm.Result{{Code: fsm.CodeEmpty}, {Code: fsm.CodeDuplicate}}
 	f.applied(encodeTickets([]ticket{
 		{frame.ID, 1, 1, 1},
-		{frame.ID + 1, 0, 0, 1}, // another follower's
-		{frame.ID, 2, 0, 2},     // beyond the frame
-		{frame.ID, 0, 2, 1},     // beyond the entry
+		{frame.ID + 1, 0, 0, 1}, // a ticket for another follower
+		{frame.ID, 2, 0, 2},     // a ticket beyond the end of the frame
+		{frame.ID, 0, 2, 1},     // a ticket beyond the end of the entry
 	}), own)
 	response := peer.Frame{Type: peer.FrameResults, ID: frame.ID, Payload: appendResults(nil, 0, make([]fsm.Outcome, 3))}
 	if _, err := there.Write(response.Append(nil)); err != nil {

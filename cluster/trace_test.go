@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestTracesGoToWhoKnowsThem: an older leader gets a traced command as any other.
+// A follower forwards a traced command to an older leader without its span context.
 func TestTracesGoToWhoKnowsThem(t *testing.T) {
 	t.Parallel()
 	here, there := net.Pipe()

@@ -20,16 +20,16 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestNoCommandEntersTheLogThatAMemberMayNotKnow has a node of the first version
-// among three, upgrades it, and then has one of the first version ask to join.
+// One of three nodes runs the first version and is then upgraded. Afterwards, a node of the
+// first version asks to join.
 func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	t.Parallel()
 	old := map[string]bool{"c": true, "d": true}
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		cfg.tuning.leaderWait = 200 * time.Millisecond
-		cfg.tuning.version = fsm.BaseVersion // beyond it a version would be adopted meanwhile
+		cfg.tuning.version = fsm.BaseVersion // With a later version, the cluster would adopt it during the test.
 		if old[name] {
-			cfg.tuning.version = 0 // it tells none
+			cfg.tuning.version = 0 // The first release reports no version.
 		}
 	})
 	create := func(spool string) error {
@@ -42,7 +42,7 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 		t.Fatalf("with a node that does not know the command: %v", err)
 	}
 	await.Until(t, "a query is refused that the leader does not know", func() bool {
-		_, _ = c.nodes["a"].Transfer(within(t), "c") // it may lead already
+		_, _ = c.nodes["a"].Transfer(within(t), "c") // The node may be the leader already.
 		_, err := c.nodes["a"].Read(within(t), fsm.Query{Kind: fsm.QuerySpools, Limit: 1})
 		return errors.As(err, &behind) && slices.Equal(behind.Nodes, []string{"c"})
 	})
@@ -61,7 +61,8 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 		t.Errorf("with a node down that knows the command: %v", err)
 	}
 
-	// An earlier version that is started on it now gets nothing of the log, and cannot lead.
+	// If an earlier version now starts on that directory, it receives no entries and cannot
+	// lead.
 	old["c"] = true
 	earlier, a := c.start("c"), c.nodes["a"]
 	for _, pair := range [][2]*Node{{a, earlier}, {earlier, a}} {
@@ -90,8 +91,8 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	})
 }
 
-// TestAnOlderMemberIsReportedAtOnce: workers try new options first and then fall back, so their
-// leases would run out if the node kept offering the command. Here it would do so for an hour.
+// Workers try new options first and then fall back, so their leases would expire if the node
+// kept retrying the command. In this test it would retry for an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -115,8 +116,8 @@ func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	wantBehind("with that member down")
 }
 
-// TestAdoption upgrades the last node of a cluster. It adopts the new version when all
-// have cut the way back, and goes on with the defaults that it has.
+// The last node of a cluster is upgraded. The cluster adopts the new version once every node
+// has recorded it, and keeps its existing defaults.
 func TestAdoption(t *testing.T) {
 	t.Parallel()
 	old := true
@@ -157,7 +158,7 @@ func TestAdoption(t *testing.T) {
 	c.leader()
 	wantBehind("with that node down")
 
-	// Upgraded, it can't note the version at first.
+	// After its upgrade, the node cannot record the version at first.
 	old = false
 	c.fabric.isolate("c", "a", "b")
 	c.start("c")
@@ -167,7 +168,7 @@ func TestAdoption(t *testing.T) {
 	}
 	c.fabric.heal()
 	await.Until(t, "the others have noted the version", func() bool { return noted("a") == fsm.LastVersion && noted("b") == fsm.LastVersion })
-	for range 5 { // for as long as the leader looks several times
+	for range 5 { // This gives the leader several chances to adopt the version.
 		before, _ := c.nodes["a"].mesh.view(c.nodes["c"].self)
 		await.Until(t, "a hears of c again", func() bool {
 			now, _ := c.nodes["a"].mesh.view(c.nodes["c"].self)
@@ -197,7 +198,7 @@ func TestAdoption(t *testing.T) {
 	mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "plain", Patch: long})
 }
 
-// TestFoundedWithTheLatestVersion: what is new works from the first entry on.
+// In a new cluster, the latest features work from the first entry on.
 func TestFoundedWithTheLatestVersion(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -212,8 +213,7 @@ func TestFoundedWithTheLatestVersion(t *testing.T) {
 	}
 }
 
-// TestLinkKnowsWhatItsPeerTold: no new type of frame goes to a node that has not told
-// over the same link that it knows it.
+// A node sends a new frame type only if the peer has reported support for it on the same link.
 func TestLinkKnowsWhatItsPeerTold(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, nil)
@@ -223,7 +223,8 @@ func TestLinkKnowsWhatItsPeerTold(t *testing.T) {
 	})
 }
 
-// TestAStrangerCutsNoWayBack: only a member knows what the log needs.
+// A non-member must not rule out rollback, because only a member knows which version the log
+// needs.
 func TestAStrangerCutsNoWayBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })
@@ -245,8 +246,8 @@ func TestAStrangerCutsNoWayBack(t *testing.T) {
 	}
 }
 
-// TestAMemberThatCantReadTheLog counts as lost, and is named: an older copy of its
-// directory was put back, and an older program started on it.
+// An older program starts on an older copy of a member's directory. That member must count as
+// lost and be named in the status.
 func TestAMemberThatCantReadTheLog(t *testing.T) {
 	t.Parallel()
 	old := false
@@ -273,8 +274,7 @@ func TestAMemberThatCantReadTheLog(t *testing.T) {
 	})
 }
 
-// TestRequestsOfALaterVersion: what a request holds beyond what is known here may narrow
-// it, so that it is refused, and who asks is told why.
+// An unknown field may restrict a request, so the node rejects the request and says why.
 func TestRequestsOfALaterVersion(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 200 * time.Millisecond })
@@ -313,7 +313,8 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 	}
 }
 
-// TestEachRequestNeedsItsVersion: the release passes over a field that it does not know.
+// Each new request must state its version, because a released node ignores fields that it does
+// not know.
 func TestEachRequestNeedsItsVersion(t *testing.T) {
 	released := []adminOp{adminOverview, adminFind, adminRemove, adminTransfer}
 	for op, v := range adminOps {
@@ -335,7 +336,7 @@ func TestEachRequestNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// TestTheLogOfALaterVersion is not called damaged.
+// A log written by a later version must not be reported as damaged.
 func TestTheLogOfALaterVersion(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

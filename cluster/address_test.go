@@ -26,7 +26,7 @@ func (d deafDiscovery) Address(node, instance string) (string, bool) {
 }
 
 // A node restarts with another address, which the others learn only when it connects to them.
-func TestPeersTellTheirAddress(t *testing.T) {
+func TestPeersReportTheirAddress(t *testing.T) {
 	t.Parallel()
 	frozen := make(map[string]*discovery.Hub)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -60,12 +60,12 @@ func TestPeersTellTheirAddress(t *testing.T) {
 
 // A peer announces this node's own address, as happens if both use a machine-local network. The
 // dial error must point to --advertise.
-func TestOneAddressForTwo(t *testing.T) {
+func TestAPeerAtTheNodesOwnAddressIsReported(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]
 	other := announced("b", func(p *discovery.Peer) { p.Address = n.peerAddress() })
 	n.discovery.Heard(other)
-	conn, err := n.dialer.Dial(n.ClusterID(), peer.KindLink, other.ID(), patience)
+	conn, err := n.dialer.Dial(n.ClusterID(), peer.KindLink, other.ID(), testTimeout)
 	if err == nil {
 		conn.Close()
 	}

@@ -22,7 +22,7 @@ func (a *admission) accept(items ...*item) {
 	batch := items[:0]
 	for _, i := range items {
 		switch {
-		case receives(i.cmd) && !a.worthwhile(i.cmd):
+		case receives(i.cmd) && !a.mayFindMessage(i.cmd):
 			a.confirmer.confirm(func(leads bool) { a.answerReceive(i, leads) })
 		case !a.ration(i):
 			refuse([]*item{i}, errCritical)
@@ -38,7 +38,7 @@ func (a *admission) accept(items ...*item) {
 func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }
 
 // mayFindMessage reports whether a receive may return a message.
-func (a *admission) worthwhile(c *fsm.Command) bool {
+func (a *admission) mayFindMessage(c *fsm.Command) bool {
 	p, _ := a.replica.receivable(c.Spool, c.Queue)
 	return changes(c, p) || a.replays(c)
 }
@@ -104,7 +104,7 @@ func (a *admission) rejectIfFull(items []*item) []*item {
 // state, because a key moves from the first to the second. An ack-and-send eventually frees
 // capacity, so it counts only when memory is critical.
 func (a *admission) adds(c *fsm.Command) bool {
-	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.capacity.critical.Load()) && !a.batcher.carries(c) && a.replica.grows(c)
+	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.capacity.critical.Load()) && !a.batcher.hasKeyInFlight(c) && a.replica.grows(c)
 }
 
 func refuseFor(full *fsm.FullNode, i *item) {

@@ -55,7 +55,7 @@ func (a *applicants) drop(id member.ID) {
 func (a *applicants) shouldLogRejection(id member.ID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.rejected, func(_ member.ID, at time.Time) bool { return time.Since(at) > complainEvery })
+	maps.DeleteFunc(a.rejected, func(_ member.ID, at time.Time) bool { return time.Since(at) > logRepeatInterval })
 	if _, recently := a.rejected[id]; recently {
 		return false
 	}

@@ -12,8 +12,8 @@ import (
 const (
 	// Payloads may use 1/backlogPart of the node's memory before the oldest spill to disk.
 	// While a snapshot is being written, its image can hold the same amount again.
-	backlogPart  = 8
-	relieveRetry = 10 * time.Second
+	backlogPart = 8
+	spillRetry  = 10 * time.Second
 )
 
 // sharedMachine gives the backlog access to a replica's state machine, under the replica's
@@ -53,16 +53,16 @@ func (r *replica) shared() sharedMachine {
 }
 
 // spill moves payloads to disk whenever too many are in memory, until stop is closed.
-func (r *replica) relieve(stop <-chan struct{}) {
+func (r *replica) spill(stop <-chan struct{}) {
 	for {
 		select {
 		case <-r.toDisk:
 		case <-stop:
 			return
 		}
-		if !r.makeRoom(r.shared()) {
+		if !r.spillOnce(r.shared()) {
 			select {
-			case <-time.After(relieveRetry):
+			case <-time.After(spillRetry):
 			case <-stop:
 				return
 			}
@@ -72,7 +72,7 @@ func (r *replica) relieve(stop <-chan struct{}) {
 
 // spillOnce moves a state machine's payloads to disk if too many are in memory. It reports
 // false if that fails.
-func (r *replica) makeRoom(m backlog.Machine) bool {
+func (r *replica) spillOnce(m backlog.Machine) bool {
 	err := r.backlog.Relieve(m)
 	if err != nil {
 		r.log.Warn("cannot move payloads to disk, so they stay in memory; retrying", "error", err)

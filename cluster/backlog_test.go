@@ -125,7 +125,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 
 // A new node receives every payload, although the other nodes' snapshots only refer to their
 // files.
-func TestANewNodeGetsTheBacklogWhole(t *testing.T) {
+func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)

@@ -16,7 +16,7 @@ import (
 // the call. The caller can write it while the node keeps running, and a leader change does not
 // affect it.
 func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if n.capacity.memory.Critical() {
 		return nil, errCritical // The image would keep messages in memory after they are acked.
@@ -27,7 +27,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	}
 	for n.replica.index.Load() < a.AppliedIndex {
 		select {
-		case <-time.After(awaitLook):
+		case <-time.After(appliedPoll):
 		case <-ctx.Done():
 			return nil, cancelled(ctx)
 		case <-n.life.tasks.stop:
@@ -111,7 +111,7 @@ func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
 	return "", snapshot.ErrLeaveOut
 }
 
-const awaitLook = 5 * time.Millisecond
+const appliedPoll = 5 * time.Millisecond
 
 type backup struct {
 	image   *fsm.Image

@@ -28,11 +28,11 @@ const (
 // The batcher has no permanent goroutine, because waking one would cost more than the work. The
 // goroutine that submits a command or ends an entry proposes the next entry.
 type batcher struct {
-	raft    func() *raft.Raft
-	nowMs   func() int64
-	noRoom  func() error             // returns an error if the disk is full
-	early   func(*fsm.Command) error // returns an error if a member may not know the command
-	observe func(commands int, took time.Duration)
+	raft         func() *raft.Raft
+	nowMs        func() int64
+	checkDisk    func() error             // returns an error if the disk is full
+	checkVersion func(*fsm.Command) error // returns an error if a member may not know the command
+	observe      func(commands int, took time.Duration)
 
 	checkClock func() error // returns an error if nowMs cannot be trusted
 
@@ -41,7 +41,7 @@ type batcher struct {
 
 	noticed *noticedEntries
 
-	mostBytes int // the queue's size in bytes, which only a single command may exceed
+	maxQueuedBytes int // the queue's size in bytes, which only a single command may exceed
 
 	mu        sync.Mutex
 	running   bool // whether the batcher proposes entries
@@ -49,7 +49,7 @@ type batcher struct {
 	queue     commandQueue
 	keys      *keySet
 	tick      bool        // whether to propose an entry even without commands
-	flying    []*proposal // the entries that have no outcome yet, in log order
+	inFlight  []*proposal // the entries that have no outcome yet, in log order
 	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one may
 	storing   bool        // whether the newest entry may still need its fsync
 	overtook  bool        // whether the newest entry's commands overtook others
@@ -81,7 +81,7 @@ type proposal struct {
 }
 
 func newBatcher(memory *budget.Memory) *batcher {
-	b := &batcher{mostBytes: max(int(memory.Share(queuePart, maxQueueBytes)), maxBatchBytes), keys: newKeySet(), stop: make(chan struct{})}
+	b := &batcher{maxQueuedBytes: max(int(memory.Share(queuePart, maxQueueBytes)), maxBatchBytes), keys: newKeySet(), stop: make(chan struct{})}
 	b.timer = time.AfterFunc(time.Hour, b.onTimer)
 	b.timer.Stop()
 	return b
@@ -103,7 +103,7 @@ func (b *batcher) serve(open bool) {
 	b.keys = newKeySet()
 	b.tick = false
 	queue := b.queue.drain()
-	b.lookLocked()
+	b.awaitFuturesLocked()
 	b.mu.Unlock()
 	refuse(queue, errNotLeader)
 }
@@ -122,7 +122,7 @@ func refuse(items []*item, err error) {
 // have responded to entries before the leader, a key may only seem to be in flight, so the
 // state machine decides instead.
 func (b *batcher) submit(items ...*item) {
-	noRoom, answeredAhead := b.noRoom(), b.noticed.pending() > 0
+	diskErr, answeredAhead := b.checkDisk(), b.noticed.pending() > 0
 	type refusal struct {
 		item   *item
 		result fsm.Result
@@ -134,9 +134,9 @@ func (b *batcher) submit(items ...*item) {
 		switch {
 		case !b.open:
 			refused = append(refused, refusal{item: i, err: errNotLeader})
-		case noRoom != nil:
-			refused = append(refused, refusal{item: i, err: noRoom})
-		case !b.queue.fits(i, b.mostBytes):
+		case diskErr != nil:
+			refused = append(refused, refusal{item: i, err: diskErr})
+		case !b.queue.fits(i, b.maxQueuedBytes):
 			refused = append(refused, refusal{item: i, err: errBusy})
 		case b.keys.enter(i, answeredAhead):
 			b.queue.push(i)
@@ -154,7 +154,7 @@ func (b *batcher) submit(items ...*item) {
 }
 
 // hasKeyInFlight reports whether a send with the same key is queued or proposed.
-func (b *batcher) carries(c *fsm.Command) bool {
+func (b *batcher) hasKeyInFlight(c *fsm.Command) bool {
 	b.mu.Lock()
 	keys := b.keys
 	b.mu.Unlock()
@@ -174,7 +174,7 @@ func (b *batcher) advance() {
 func (b *batcher) step() {
 	b.mu.Lock()
 	p := b.next()
-	alone := len(b.flying) == 1
+	alone := len(b.inFlight) == 1
 	b.mu.Unlock()
 	if p != nil && alone {
 		p = b.proposeAndNext(p)
@@ -256,7 +256,7 @@ func (b *batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
 	b.lateMs = 0
 	b.mu.Unlock()
-	if resume.AtMs != 0 && b.early(&resume) == nil {
+	if resume.AtMs != 0 && b.checkVersion(&resume) == nil {
 		r.Apply(fsm.AppendBatch(nil, fsm.Batch{Commands: []fsm.Command{resume}}), enqueueTimeout)
 	}
 	return r.ApplyLog(entry, enqueueTimeout)
@@ -265,14 +265,14 @@ func (b *batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 // awaitFutures starts a goroutine for each entry in flight that waits for its future. Only
 // failed or slow entries need this, because the state machine reports the entries that it
 // applies.
-func (b *batcher) look() {
+func (b *batcher) awaitFutures() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.lookLocked()
+	b.awaitFuturesLocked()
 }
 
-func (b *batcher) lookLocked() {
-	for _, p := range b.flying {
+func (b *batcher) awaitFuturesLocked() {
+	for _, p := range b.inFlight {
 		if !b.running || p.future == nil || p.awaited {
 			continue
 		}
@@ -291,8 +291,8 @@ func (b *batcher) lookLocked() {
 // if this process was paused after it decided on the new one. The caller holds the lock.
 func (b *batcher) stamp() int64 {
 	now := b.nowMs()
-	if len(b.flying) > 0 && b.flying[0].stampMs != 0 {
-		now = min(now, b.flying[0].stampMs+fsm.MaxOverlapMs)
+	if len(b.inFlight) > 0 && b.inFlight[0].stampMs != 0 {
+		now = min(now, b.inFlight[0].stampMs+fsm.MaxOverlapMs)
 	}
 	b.lastMs = max(b.lastMs, now)
 	return b.lastMs
@@ -315,7 +315,7 @@ func encode(stampMs int64, cmds []fsm.Command, size int) []byte {
 func (b *batcher) applied(data []byte, a *appliedBatch) {
 	var found *proposal
 	b.mu.Lock()
-	for _, p := range b.flying {
+	for _, p := range b.inFlight {
 		// On the proposing node, Raft passes the state machine the same slice that was
 		// proposed.
 		if len(a.results) == len(p.items) && len(data) > 0 && &data[0] == p.entry.Load() {
@@ -350,8 +350,8 @@ func (b *batcher) end(p *proposal, a *appliedBatch, err error) {
 	if err == nil && b.nowMs()-p.stampMs > lateCommit.Milliseconds() {
 		b.lateMs = b.nowMs()
 	}
-	b.flying = slices.DeleteFunc(b.flying, func(other *proposal) bool { return other == p })
-	b.learn(len(p.items))
+	b.inFlight = slices.DeleteFunc(b.inFlight, func(other *proposal) bool { return other == p })
+	b.onEntryEnded(len(p.items))
 	b.mu.Unlock()
 	b.step()
 }
@@ -360,7 +360,7 @@ func (b *batcher) end(p *proposal, a *appliedBatch, err error) {
 // [fsm.BehindError] if a member may not know one of the commands.
 func (b *batcher) apply(cmds []fsm.Command, size int) (*appliedBatch, error) {
 	for i := range cmds {
-		if err := b.early(&cmds[i]); err != nil {
+		if err := b.checkVersion(&cmds[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -420,13 +420,13 @@ func (b *batcher) await(f raft.Future) error {
 func (b *batcher) idle() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.queue.items) == 0 && len(b.flying) == 0
+	return len(b.queue.items) == 0 && len(b.inFlight) == 0
 }
 
 func (b *batcher) close() {
 	b.serve(false)
 	b.mu.Lock()
-	b.lookLocked()
+	b.awaitFuturesLocked()
 	b.running = false
 	b.stopTimer()
 	b.mu.Unlock()

@@ -35,7 +35,7 @@ func (o *outcomes) item(slot int, cmd fsm.Command) *item { return &item{cmd: &cm
 func testBatcher() *batcher {
 	b := newBatcher(nil)
 	b.checkClock = func() error { return nil }
-	b.noRoom = func() error { return nil }
+	b.checkDisk = func() error { return nil }
 	b.roundTrip = func() time.Duration { return 0 }
 	b.noticed = &noticedEntries{last: func() uint64 { return 0 }}
 	b.serve(true)
@@ -98,7 +98,7 @@ func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 		t.Errorf("%d of 3 commands are queued in their order, and these are settled: %+v", len(got), o.got)
 	}
 	first.leave()
-	if !b.carries(retry.cmd) {
+	if !b.hasKeyInFlight(retry.cmd) {
 		t.Error("the end of the first send freed the key of its retry")
 	}
 }
@@ -135,12 +135,12 @@ func TestBatcherRefuses(t *testing.T) {
 		t.Errorf("queued when the lead was lost: %+v", o.got[1])
 	}
 	b.serve(true)
-	b.noRoom = func() error { return errDiskFull }
+	b.checkDisk = func() error { return errDiskFull }
 	b.submit(o.item(2, keyed("q", "k", "")))
 	if !errors.Is(o.got[2].Err, fsm.ErrNotApplied) {
 		t.Errorf("on a full disk: %+v", o.got[2])
 	}
-	b.noRoom = func() error { return nil }
+	b.checkDisk = func() error { return nil }
 	for i := range maxQueueCommands {
 		b.submit(o.item(10+i, fsm.Command{Op: fsm.OpSend}))
 	}
@@ -219,7 +219,7 @@ func TestWellFormed(t *testing.T) {
 
 // Every well-formed command must decode from the log exactly as it was encoded. One that did
 // not would stop every node.
-func TestWellFormedComesBack(t *testing.T) {
+func TestWellFormedCommandsRoundTrip(t *testing.T) {
 	for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 		for _, name := range []string{"", "in", "a b", strings.Repeat("n", fsm.MaxNameBytes), strings.Repeat("n", fsm.MaxNameBytes+1)} {
 			c := fsm.Command{Op: op, Spool: fsm.DefaultSpool, Queue: "q", Name: name, Kind: fsm.ChannelDocument, Payload: "x", JobOrder: &fsm.JobOrder{}}

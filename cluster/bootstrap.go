@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	maxFounders = 9 // the most nodes that can bootstrap a cluster together
+	maxInitialMembers = 9 // the most nodes that can bootstrap a cluster together
 	// maxSeen is the largest number of discovered nodes that join searches for the initial
 	// members.
 	maxSeen = 16
@@ -17,10 +17,10 @@ const (
 
 // verdict is what a node without state decides to do, given the nodes that it has discovered.
 type verdict struct {
-	founders []member.ID // if set, the initial members of the cluster to bootstrap
-	join     string      // if set, the id of the cluster to join
-	why      string      // why the node must keep waiting
-	warn     bool        // whether an operator must act
+	initialMembers []member.ID // if set, the initial members of the cluster to bootstrap
+	join           string      // if set, the id of the cluster to join
+	why            string      // why the node must keep waiting
+	warn           bool        // whether an operator must act
 }
 
 // judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see
@@ -29,7 +29,7 @@ type verdict struct {
 // The others may already have bootstrapped a cluster that includes this node. The node
 // recognizes that cluster by its id, which is derived from the initial members.
 func judge(self discovery.Peer, others []discovery.Peer) verdict {
-	others, why := ofOneCluster(self, others)
+	others, why := relevantPeers(self, others)
 	if why != "" {
 		return verdict{why: why, warn: true}
 	}
@@ -62,7 +62,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		why := fmt.Sprintf("%d nodes were found and --expect is %d: stop those that do not belong, or restart all with --expect %[1]d", len(ids), self.Expect)
 		return verdict{why: why, warn: true}
 	}
-	return verdict{founders: ids}
+	return verdict{initialMembers: ids}
 }
 
 func join(self discovery.Peer, ids []member.ID, clusters map[string]bool) verdict {
@@ -76,7 +76,7 @@ func join(self discovery.Peer, ids []member.ID, clusters map[string]bool) verdic
 		})
 	}
 	if found != nil {
-		return verdict{founders: found}
+		return verdict{initialMembers: found}
 	}
 	for cluster := range clusters {
 		return verdict{join: cluster}

@@ -56,29 +56,29 @@ func TestJudge(t *testing.T) {
 	}
 	for _, tt := range tests {
 		v := judge(a, tt.others)
-		if (len(v.founders) > 0) != tt.found || v.warn != tt.warn || (!tt.found && v.why == "" && v.join == "") {
+		if (len(v.initialMembers) > 0) != tt.found || v.warn != tt.warn || (!tt.found && v.why == "" && v.join == "") {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
 		if seen := len(tt.others) > 0 && tt.others[0].ClusterID != ""; (v.join != "") != (seen && !tt.found && !tt.warn) {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
-		if tt.found && !slices.Equal(v.founders, all) {
-			t.Errorf("%s: founders %v", tt.name, v.founders)
+		if tt.found && !slices.Equal(v.initialMembers, all) {
+			t.Errorf("%s: founders %v", tt.name, v.initialMembers)
 		}
 	}
 }
 
 // Five nodes that each expect three start at once. Different groups of three could bootstrap
 // separate clusters, so no node bootstraps.
-func TestJudgeNamesTheNumber(t *testing.T) {
+func TestTooManyNodesPreventBootstrap(t *testing.T) {
 	v := judge(announced("a", nil), []discovery.Peer{announced("b", nil), announced("c", nil), announced("d", nil), announced("e", nil)})
-	if v.founders != nil || !v.warn || !strings.Contains(v.why, "--expect 5") {
+	if v.initialMembers != nil || !v.warn || !strings.Contains(v.why, "--expect 5") {
 		t.Errorf("%+v", v)
 	}
 }
 
 // An initial member stops after it has decided to bootstrap, but before Raft starts.
-func TestFoundingIsResumed(t *testing.T) {
+func TestBootstrapResumesAfterARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	id, err := storage.LoadIdentity(dir, "a")
@@ -114,15 +114,15 @@ func (c *testCluster) identify(name, instance string) *storage.Identity {
 
 // Node a bootstraps the cluster with b and c just after b has stopped. Then c stops and b
 // returns. The quorum needs b, which may vote because it has never voted before.
-func TestFounderThatWasAway(t *testing.T) {
+func TestALateInitialMemberMayVote(t *testing.T) {
 	t.Parallel()
-	c := unfounded(t, 3, nil)
-	var founders []member.ID
+	c := newUnstartedCluster(t, 3, nil)
+	var initialMembers []member.ID
 	for _, name := range c.names {
-		founders = append(founders, c.identify(name, member.NewInstance()).MemberID())
+		initialMembers = append(initialMembers, c.identify(name, member.NewInstance()).MemberID())
 	}
-	a := c.identify("a", founders[0].Instance())
-	a.Founders, a.ClusterID = founders, member.ClusterOf(founders)
+	a := c.identify("a", initialMembers[0].Instance())
+	a.Founders, a.ClusterID = initialMembers, member.ClusterOf(initialMembers)
 	if err := a.Save(filepath.Join(c.dir, "a")); err != nil {
 		t.Fatal(err)
 	}
@@ -131,12 +131,12 @@ func TestFounderThatWasAway(t *testing.T) {
 	makeQueue(t, b, "q")
 	ready(t, b)
 	c.start("c")
-	c.votersAre(founders...)
+	c.votersAre(initialMembers...)
 }
 
 // Node b returns with only its name and instance, as if from a copy made before the bootstrap.
 // It may have voted already, so it must not vote again.
-func TestFounderThatForgot(t *testing.T) {
+func TestAnInitialMemberThatLostItsStateMayNotVote(t *testing.T) {
 	t.Parallel()
 	for _, away := range []string{"", "c"} {
 		t.Run("without "+away, func(t *testing.T) {

@@ -25,7 +25,7 @@ type call struct {
 }
 
 // errPending is the placeholder for a command that has no outcome yet.
-var errOpen = errors.New("no outcome yet")
+var errPending = errors.New("no outcome yet")
 
 // newCall returns a call with n items, whose commands the caller must set. late receives any
 // result that arrives after the caller has given up.
@@ -61,7 +61,7 @@ func (c *call) expect(items []*item) {
 	c.left, c.done = len(items), make(chan struct{})
 	for _, i := range items {
 		i.state.Store(itemQueued)
-		c.outs[i.slot] = fsm.Outcome{Err: errOpen}
+		c.outs[i.slot] = fsm.Outcome{Err: errPending}
 	}
 }
 
@@ -96,11 +96,11 @@ func (c *call) wait(ctx context.Context) {
 	c.abandoned = true
 	for slot := range c.items {
 		switch {
-		case c.outs[slot].Err != errOpen:
+		case c.outs[slot].Err != errPending:
 		case c.items[slot].withdraw():
 			c.outs[slot].Err = cancelled(ctx)
 		default:
-			c.outs[slot].Err = unknownSince(ctx)
+			c.outs[slot].Err = unknownOutcome(ctx)
 		}
 		c.items[slot].endSpan(c.outs[slot].Err)
 	}

@@ -92,10 +92,10 @@ func TestAbandonedCall(t *testing.T) {
 
 // The commands of one call may have the same key in flight. Other calls are rejected while any
 // of those commands is in flight.
-func TestSiblingsShareAKey(t *testing.T) {
+func TestCommandsOfOneCallShareAKey(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	c := offered(b, 1, nil, "k", "k")
-	if c.outs[0].Err != errOpen || c.outs[1].Err != errOpen {
+	if c.outs[0].Err != errPending || c.outs[1].Err != errPending {
 		t.Fatalf("settled: %+v", c.outs)
 	}
 	refused := func(slot int) bool {
@@ -221,7 +221,7 @@ func TestCallsThroughAHandover(t *testing.T) {
 	}
 	for range 3 {
 		old := c.leader()
-		if err := old.leader.handOver(within(t), anybody); err != nil {
+		if err := old.leader.handOver(within(t), anyVoter); err != nil {
 			t.Error(err)
 		}
 		await.Until(t, "another node leads", func() bool { return c.leader() != old })

@@ -209,7 +209,7 @@ func TestALowDisk(t *testing.T) {
 }
 
 // A member's own ping reports that it is full, so the leader need not wait for its next pong.
-func TestWhoCallsTellsItsRoom(t *testing.T) {
+func TestAPingReportsCapacity(t *testing.T) {
 	m := &mesh{contacts: make(map[member.ID]contact)}
 	m.setView("a", peerView{peerStatus: peerStatus{Applied: 7}})
 	m.onPing("a", &peerStatus{resources: resources{Lacks: fsm.OnMemory}})

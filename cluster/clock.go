@@ -44,7 +44,7 @@ type basis uint8
 const (
 	byNothing     basis = iota // this node knows of no agreement, so log time stands still
 	byElapsedTime              // log time continues from the last agreement
-	byMajority                 // a quorum of clocks agrees
+	byQuorum                   // a quorum of clocks agrees
 	byOwnClock                 // there is no other voter
 )
 
@@ -71,7 +71,7 @@ func (c *steadyClock) now() time.Time {
 		return c.timeOfDay()
 	}
 	steady := last.time.Add(time.Since(last.at))
-	if now := c.timeOfDay().Add(last.offset); last.basis == byMajority && now.Sub(steady).Abs() <= c.limit {
+	if now := c.timeOfDay().Add(last.offset); last.basis == byQuorum && now.Sub(steady).Abs() <= c.limit {
 		return now
 	}
 	return steady
@@ -121,7 +121,7 @@ func (c *steadyClock) compare(own time.Time, readings []clockReading, quorum int
 		if offset.Abs() > c.limit {
 			next.offset = offset
 		}
-		next.time, next.basis = own.Add(next.offset), byMajority
+		next.time, next.basis = own.Add(next.offset), byQuorum
 		return offset, nil
 	}
 

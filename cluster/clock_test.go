@@ -96,7 +96,7 @@ func TestAWrongClockBesideADeadNode(t *testing.T) {
 }
 
 // A node whose clock differs still reports the leader's time, by which leases expire.
-func TestNowOfLeases(t *testing.T) {
+func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	leader, other := c.leader(), c.others()[0]

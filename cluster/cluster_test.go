@@ -196,7 +196,7 @@ func TestSingleNode(t *testing.T) {
 	}
 }
 
-func TestTheFirstCapsComeFromTheConfiguration(t *testing.T) {
+func TestInitialQuotasComeFromTheConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.Caps = fsm.Caps{MaxMessages: 2} })
 	makeQueue(t, c.nodes["a"], "q")
@@ -222,7 +222,7 @@ func TestTheFirstCapsComeFromTheConfiguration(t *testing.T) {
 }
 
 // A node that has not yet applied a spool's creation must not report the spool as missing.
-func TestASpoolIsThereAtEveryNodeAtOnce(t *testing.T) {
+func TestANewSpoolIsVisibleAtEveryNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	for i := range 30 {

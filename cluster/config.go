@@ -84,8 +84,8 @@ type tuning struct {
 	confirmTimeout time.Duration // the timeout of one leadership check
 	turnTimeout    time.Duration // how long a woken long poll has priority for a message
 
-	goneAfter time.Duration // how long a member may be silent before it is reported and can be replaced
-	levelFor  time.Duration // how long a new node has to keep up before it votes
+	goneAfter    time.Duration // how long a member may be silent before it is reported and can be replaced
+	promoteAfter time.Duration // how long a new node has to keep up before it votes
 
 	minFreeBytes  uint64        // with less free disk space, the leader rejects all writes
 	snapshotBytes int64         // the minimum growth of the log between snapshots
@@ -113,7 +113,7 @@ func defaultTuning() tuning {
 		leaderWait: 3 * time.Second, callTimeout: 10 * time.Second,
 		pingInterval: 500 * time.Millisecond, peerTimeout: 2500 * time.Millisecond,
 		confirmTimeout: 2 * time.Second, turnTimeout: time.Second,
-		goneAfter: 5 * time.Second, levelFor: time.Second,
+		goneAfter: 5 * time.Second, promoteAfter: time.Second,
 		minFreeBytes: 64 << 20, snapshotBytes: 64 << 20, clockLimit: 5 * time.Second,
 		version:   fsm.LastVersion,
 		diskSpace: storage.DiskSpace, Tuning: storage.DefaultTuning(),
@@ -132,8 +132,8 @@ func (c *Config) complete() error {
 	if c.PeerListen == "" {
 		return fmt.Errorf("the peer port has no address")
 	}
-	if c.Expect < 0 || c.Expect > maxFounders {
-		return fmt.Errorf("%d expected nodes: use 1 to %d", c.Expect, maxFounders)
+	if c.Expect < 0 || c.Expect > maxInitialMembers {
+		return fmt.Errorf("%d expected nodes: use 1 to %d", c.Expect, maxInitialMembers)
 	}
 	if c.Expect == 0 {
 		c.Expect = 1

@@ -100,7 +100,7 @@ func TestEncryptedPeers(t *testing.T) {
 	c.stop(follower)
 	c.start(follower)
 	leader := c.leader(follower)
-	if conn, err := leader.dialer.Dial(leader.ClusterID(), peer.KindLink, c.nodes[follower].self, patience); err == nil {
+	if conn, err := leader.dialer.Dial(leader.ClusterID(), peer.KindLink, c.nodes[follower].self, testTimeout); err == nil {
 		conn.Close()
 		t.Error("the leader talks to a node whose certificate is another's")
 	}
@@ -123,7 +123,7 @@ func TestEncryptedPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer raw.Close()
-		raw.SetDeadline(time.Now().Add(patience))
+		raw.SetDeadline(time.Now().Add(testTimeout))
 		conn, err := peer.ClientHandshake(t.Context(), secure, raw, "a")
 		if err != nil {
 			return err

@@ -66,7 +66,7 @@ func TestVotesCannotBeWritten(t *testing.T) {
 	victim := c.otherNames(name(c.leader()))[0]
 	n := c.nodes[victim]
 	disks[victim].broken.Store(true)
-	_ = c.leader().leader.handOver(within(t), anybody) // Any transfer starts a new term, which the node must store.
+	_ = c.leader().leader.handOver(within(t), anyVoter) // Any transfer starts a new term, which the node must store.
 	mustFailWith(t, n, "votes.db", "rejects writes", "start the node again")
 	rest := c.leader(victim)
 	retryUntilKnown(t, rest, keyed("q", "k", ""))
@@ -137,7 +137,7 @@ func TestLogCannotBeWritten(t *testing.T) {
 
 // The disk stores an entry, but has no space for the mark that records the log's end. Raft must
 // not treat the entry as rejected, so the node stops. It has the entry after a restart.
-func TestNoRoomForTheLogsMark(t *testing.T) {
+func TestNoSpaceForTheLogMark(t *testing.T) {
 	t.Parallel()
 	const full = "/dev/full"
 	if _, err := os.Stat(full); err != nil {
@@ -178,7 +178,7 @@ func (f *fullFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 }
 
 // A follower that cannot create a log segment continues once there is space again.
-func TestNoRoomForAnotherSegment(t *testing.T) {
+func TestNoSpaceForAnotherSegment(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*fullFS)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -199,7 +199,7 @@ func TestNoRoomForAnotherSegment(t *testing.T) {
 
 // If a write fails for lack of space right after a truncation, the node stops, because Raft
 // would still rely on the truncated entries. Without a truncation, Raft may retry.
-func TestNoRoomAfterTheLogWasCut(t *testing.T) {
+func TestNoSpaceAfterALogTruncation(t *testing.T) {
 	t.Parallel()
 	full := error(syscall.ENOSPC)
 	var disk *brokenLog

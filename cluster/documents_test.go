@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-func TestEveryNodeHearsOfAChangedDocument(t *testing.T) {
+func TestEveryNodeSignalsAChangedDocument(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	c.settled()
@@ -25,7 +25,7 @@ func TestEveryNodeHearsOfAChangedDocument(t *testing.T) {
 		await.Until(t, name(n)+" has the document", func() bool {
 			select {
 			case <-heard[name(n)]:
-			case <-time.After(patience):
+			case <-time.After(testTimeout):
 				t.Fatalf("%s did not hear of the change", name(n))
 			}
 			var documents []fsm.DocumentInfo
@@ -60,7 +60,7 @@ func TestAClaimedSendWakesAWaitingReceive(t *testing.T) {
 		if r.Payload != "x" {
 			t.Errorf("received %+v", r)
 		}
-	case <-time.After(patience / 2):
+	case <-time.After(testTimeout / 2):
 		t.Error("the receive was not woken")
 	}
 }

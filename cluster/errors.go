@@ -17,7 +17,7 @@ var (
 	errNotLeader   error = fsm.ErrNoLeader
 	errBusy        error = fsm.NotAppliedError("too many commands are waiting")
 	errDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")
-	errGone        error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
+	errCancelled   error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
 	errClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")
 	errCritical    error = fsm.NotAppliedError("a node has almost no memory left. Plain receives and settlements still work, and free memory")
 	errUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
@@ -144,11 +144,11 @@ func (c outcomeCode) err() error {
 // cancelled returns the error for a request whose context ended before it could change
 // anything.
 func cancelled(ctx context.Context) error {
-	return fmt.Errorf("%w: %w", errGone, context.Cause(ctx))
+	return fmt.Errorf("%w: %w", errCancelled, context.Cause(ctx))
 }
 
 // unknownOutcome returns the error for a request whose context ended while it could still take
 // effect.
-func unknownSince(ctx context.Context) error {
+func unknownOutcome(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", fsm.ErrUnknown, context.Cause(ctx))
 }

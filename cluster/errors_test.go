@@ -48,8 +48,8 @@ func TestTranslate(t *testing.T) {
 	if codeOf(errNotLeader).err() != errNotLeader {
 		t.Error("a follower cannot tell that it may offer the command again")
 	}
-	for _, refused := range []error{errBusy, errDiskFull, errClocks, errCritical, errGone} {
-		if back := codeOf(refused).err(); !errors.Is(back, fsm.ErrNotApplied) || back == errNotLeader || back != refused && refused != errGone {
+	for _, refused := range []error{errBusy, errDiskFull, errClocks, errCritical, errCancelled} {
+		if back := codeOf(refused).err(); !errors.Is(back, fsm.ErrNotApplied) || back == errNotLeader || back != refused && refused != errCancelled {
 			t.Errorf("%v arrives as %v", refused, back)
 		}
 	}

@@ -82,7 +82,7 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	var disk *hangingLog
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		cfg.tuning.clockLimit = time.Hour // This lets log time follow the test's clocks.
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 		if name == "a" {
 			cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
 				disk = &hangingLog{s, make(chan struct{}, 1)}
@@ -165,7 +165,7 @@ func TestANodeThatSleptThroughAWindow(t *testing.T) {
 
 // A send is committed only after an outage as long as the deduplication window. A retry at that
 // time must still be recognized as a duplicate.
-func TestKeyOfAnOutage(t *testing.T) {
+func TestAKeySurvivesAnOutage(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(_ string, cfg *Config) { cfg.tuning.clockLimit = 24 * time.Hour })
 	makeQueue(t, c.nodes["a"], "q")

@@ -44,7 +44,7 @@ func TestGossip(t *testing.T) {
 	}
 	start("c", seed)
 	for _, id := range []string{"a", "b", "c"} {
-		rubbish(t, gossipAddress(id))
+		sendGarbage(t, gossipAddress(id))
 	}
 	makeQueue(t, nodes["b"], "q")
 	mustDo(t, nodes["c"], keyed("q", "k", ""))
@@ -97,8 +97,8 @@ func mustRetry(t *testing.T, n *Node, key string) fsm.Result {
 	return retryUntilKnown(t, n, keyed("q", key, ""))
 }
 
-// rubbish sends random packets and streams to a gossip port.
-func rubbish(t *testing.T, address string) {
+// sendGarbage sends random packets and streams to a gossip port.
+func sendGarbage(t *testing.T, address string) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(3, 4))
 	udp, err := net.Dial("udp", address)

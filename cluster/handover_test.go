@@ -64,7 +64,7 @@ func TestHandoversToAHungDisk(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
 			disks[name] = &hangingLog{s, make(chan struct{}, 1)}
 			disks[name].gate <- struct{}{}
@@ -87,7 +87,7 @@ func TestHandoversToAHungDisk(t *testing.T) {
 }
 
 // Without a leader, an operator's request fails with a definite error.
-func TestAskedWithoutALeader(t *testing.T) {
+func TestAdminRequestsWithoutALeader(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -113,7 +113,7 @@ func (h *historian) serve(ctx context.Context, q history.Query) adminAnswer {
 // History returns the recent statistics of a spool and its queues. A node that started recently
 // asks its peers, and returns the history that reaches back furthest.
 func (n *Node) History(ctx context.Context, q history.Query) (history.Answer, error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if !n.life.requests.enter() {
 		return history.Answer{}, fsm.ErrClosed

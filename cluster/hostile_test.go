@@ -22,7 +22,7 @@ func TestHostilePeerPort(t *testing.T) {
 	address := target.peerAddress()
 	before := runtime.NumGoroutine()
 	random := rand.New(rand.NewPCG(1, 2))
-	rubbish := func() []byte {
+	sendGarbage := func() []byte {
 		b := make([]byte, random.IntN(4000))
 		for i := range b {
 			b[i] = byte(random.Uint32())
@@ -39,16 +39,16 @@ func TestHostilePeerPort(t *testing.T) {
 			_, _ = conn.Write(b)
 		}
 		conn.(*net.TCPConn).CloseWrite()
-		conn.SetReadDeadline(time.Now().Add(patience))
+		conn.SetReadDeadline(time.Now().Add(testTimeout))
 		_, _ = io.Copy(io.Discard, conn)
 	}
 	for range 100 {
-		knock(rubbish())
+		knock(sendGarbage())
 		for _, kind := range []peer.Kind{peer.KindRaft, peer.KindLink} {
 			p := peer.Preamble{Version: peer.ProtocolVersion, Kind: kind, Cluster: target.ClusterID(), From: "x/0123456789abcdef", To: target.self, Address: "127.0.0.1:1", Started: 1}
-			knock(p.Bytes(), rubbish())
+			knock(p.Bytes(), sendGarbage())
 			p.To = "a/0123456789abcdef"
-			knock(p.Bytes(), rubbish())
+			knock(p.Bytes(), sendGarbage())
 		}
 	}
 	// Open more silent connections than the node admits, so that it rejects the rest.
@@ -70,19 +70,19 @@ func TestHostilePeerPort(t *testing.T) {
 }
 
 // A node of one cluster connects to a node of another.
-func TestStrangersAreRefused(t *testing.T) {
+func TestNodesOfOtherClustersAreRejected(t *testing.T) {
 	t.Parallel()
 	one, two := newCluster(t, 1, nil), newCluster(t, 1, nil)
 	a, b := one.nodes["a"], two.nodes["a"]
 	d := *a.dialer
 	d.Network, d.Lookup = peer.TCP{}, two.hub.Service().Address
 	for _, kind := range []peer.Kind{peer.KindRaft, peer.KindLink} {
-		if conn, err := d.Dial(a.ClusterID(), kind, b.self, patience); err == nil {
+		if conn, err := d.Dial(a.ClusterID(), kind, b.self, testTimeout); err == nil {
 			conn.Close()
 			t.Errorf("kind %d: a node of another cluster was let in", kind)
 		}
 	}
-	conn, err := d.Dial(b.ClusterID(), peer.KindLink, b.self, patience)
+	conn, err := d.Dial(b.ClusterID(), peer.KindLink, b.self, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
 			disks[name] = &hangingLog{s, make(chan struct{}, 1)}
 			disks[name].gate <- struct{}{}

@@ -112,7 +112,7 @@ func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 func mapsEqual(a, b map[string]string) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 
 // The test replays a log whose first entries have been replaced by a snapshot.
-func TestInspectGoesOnFromASnapshot(t *testing.T) {
+func TestInspectReplaysFromASnapshot(t *testing.T) {
 	t.Parallel()
 	i := inspect(t, dataDir(t, storage.WAL))
 	first, last := i.Bounds()
@@ -134,7 +134,7 @@ func TestInspectGoesOnFromASnapshot(t *testing.T) {
 }
 
 // The test replaces a node's snapshot with one of a different state.
-func TestInspectTellsASnapshotThatIsNotTheLogs(t *testing.T) {
+func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	n := c.nodes["a"]
@@ -158,7 +158,7 @@ func TestInspectTellsASnapshotThatIsNotTheLogs(t *testing.T) {
 
 // The test applies every kind of damage that stops a node, except damage to its votes. The
 // inspection must name each and read whatever is intact.
-func TestInspectTellsDamage(t *testing.T) {
+func TestInspectReportsDamage(t *testing.T) {
 	t.Parallel()
 	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
 	survive := map[string]int{ // how many of the 8 sends are still readable; other cases leave fewer

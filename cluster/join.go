@@ -67,7 +67,7 @@ func (j *joiner) run() {
 }
 
 func (j *joiner) findCluster() error {
-	var founders []member.ID
+	var initialMembers []member.ID
 	for {
 		self, peers := j.announcement(), j.discovery.Peers()
 		v := judge(self, peers)
@@ -80,14 +80,14 @@ func (j *joiner) findCluster() error {
 		} else if v.why != "" {
 			j.report("the cluster is not formed yet: "+v.why, v.warn)
 		}
-		if len(v.founders) > 0 && (self.Expect == 1 || slices.Equal(v.founders, founders)) {
-			response := j.request(member.ClusterOf(v.founders), false) // The other initial members may have bootstrapped already.
+		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
+			response := j.request(member.ClusterOf(v.initialMembers), false) // The other initial members may have bootstrapped already.
 			if response.Lapse == lapseNone {
-				return j.bootstrap(v.founders, sharedBy(v.founders, self, peers))
+				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
 			j.report(notJoined+response.Why, response.Warn)
 		}
-		founders = v.founders
+		initialMembers = v.initialMembers
 		select {
 		case <-time.After(bootstrapInterval):
 		case <-j.life.tasks.stop:
@@ -97,10 +97,10 @@ func (j *joiner) findCluster() error {
 }
 
 // bootstrap creates a cluster whose log starts at version v, which all initial members know.
-func (j *joiner) bootstrap(founders []member.ID, v fsm.Version) error {
-	cluster := member.ClusterOf(founders)
+func (j *joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
+	cluster := member.ClusterOf(initialMembers)
 	err := j.identity.update(func(id *storage.Identity) {
-		id.ClusterID, id.Founders = cluster, founders
+		id.ClusterID, id.Founders = cluster, initialMembers
 		if v > fsm.BaseVersion {
 			id.Format, id.LogVersion = storage.LastFormat, v
 		}
@@ -108,7 +108,7 @@ func (j *joiner) bootstrap(founders []member.ID, v fsm.Version) error {
 	if err != nil {
 		return err
 	}
-	j.log.Info("bootstrapping the cluster", "cluster", cluster, "founders", founders)
+	j.log.Info("bootstrapping the cluster", "cluster", cluster, "founders", initialMembers)
 	j.waiting.Store(nil)
 	j.discovery.Update(j.announcement())
 	return j.startRaft(false)

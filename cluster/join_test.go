@@ -196,7 +196,7 @@ func TestJoiningIsResumed(t *testing.T) {
 // cluster would lose its quorum.
 func TestEveryNodeIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = 2 * time.Second })
+	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = 2 * time.Second })
 	makeQueue(t, c.nodes["a"], "q")
 	mustDo(t, c.nodes["a"], keyed("q", "k", ""))
 	for _, victim := range c.names {
@@ -262,7 +262,7 @@ func TestWipedNodeIsReplaced(t *testing.T) {
 }
 
 // A second node starts with the name of a running member.
-func TestSecondNodeOfAName(t *testing.T) {
+func TestSecondNodeWithTheSameName(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -331,7 +331,7 @@ func TestReplacedNodeComesBack(t *testing.T) {
 	if got := n.Status().Term; got != term {
 		t.Errorf("term %d, was %d: the replaced node disturbs the others", got, term)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := old.Shutdown(ctx); err != nil {
 		t.Error(err)

@@ -56,7 +56,7 @@ func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		disks[name] = newGatedFS(cfg.tuning.Files)
 		cfg.tuning.Files = disks[name]
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 	})
 	lead(t, c, "a")
 	makeQueue(t, c.nodes["a"], "q")
@@ -81,7 +81,7 @@ func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan e
 
 // While the leader's fsync hangs, the followers store the entry, but no node treats it as
 // committed.
-func TestNothingDependsOnAnEntryBeforeItsFlush(t *testing.T) {
+func TestNothingDependsOnAnEntryBeforeItsFsync(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
 	index, answer := hold(t, c, disks["a"])
@@ -113,7 +113,7 @@ func TestNothingDependsOnAnEntryBeforeItsFlush(t *testing.T) {
 }
 
 // The test blocks the fsyncs of both followers, and then of only one.
-func TestAMajorityFlushesBeforeTheAnswer(t *testing.T) {
+func TestAQuorumFsyncsBeforeTheResponse(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
 	<-disks["b"].gate
@@ -133,7 +133,7 @@ func TestAMajorityFlushesBeforeTheAnswer(t *testing.T) {
 }
 
 // A leader whose late fsync fails stops. The next leader has the entry.
-func TestALateFlushThatFails(t *testing.T) {
+func TestAFailedLateFsyncStopsTheLeader(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
 	_, answer := hold(t, c, disks["a"])
@@ -168,7 +168,7 @@ func (h *heldRemovals) Delete(dir, name string) error {
 }
 
 // Sends continue while the files of removed log entries are being deleted.
-func TestNobodyWaitsForOldFilesToGo(t *testing.T) {
+func TestDeletingOldLogFilesBlocksNoSend(t *testing.T) {
 	t.Parallel()
 	held := &heldRemovals{begun: make(chan struct{}, 1), letGo: make(chan struct{})}
 	c := newCluster(t, 1, func(_ string, cfg *Config) {
@@ -188,14 +188,14 @@ func TestNobodyWaitsForOldFilesToGo(t *testing.T) {
 
 // If the fsync of a full segment fails, the node stops. It must still shut down, although the
 // WAL holds its lock while it waits for that fsync.
-func TestAFullSegmentThatIsNotFlushed(t *testing.T) {
+func TestAFailedFsyncOfAFullSegmentStopsTheNode(t *testing.T) {
 	t.Parallel()
 	var disk *gatedFS
 	const segment = 64 << 10
 	c := newCluster(t, 1, func(_ string, cfg *Config) {
 		disk = newGatedFS(cfg.tuning.Files)
 		cfg.tuning.Files, cfg.tuning.Segment = disk, segment
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 	})
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")

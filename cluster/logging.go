@@ -13,7 +13,7 @@ import (
 
 // logRepeatInterval is the shortest time between log lines about an event that can recur at any
 // rate.
-const complainEvery = time.Minute
+const logRepeatInterval = time.Minute
 
 // logLimiter allows one log line per logRepeatInterval.
 type logLimiter struct{ last atomic.Int64 } // the time of the last line, in Unix nanoseconds
@@ -21,7 +21,7 @@ type logLimiter struct{ last atomic.Int64 } // the time of the last line, in Uni
 // allow reports whether the caller may log now.
 func (l *logLimiter) allow() bool {
 	last, now := l.last.Load(), time.Now().UnixNano()
-	return now-last > int64(complainEvery) && l.last.CompareAndSwap(last, now)
+	return now-last > int64(logRepeatInterval) && l.last.CompareAndSwap(last, now)
 }
 
 // raftLogger returns a logger for Raft and its stores that writes to l.

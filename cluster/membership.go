@@ -97,7 +97,7 @@ func (m *membership) survey(current *leadership, keptUp map[member.ID]time.Time)
 				keptUp[id] = time.Now()
 			}
 			since, ok := keptUp[id]
-			v.caughtUp = ok && time.Since(since) >= m.tuning.levelFor && status.MissingBytes == 0
+			v.caughtUp = ok && time.Since(since) >= m.tuning.promoteAfter && status.MissingBytes == 0
 		}
 		servers = append(servers, v)
 	}

@@ -111,35 +111,35 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descTerm    = desc("raft_term", "Raft term.")
-	descLeader  = desc("raft_is_leader", "1 if this node is the leader and is serving requests.")
-	descKnown   = desc("raft_leader_known", "1 if this node knows a leader.")
-	descApplied = desc("raft_applied_index", "Index of the last log entry applied.")
-	descCommit  = desc("raft_commit_index", "Index of the last log entry known to be committed.")
-	descHashAt  = desc("state_hash_index", "The log index of the state digest, which is sampled every 256 entries.")
-	descHashHi  = desc("state_hash_high", "The upper 32 bits of the state digest. Nodes that differ at the same index have diverged.")
-	descHashLo  = desc("state_hash_low", "The lower 32 bits of the state digest.")
-	descFull    = desc("disk_full", "1 if the disk is so full that this node would reject all writes as the leader.")
-	descNoRoom  = desc("node_full", "1 if this node has too little of a resource to store more messages.", "resource")
-	descMemory  = desc("memory_limit_bytes", "The memory budget of this process, or 0 if it is unlimited.")
-	descUsed    = desc("memory_used_bytes", "Memory in use after the last garbage collection. Above 70% of the budget, sends are rejected.")
-	descStored  = desc("payload_bytes", "The size of stored payloads, by where this node keeps them: memory or disk.", "place")
-	descKept    = desc("disk_reserved_bytes", "The disk reserve. With less free space than this, the node is full.")
-	descFree    = desc("disk_free_bytes", "Free space on the disk of the data directory.")
-	descLog     = desc("log_bytes", "The size of the Raft log on disk, including preallocated space.")
-	descMember  = desc("member_reachable", "1 if this node has recently heard from the member.", "member")
-	descLag     = desc("member_lag_entries", "Log entries by which a member is behind this node. It is absent while the member is unreachable.", "member")
-	descBehind  = desc("member_behind", "1 if a reachable member does not keep up with the log, with the reason. It is absent otherwise.", "member", "reason")
-	descOld     = desc("member_outdated", "1 if a member's version cannot read the log, so that nothing is replicated to it.", "member")
-	descClocks  = desc("clocks_disagree", "1 if no quorum of voters agrees on the time. Deadlines may then pass late, but never early.")
-	descApart   = desc("cluster_split", "1 if a node that this one should join, or that has a member's name, belongs to another cluster.")
-	descSetBack = desc("member_set_back", "1 if a member recently started on an old copy of its data directory, or on a clone of one that is in use.", "member")
-	descMayFail = desc("voters_may_fail", "How many more voters can fail without a loss of quorum, as this node sees it.")
+	descTerm     = desc("raft_term", "Raft term.")
+	descLeader   = desc("raft_is_leader", "1 if this node is the leader and is serving requests.")
+	descKnown    = desc("raft_leader_known", "1 if this node knows a leader.")
+	descApplied  = desc("raft_applied_index", "Index of the last log entry applied.")
+	descCommit   = desc("raft_commit_index", "Index of the last log entry known to be committed.")
+	descHashAt   = desc("state_hash_index", "The log index of the state digest, which is sampled every 256 entries.")
+	descHashHi   = desc("state_hash_high", "The upper 32 bits of the state digest. Nodes that differ at the same index have diverged.")
+	descHashLo   = desc("state_hash_low", "The lower 32 bits of the state digest.")
+	descFull     = desc("disk_full", "1 if the disk is so full that this node would reject all writes as the leader.")
+	descNodeFull = desc("node_full", "1 if this node has too little of a resource to store more messages.", "resource")
+	descMemory   = desc("memory_limit_bytes", "The memory budget of this process, or 0 if it is unlimited.")
+	descUsed     = desc("memory_used_bytes", "Memory in use after the last garbage collection. Above 70% of the budget, sends are rejected.")
+	descStored   = desc("payload_bytes", "The size of stored payloads, by where this node keeps them: memory or disk.", "place")
+	descKept     = desc("disk_reserved_bytes", "The disk reserve. With less free space than this, the node is full.")
+	descFree     = desc("disk_free_bytes", "Free space on the disk of the data directory.")
+	descLog      = desc("log_bytes", "The size of the Raft log on disk, including preallocated space.")
+	descMember   = desc("member_reachable", "1 if this node has recently heard from the member.", "member")
+	descLag      = desc("member_lag_entries", "Log entries by which a member is behind this node. It is absent while the member is unreachable.", "member")
+	descBehind   = desc("member_behind", "1 if a reachable member does not keep up with the log, with the reason. It is absent otherwise.", "member", "reason")
+	descOld      = desc("member_outdated", "1 if a member's version cannot read the log, so that nothing is replicated to it.", "member")
+	descClocks   = desc("clocks_disagree", "1 if no quorum of voters agrees on the time. Deadlines may then pass late, but never early.")
+	descSplit    = desc("cluster_split", "1 if a node that this one should join, or that has a member's name, belongs to another cluster.")
+	descSetBack  = desc("member_set_back", "1 if a member recently started on an old copy of its data directory, or on a clone of one that is in use.", "member")
+	descMayFail  = desc("voters_may_fail", "How many more voters can fail without a loss of quorum, as this node sees it.")
 )
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNoRoom, descMemory, descUsed, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descMayFail, descClocks, descApart, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descMayFail, descClocks, descSplit, descSetBack} {
 		ch <- d
 	}
 	for _, d := range queueDescs {
@@ -170,9 +170,9 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	flag(descFull, s.DiskFull)
 	flag(descClocks, c.n.clock.steady.last.Load().dispute != nil)
-	flag(descApart, c.n.apart() != "")
-	flag(descNoRoom, c.n.capacity.memory.Full(), fsm.OnMemory)
-	flag(descNoRoom, c.n.capacity.disk.low.Load(), fsm.OnDisk)
+	flag(descSplit, c.n.splitBrain() != "")
+	flag(descNodeFull, c.n.capacity.memory.Full(), fsm.OnMemory)
+	flag(descNodeFull, c.n.capacity.disk.low.Load(), fsm.OnDisk)
 	gauge(descMemory, float64(c.n.capacity.memory.Limit()))
 	gauge(descUsed, float64(c.n.capacity.memory.Used()))
 	stored := c.n.replica.shared().PayloadSizes()

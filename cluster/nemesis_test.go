@@ -58,7 +58,7 @@ func TestNothingLostNothingTwice(t *testing.T) {
 				c.fabric.cut(victim, o)
 			}
 		case 3:
-			_ = c.nodes[victim].leader.handOver(t.Context(), anybody)
+			_ = c.nodes[victim].leader.handOver(t.Context(), anyVoter)
 		}
 		time.Sleep(time.Duration(500+random.IntN(1500)) * time.Millisecond)
 		c.fabric.heal()
@@ -83,7 +83,7 @@ func TestNothingLostNothingTwice(t *testing.T) {
 // sendUntilKnown retries a send until it is confirmed. It gives up only if the first attempt is
 // rejected, which leaves nothing in the log.
 func sendUntilKnown(t *testing.T, n *Node, key string) (id fsm.MessageID, confirmed bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	for unknown := false; ; {
 		try, stop := context.WithTimeout(ctx, 3*time.Second)

@@ -90,11 +90,11 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.store.ID.Private {
-		n.cfg.PeerListen, n.cfg.Gossip.Listen = onThisMachine(n.cfg.PeerListen), onThisMachine(n.cfg.Gossip.Listen)
+		n.cfg.PeerListen, n.cfg.Gossip.Listen = loopbackAddress(n.cfg.PeerListen), loopbackAddress(n.cfg.Gossip.Listen)
 	}
 	err = n.store.ID.Ended(cfg.DataDir)
 	if err == nil && n.store.ID.ClusterID == "" && !n.store.HasState() {
-		err = cfg.mayFoundAlone(net.LookupHost)
+		err = cfg.mayBootstrapAlone(net.LookupHost)
 	}
 	var payloads *backlog.Store
 	if err == nil {

@@ -45,8 +45,8 @@ func newNoticingCluster(t *testing.T) *noticingCluster {
 			c.logs[name].LogStore = s
 			return c.logs[name]
 		}
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = patience, 2*patience
-		cfg.tuning.rpcTimeout, cfg.tuning.confirmTimeout, cfg.tuning.peerTimeout = patience, patience, patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
+		cfg.tuning.rpcTimeout, cfg.tuning.confirmTimeout, cfg.tuning.peerTimeout = testTimeout, testTimeout, testTimeout
 		if name == "a" {
 			cfg.Logger = slog.New(slog.NewTextHandler(pipelines, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}
@@ -118,7 +118,7 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 			}()
 			await.Until(t, "the request waits or has ended", func() bool {
 				a.batcher.mu.Lock()
-				retried := len(a.batcher.flying)+len(a.batcher.queue.items) > 1
+				retried := len(a.batcher.inFlight)+len(a.batcher.queue.items) > 1
 				a.batcher.mu.Unlock()
 				a.noticed.moved.mu.Lock()
 				defer a.noticed.moved.mu.Unlock()

@@ -39,7 +39,7 @@ func (b *batcher) next() *proposal {
 	if !b.running || b.proposing {
 		return nil
 	}
-	idle, full := len(b.flying) == 0, b.queue.bytes >= maxBatchBytes
+	idle, full := len(b.inFlight) == 0, b.queue.bytes >= maxBatchBytes
 	if !idle && (len(b.queue.items) == 0 || !b.mayAddEntry()) {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (b *batcher) next() *proposal {
 		return nil
 	}
 	p := &proposal{batch: commands, overtakes: overtakes, begun: time.Now()}
-	b.flying = append(b.flying, p)
+	b.inFlight = append(b.inFlight, p)
 	b.proposing, b.storing, b.overtook, b.tick = true, true, overtakes, false
 	return p
 }
@@ -72,7 +72,7 @@ func (b *batcher) next() *proposal {
 // Raft's main goroutine, which also commits. If the entries are old, the cluster may be in an
 // outage, and [fsm.OpResume] would not cover them all.
 func (b *batcher) mayAddEntry() bool {
-	return !b.storing && len(b.flying) < maxEntriesInFlight && b.mayOverlap() && b.nowMs()-b.flying[0].stampMs <= fsm.MaxOverlapMs
+	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.mayOverlap() && b.nowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
 
 // yields reports whether the next command is oversized and should wait for the small commands
@@ -96,7 +96,7 @@ func (b *batcher) overlapsSmallEntries() bool {
 }
 
 func (b *batcher) overtaking() (entries int) {
-	for _, p := range b.flying {
+	for _, p := range b.inFlight {
 		if p.overtakes {
 			entries++
 		}
@@ -107,13 +107,13 @@ func (b *batcher) overtaking() (entries int) {
 // windowFull reports whether the bytes in flight have reached the window's size.
 func (b *batcher) windowFull() bool {
 	bytes := 0
-	for _, p := range b.flying {
+	for _, p := range b.inFlight {
 		if !p.overtakes {
 			bytes += p.bytes
 		}
 	}
 	window := baseWindowBytes + int(b.networkDelay.Microseconds())*(windowBytesPerMs/1000)
-	return bytes >= min(window, maxBytesInFlight, b.mostBytes)
+	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes)
 }
 
 // worthAnEntry reports whether to propose the queued commands without waiting for the entries
@@ -125,7 +125,7 @@ func (b *batcher) worthAnEntry() bool {
 		return false
 	}
 	commands := 0
-	for _, p := range b.flying {
+	for _, p := range b.inFlight {
 		commands += len(p.items)
 	}
 	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
@@ -134,9 +134,9 @@ func (b *batcher) worthAnEntry() bool {
 // onEntryEnded notes that an entry with the given number of commands has ended. On a fast
 // network, it holds the next entry until about as many commands have arrived, so that the same
 // callers share an entry again. A lone caller never waits.
-func (b *batcher) learn(commands int) {
+func (b *batcher) onEntryEnded(commands int) {
 	b.networkDelay = b.roundTrip()
-	if len(b.flying) == 0 && commands > 1 && !b.overlapsSmallEntries() {
+	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
 		b.wanted = commands - commands/8
 		b.setTimer(holdTime)
 	}

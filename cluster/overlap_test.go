@@ -78,7 +78,7 @@ func TestAnEntryBehindOthersHasAFairShare(t *testing.T) {
 	p.expect(t, "three do not", 4, 5, 6)
 	p.add(0, 10, 10)
 	p.expect(t, "two commands wait behind seven")
-	p.flying = p.flying[1:]
+	p.inFlight = p.inFlight[1:]
 	p.expect(t, "the end of an entry makes room", 7, 8)
 	p.add(0, 10, 10)
 	p.networkDelay = 10 * time.Millisecond
@@ -93,10 +93,10 @@ func TestALargeCommandWaitsForThoseThatOvertookIt(t *testing.T) {
 	p.expect(t, "the large command waits")
 	p.add(0, 10)
 	p.expect(t, "further small commands do not prolong its wait")
-	p.flying = nil
+	p.inFlight = nil
 	p.expect(t, "it is the turn of the large command", 0)
 	p.expect(t, "small commands need no room in the window", 3)
-	p.flying = p.flying[1:]
+	p.inFlight = p.inFlight[1:]
 	p.expect(t, "the next large command waits although the window is empty")
 	p.networkDelay = slowRoundTrip
 	p.expect(t, "on a slow network it does not", 1)
@@ -115,7 +115,7 @@ func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
 	p.mayOverlap = func() bool { return true }
 	p.now += fsm.MaxOverlapMs + 1
 	p.expect(t, "OpResume would not cover the oldest entry")
-	if got, want := p.stamp(), p.flying[0].stampMs+fsm.MaxOverlapMs; got != want {
+	if got, want := p.stamp(), p.inFlight[0].stampMs+fsm.MaxOverlapMs; got != want {
 		t.Errorf("an entry that was decided on before a pause has the time %d, want %d", got, want)
 	}
 	p.now--
@@ -141,12 +141,12 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	p.expect(t, "a few entries overtake at a time", 8)
 	p.add(0, 10)
 	p.expect(t, "no more entries overtake")
-	p.flying = nil
+	p.inFlight = nil
 	p.expect(t, "it is the turn of a large command", 2)
-	p.flying = nil
+	p.inFlight = nil
 	p.expect(t, "small commands go first also when nothing is in flight", 9)
 	p.expect(t, "the call keeps its order", 4)
-	p.flying = nil
+	p.inFlight = nil
 	p.expect(t, "the call keeps its order", 5)
 	if q := p.queue; q.bytes != 0 || q.small != 0 {
 		t.Errorf("the empty queue counts %d bytes and %d small commands", q.bytes, q.small)
@@ -175,7 +175,7 @@ func overlapAt(t *testing.T, n *Node) *overlapping {
 
 // send advances the clock and starts the next keyed send. It waits until the batcher has the
 // given numbers of entries in flight and commands queued.
-func (o *overlapping) send(afterMs int64, flying, queued int) {
+func (o *overlapping) send(afterMs int64, inFlight, queued int) {
 	o.now.Add(afterMs)
 	cmd, result := keyed("q", key(len(o.results)), "x"), make(chan error, 1)
 	o.results = append(o.results, result)
@@ -187,7 +187,7 @@ func (o *overlapping) send(afterMs int64, flying, queued int) {
 		b := o.n.batcher
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return len(b.flying) == flying && len(b.queue.items) == queued && !b.proposing
+		return len(b.inFlight) == inFlight && len(b.queue.items) == queued && !b.proposing
 	})
 }
 
@@ -244,16 +244,16 @@ func TestLeadershipLostWithSeveralEntriesInFlight(t *testing.T) {
 	c.settled()
 	o := overlapAt(t, a)
 	release := stallFollowers(disks)
-	const flying = 3
-	for i := range flying {
+	const inFlight = 3
+	for i := range inFlight {
 		o.send(10, i+1, 0)
 	}
-	o.send(fsm.MaxOverlapMs, flying, 1)
+	o.send(fsm.MaxOverlapMs, inFlight, 1)
 	c.fabric.isolate("a", "b", "c")
 	release()
 	for i, result := range o.results {
 		want := fsm.ErrUnknown
-		if i == flying {
+		if i == inFlight {
 			want = fsm.ErrNotApplied
 		}
 		if err := <-result; !errors.Is(err, want) {
@@ -268,8 +268,8 @@ func TestLeadershipLostWithSeveralEntriesInFlight(t *testing.T) {
 			t.Errorf("retry %d: %+v", i, r)
 		}
 	}
-	if s := stats(t, a, "q"); s.Total != flying+1 {
-		t.Errorf("%d messages, want %d", s.Total, flying+1)
+	if s := stats(t, a, "q"); s.Total != inFlight+1 {
+		t.Errorf("%d messages, want %d", s.Total, inFlight+1)
 	}
 	c.settled()
 }

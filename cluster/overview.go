@@ -157,7 +157,7 @@ func (n *Node) warnings() (texts []string) {
 	}
 	texts = append(texts, n.checker.warnings()...)
 	texts = append(texts, n.repair.warnings()...)
-	if text := n.apart(); text != "" {
+	if text := n.splitBrain(); text != "" {
 		texts = append(texts, text)
 	}
 	if full := n.capacity.full.Load(); full != nil {
@@ -225,7 +225,7 @@ func reachableAt(address, host string) string {
 func (n *Node) watchMembers(stop <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
-	told, outdated, apart := make(map[member.ID]bool), make(map[member.ID]bool), ""
+	told, outdated, split := make(map[member.ID]bool), make(map[member.ID]bool), ""
 	for {
 		select {
 		case <-tick.C:
@@ -239,8 +239,8 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 			}
 			outdated[id] = is
 		}
-		if text := n.apart(); text != apart {
-			if apart = text; text != "" {
+		if text := n.splitBrain(); text != split {
+			if split = text; text != "" {
 				n.log.Error(text)
 			}
 		}

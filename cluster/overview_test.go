@@ -67,9 +67,9 @@ func level(o Overview) bool {
 }
 
 // A joining node appears in the overview before it is a member, including in its own.
-func TestOverviewOfOneThatJoins(t *testing.T) {
+func TestOverviewShowsAJoiningNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = patience / 10 })
+	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = testTimeout / 10 })
 	leader := c.leader()
 	leader.membership.changing <- struct{}{}
 	n := c.add("d")

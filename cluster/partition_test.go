@@ -69,7 +69,7 @@ func TestLeadershipLostInFlight(t *testing.T) {
 	var sending sync.WaitGroup
 	for i := range sends {
 		sending.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), patience/2)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout/2)
 			defer cancel()
 			cmd := keyed("q", key(i), "x")
 			_, errs[i] = old.attempt(ctx, &cmd)
@@ -124,7 +124,7 @@ func TestForwardOverABrokenLink(t *testing.T) {
 	}
 }
 
-func TestWithoutAMajority(t *testing.T) {
+func TestWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 200 * time.Millisecond })
 	makeQueue(t, c.nodes["a"], "q")
@@ -150,7 +150,7 @@ func TestWithoutAMajority(t *testing.T) {
 }
 
 // The leader disappears without a transfer, as in a crash.
-func TestSurvivorsGoOn(t *testing.T) {
+func TestFollowersContinueAfterALeaderCrash(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")

@@ -3,7 +3,7 @@ package cluster
 import "net"
 
 // loopbackAddress replaces the host of an address with 127.0.0.1.
-func onThisMachine(address string) string {
+func loopbackAddress(address string) string {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return address // The listener reports the invalid address.

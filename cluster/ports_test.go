@@ -29,7 +29,7 @@ func TestPrivateNode(t *testing.T) {
 			}
 		}
 	}
-	if got := onThisMachine(":7946"); got != "127.0.0.1:7946" {
+	if got := loopbackAddress(":7946"); got != "127.0.0.1:7946" {
 		t.Errorf("gossip is at %s", got)
 	}
 }

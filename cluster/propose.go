@@ -21,7 +21,7 @@ func (n *Node) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (fsm.Result, error) {
 	call := newCall(1, late)
 	call.items[0].cmd = c
-	n.carry(ctx, call, callID{})
+	n.dispatch(ctx, call, callID{})
 	n.replica.complete(&call.outs[0])
 	return call.outs[0].Result, call.outs[0].Err
 }
@@ -34,7 +34,7 @@ func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	for i := range cs {
 		call.items[i].cmd = &cs[i]
 	}
-	n.carry(ctx, call, callID{number: n.calls.Add(1)})
+	n.dispatch(ctx, call, callID{number: n.calls.Add(1)})
 	for i := range call.outs {
 		n.replica.complete(&call.outs[i])
 	}
@@ -45,8 +45,8 @@ func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 //
 // It retries a command as long as the command is provably in no log, so that a leader change
 // causes a delay instead of errors.
-func (n *Node) carry(ctx context.Context, c *call, id callID) {
-	ctx, cancel := n.bounded(ctx)
+func (n *Node) dispatch(ctx context.Context, c *call, id callID) {
+	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	items := c.begin(id)
 	again := retry{pause: leaderRetry}
@@ -115,7 +115,7 @@ func (n *Node) offer(ctx context.Context, items []*item) {
 }
 
 // withDeadline adds the default timeout to a context that has no deadline.
-func (n *Node) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func (n *Node) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}

@@ -88,7 +88,7 @@ func (c stateCollector) queues(nowMs int64, ch series) {
 	for _, s := range sumBySpool(image, queues) {
 		s.report(ch)
 	}
-	shown, leads := mostTelling(queues, maxQueuesReported), c.n.raft.serving()
+	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.serving()
 	for _, q := range shown {
 		q.report(nowMs, ch)
 		if leads {
@@ -221,7 +221,7 @@ func perExpiry(t *fsm.Totals, yield func(outcome string, messages uint64)) {
 
 // selectQueues returns at most n queues: a third each of those with the most failed messages,
 // the most messages and the oldest messages.
-func mostTelling(queues []*queueSample, n int) []*queueSample {
+func selectQueues(queues []*queueSample, n int) []*queueSample {
 	if len(queues) <= n {
 		return queues
 	}

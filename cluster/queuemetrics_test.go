@@ -23,13 +23,13 @@ func TestManyQueues(t *testing.T) {
 	queues[98].stats = fsm.Stats{Total: 5, OldestMs: 9}
 	queues[99].stats = fsm.Stats{Total: 1, OldestMs: 1}
 	got := make(map[string]bool)
-	for _, q := range mostTelling(queues, 6) {
+	for _, q := range selectQueues(queues, 6) {
 		got[q.name] = true
 	}
 	if len(got) != 6 || !got["97"] || !got["98"] || !got["99"] {
 		t.Errorf("reported are %v", got)
 	}
-	if got := mostTelling(queues, 100); len(got) != 100 {
+	if got := selectQueues(queues, 100); len(got) != 100 {
 		t.Errorf("of 100 queues %d are reported", len(got))
 	}
 }

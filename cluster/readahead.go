@@ -11,9 +11,9 @@ import (
 // Raft reads up to a thousand committed entries ahead of the state machine, whatever their
 // size. That could exhaust the memory of a node that starts on a long log or catches up.
 const (
-	largeEntryBytes    = 64 << 10
-	largeEntriesRead   = 32              // how far Raft may read ahead of the state machine
-	largeEntryPatience = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
+	largeEntryBytes   = 64 << 10
+	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
+	largeEntryTimeout = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
 )
 
 // readAhead is the log store that Raft reads. It delays the read of a large entry until the
@@ -31,7 +31,7 @@ func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < largeEntryBytes || !r.early(index) {
 		return err
 	}
-	late := time.NewTimer(largeEntryPatience)
+	late := time.NewTimer(largeEntryTimeout)
 	defer late.Stop()
 	for {
 		moved := r.moved.wait()

@@ -16,7 +16,7 @@ const maxHeavyReads = 8 // limits concurrent expensive queries, each of which ho
 // Read runs a linearizable query: it sees every change that was acknowledged before the read
 // began. A read changes nothing, so any error wraps [fsm.ErrNotApplied] or [fsm.ErrClosed].
 func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	again := retry{pause: leaderRetry}
 	for begun := time.Now(); ; {
@@ -50,7 +50,7 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 // ReadStale runs a query on this node's own state, which may be stale. It works without a
 // leader.
 func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if !n.life.requests.enter() {
 		return fsm.Answer{}, fsm.ErrClosed
@@ -59,7 +59,7 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if _, ok := n.Sealer(); !ok {
 		return fsm.Answer{}, fsm.ErrNoState
 	}
-	return n.readHere(ctx, q)
+	return n.readLocal(ctx, q)
 }
 
 func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
@@ -67,7 +67,7 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		if !n.confirmer.await(ctx) {
 			return fsm.Answer{}, errNotLeader
 		}
-		return n.readHere(ctx, q)
+		return n.readLocal(ctx, q)
 	}
 	l := n.mesh.leaderLink()
 	if l == nil {
@@ -99,7 +99,7 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	})
 	select {
 	case r := <-ch:
-		if r.err == nil && q.Kind == fsm.QueryQueues && withoutStats(&r.a) {
+		if r.err == nil && q.Kind == fsm.QueryQueues && lacksStats(&r.a) {
 			q.Kind = fsm.QueryStats
 			return n.readOnce(ctx, q)
 		}
@@ -112,10 +112,10 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 
 // lacksStats reports whether a queue listing came from an older leader, which includes
 // statistics only for [fsm.QueryStats].
-func withoutStats(a *fsm.Answer) bool { return len(a.Queues) > 0 && a.Queues[0].Stats.SampledAtMs == 0 }
+func lacksStats(a *fsm.Answer) bool { return len(a.Queues) > 0 && a.Queues[0].Stats.SampledAtMs == 0 }
 
 // readLocal runs a query on this node's state.
-func (n *Node) readHere(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if !q.Light() {
 		select {
 		case n.heavyReads <- struct{}{}:

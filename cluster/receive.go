@@ -29,26 +29,26 @@ func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)
 	}
-	giveBack := func(r fsm.Result) {
+	releaseLeases := func(r fsm.Result) {
 		if r.Code == fsm.CodeOK {
-			n.giveBack(c.Spool, r)
+			n.releaseLeases(c.Spool, r)
 		}
 	}
-	res, err := n.do(ctx, &c, giveBack)
+	res, err := n.do(ctx, &c, releaseLeases)
 	if err == nil && skipped(&res) {
 		for end := time.Now().Add(maxSkipTime); err == nil && skipped(&res) && time.Now().Before(end); {
-			res, err = n.do(ctx, &c, giveBack)
+			res, err = n.do(ctx, &c, releaseLeases)
 		}
 	}
 	if err == nil && ctx.Err() != nil {
-		giveBack(res)
+		releaseLeases(res)
 		return fsm.Result{}, cancelled(ctx)
 	}
 	return res, err
 }
 
 // releaseLeases releases, in the background, the leases of a receive whose caller has gone.
-func (n *Node) giveBack(spool string, r fsm.Result) {
+func (n *Node) releaseLeases(spool string, r fsm.Result) {
 	deliveries := r.Deliveries
 	if len(deliveries) == 0 {
 		deliveries = []fsm.Delivery{{ID: r.ID, Moves: r.Moves}}
@@ -82,7 +82,7 @@ func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 		wake()
 	default:
 	}
-	forget := n.queueUp(spool, queue, wake)
+	forget := n.registerWait(spool, queue, wake)
 	return func() {
 		drop()
 		forget()
@@ -114,7 +114,7 @@ func (r *replica) knowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 
 // registerWait adds a waiter to the leader's list. Without a leader, it calls wake after a
 // short pause.
-func (n *Node) queueUp(spool, queue string, wake func()) (forget func()) {
+func (n *Node) registerWait(spool, queue string, wake func()) (forget func()) {
 	leader := n.mesh.leaderLink()
 	switch {
 	case n.raft.serving():

@@ -203,7 +203,7 @@ func TestWaitSurvivesFailover(t *testing.T) {
 // The waiters of a crashed node must not delay the waiters of other nodes.
 func TestWaitsOfADeadNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.turnTimeout = 2 * patience })
+	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.turnTimeout = 2 * testTimeout })
 	makeQueue(t, c.nodes["a"], "q")
 	leader := c.leader()
 	others := c.otherNames(name(leader))
@@ -227,7 +227,7 @@ func TestWaitSurvivesHandover(t *testing.T) {
 	old := c.leader()
 	ch := receiving(t.Context(), old, "q")
 	waiting(t, fixed(old), "q", 1)
-	if err := old.leader.handOver(within(t), anybody); err != nil {
+	if err := old.leader.handOver(within(t), anyVoter); err != nil {
 		t.Fatal(err)
 	}
 	await.Until(t, "another node leads", func() bool { return c.leader() != old })
@@ -238,7 +238,7 @@ func TestWaitSurvivesHandover(t *testing.T) {
 
 // A client that disconnects keeps no lease, whether it was still waiting or was just being
 // granted a message.
-func TestGoneReceiver(t *testing.T) {
+func TestADisconnectedReceiverKeepsNoLease(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -325,7 +325,7 @@ func TestReceiveMany(t *testing.T) {
 }
 
 // If the leader's response is lost, the outcome of a receive is unknown.
-func TestReceiveWithoutAnswer(t *testing.T) {
+func TestReceiveWithALostResponse(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")

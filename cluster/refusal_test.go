@@ -34,7 +34,7 @@ func (r *refusingLog) StoreLogs(logs []*raft.Log) error {
 
 // A follower repeatedly rejects appends, as one with a full disk does. The other nodes
 // continue, and the same leader later resumes replication to that follower.
-func TestReplicationGoesOnAfterARefusal(t *testing.T) {
+func TestReplicationResumesAfterARejection(t *testing.T) {
 	long(t)
 	t.Parallel()
 	disks := make(map[string]*refusingLog)

@@ -79,7 +79,7 @@ func (c *testCluster) endsRemoved(node string) {
 		if !errors.Is(err, storage.ErrRemoved) {
 			c.t.Errorf("%s ended with %v", node, err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		c.t.Fatalf("%s was not told that it was removed", node)
 	}
 	if err := n.Ready(); !errors.Is(err, storage.ErrRemoved) {
@@ -168,8 +168,8 @@ func TestRemoveDeadNode(t *testing.T) {
 	c.settled()
 }
 
-// TestRemoveToTheLast shrinks a cluster to one node, which cannot be removed.
-func TestRemoveToTheLast(t *testing.T) {
+// The test shrinks a cluster to one node, which cannot be removed.
+func TestRemoveAllButTheLastNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -193,7 +193,7 @@ func TestRemoveToTheLast(t *testing.T) {
 }
 
 // Two of five nodes are removed at the same time, and each removal is requested at two nodes.
-func TestRemovalsAtOnce(t *testing.T) {
+func TestConcurrentRemovals(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := newCluster(t, 5, nil)
@@ -224,9 +224,9 @@ func TestRemovalsAtOnce(t *testing.T) {
 }
 
 // The test removes a node before it becomes a voter.
-func TestRemoveOneWithoutAVote(t *testing.T) {
+func TestRemoveANonVoter(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = time.Hour })
+	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = time.Hour })
 	n := c.add("d")
 	await.Until(t, "it is a member", func() bool { return !n.identity.joining() && slices.Contains(c.nodes["a"].raft.members(), n.self) })
 	refusedWith(t, "it cannot lead", transferError(t, c.nodes["a"], "d"), RefusedNotAVoter)
@@ -251,7 +251,7 @@ func TestRemoveOneWithoutAVote(t *testing.T) {
 // The operator removes a dead node while a new node with the same name is replacing it.
 func TestRemoveSparesTheReplacement(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.levelFor = time.Hour })
+	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = time.Hour })
 	leader := c.leader()
 	victim := c.otherNames(name(leader))[0]
 	old := c.nodes[victim].self
@@ -370,7 +370,7 @@ func load(t *testing.T, nodes []*Node) (stop func() (sent int64)) {
 
 // The leader decides from the current members whether a change keeps a quorum. The change must
 // fail if the members have changed since.
-func TestMembersChangeOnlyFromWhatWasSeen(t *testing.T) {
+func TestAChangeFailsIfTheMembersHaveChanged(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	leader := c.leader()

@@ -369,7 +369,7 @@ func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Shutdown()
-	_, leader := raft.NewInmemTransportWithTimeout("leader", patience)
+	_, leader := raft.NewInmemTransportWithTimeout("leader", testTimeout)
 	leader.Connect(address, transport)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")}
 	if err := leader.AppendEntries("new", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1}, new(raft.AppendEntriesResponse)); err != nil {

@@ -18,18 +18,18 @@ import (
 
 // replica is this node's state machine. Raft applies entries to it, and queries read from it.
 type replica struct {
-	clusterID func() string
-	clock     func() time.Time
-	log       *slog.Logger
-	fatal     func(error)
-	flushed   func(index uint64)                    // waits until a log entry is durable on this node
-	applied   func(*fsm.Batch, *appliedBatch)       // called after each batch, without the lock
-	answered  func(*raft.Log, *appliedBatch)        // called after applied, to settle the batch's commands
-	pace      pace                                  // throttles the writing of snapshots
-	persisted func(bytes int64, took time.Duration) // called after each snapshot
-	hashes    hashRing
-	crowded   func() bool // reports whether two states would not fit in memory together
-	documents broadcast   // fired when a document or the membership changes
+	clusterID  func() string
+	clock      func() time.Time
+	log        *slog.Logger
+	fatal      func(error)
+	awaitFsync func(index uint64)                    // waits until a log entry is durable on this node
+	applied    func(*fsm.Batch, *appliedBatch)       // called after each batch, without the lock
+	answered   func(*raft.Log, *appliedBatch)        // called after applied, to settle the batch's commands
+	pace       pace                                  // throttles the writing of snapshots
+	persisted  func(bytes int64, took time.Duration) // called after each snapshot
+	hashes     hashRing
+	crowded    func() bool // reports whether two states would not fit in memory together
+	documents  broadcast   // fired when a document or the membership changes
 
 	elected func(term uint64) bool // reports whether this node leads in a term after the given one
 	late    bool                   // whether elected was true for the last batch
@@ -67,7 +67,7 @@ type appliedBatch struct {
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
 // skipping it would make the state diverge.
 func (r *replica) Apply(l *raft.Log) any {
-	r.flushed(l.Index)
+	r.awaitFsync(l.Index)
 	committed := time.Now()
 	b := &r.batch
 	err := r.entries.decode(b, l.Data)
@@ -90,21 +90,21 @@ func (r *replica) Apply(l *raft.Log) any {
 	if l.Index%hashEvery == 0 {
 		r.hashes.add(l.Index, r.m.Hash())
 	}
-	changed, swamped := r.m.Revision() != revision, r.backlog.Swamped(r.m)
+	changed, overLimit := r.m.Revision() != revision, r.backlog.Swamped(r.m)
 	if r.backlog.Full(r.m) {
 		select {
 		case r.toDisk <- struct{}{}:
 		default:
 		}
 	}
-	err = r.belongs(r.m)
+	err = r.checkCluster(r.m)
 	r.mu.Unlock()
 	if err != nil {
 		r.fail(err)
 		return err
 	}
-	if swamped {
-		r.makeRoom(r.shared())
+	if overLimit {
+		r.spillOnce(r.shared())
 	}
 	if changed {
 		r.documents.fire()
@@ -131,7 +131,7 @@ func (r *replica) fail(err error) {
 }
 
 // checkCluster returns an error if a state belongs to another cluster.
-func (r *replica) belongs(m *fsm.Machine) error {
+func (r *replica) checkCluster(m *fsm.Machine) error {
 	if got, want := m.ClusterID(), r.clusterID(); got != "" && got != want {
 		return fmt.Errorf("the state belongs to cluster %s, but this node is in cluster %s: the data directory has files of another node", got, want)
 	}
@@ -170,9 +170,9 @@ func (r *replica) Restore(from io.ReadCloser) error {
 		r.mu.Unlock()
 		runtime.GC() // The memory in use is measured at a collection, and must not include both.
 	}
-	m, err := snapshot.ReadWithin(from, r.backlog.Kept(), func(m *fsm.Machine) { r.makeRoom(m) })
+	m, err := snapshot.ReadWithin(from, r.backlog.Kept(), func(m *fsm.Machine) { r.spillOnce(m) })
 	if err == nil {
-		err = r.belongs(m)
+		err = r.checkCluster(m)
 	}
 	if err != nil {
 		err = fmt.Errorf("a snapshot cannot be restored: %w", err)

@@ -45,7 +45,7 @@ func TestABrokenRestoreLeavesTheStateAsItWas(t *testing.T) {
 		was = testMachine(ours, 3)
 		r = &replica{
 			m: was, clusterID: func() string { return ours }, clock: time.Now,
-			fatal: func(e error) { fatal = e }, flushed: func(uint64) {}, applied: func(*fsm.Batch, *appliedBatch) {},
+			fatal: func(e error) { fatal = e }, awaitFsync: func(uint64) {}, applied: func(*fsm.Batch, *appliedBatch) {},
 			backlog: emptyBacklog(t), crowded: func() bool { return false },
 		}
 		r.index.Store(was.AppliedIndex())

@@ -8,7 +8,7 @@ import (
 
 // Rejected requests must back off, because thousands of them may be waiting for the next
 // leader.
-func TestRefusedCallsAskSeldom(t *testing.T) {
+func TestRejectedRequestsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changed broadcast
 		again, asked := retry{pause: leaderRetry}, 0

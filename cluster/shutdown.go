@@ -63,34 +63,34 @@ func (n *Node) Resign(ctx context.Context) {
 	if r == nil || r.State() != raft.Leader || len(n.raft.peerVoters()) == 0 || n.life.hasFailed.Load() {
 		return
 	}
-	if err := n.leader.handOver(ctx, anybody); err != nil {
+	if err := n.leader.handOver(ctx, anyVoter); err != nil {
 		n.log.Warn("cannot transfer leadership", "error", err)
 	}
-	n.sayGoodbye(ctx)
+	n.drainFollowers(ctx)
 }
 
 const (
-	goodbyeTime = time.Second
-	lingerTime  = 200 * time.Millisecond
-	lingerLook  = 5 * time.Millisecond
+	followerDrainTime = time.Second
+	lingerTime        = 200 * time.Millisecond
+	lingerPoll        = 5 * time.Millisecond
 )
 
 // drainFollowers keeps responding to the followers until they probably know the next leader. A
 // command that a follower sends on a connection that then closes would have an unknown outcome.
-func (n *Node) sayGoodbye(ctx context.Context) {
-	known, cancel := context.WithTimeout(ctx, goodbyeTime)
+func (n *Node) drainFollowers(ctx context.Context) {
+	known, cancel := context.WithTimeout(ctx, followerDrainTime)
 	defer cancel()
 	n.awaitSuccessor(known)
 	select {
 	case <-time.After(lingerTime):
 	case <-ctx.Done():
 	}
-	over, cancel := context.WithTimeout(ctx, goodbyeTime)
+	over, cancel := context.WithTimeout(ctx, followerDrainTime)
 	defer cancel()
-	look := time.NewTicker(lingerLook)
-	defer look.Stop()
+	poll := time.NewTicker(lingerPoll)
+	defer poll.Stop()
 	for over.Err() == nil && !n.servers.idle() {
-		<-look.C
+		<-poll.C
 	}
 }
 

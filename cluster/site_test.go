@@ -11,7 +11,7 @@ import (
 
 // The test creates clusters in directories that resemble mount points: they already exist,
 // contain only the file system's own entries, and cannot be replaced.
-func TestDirectoriesThatAreThere(t *testing.T) {
+func TestRestoreAndRecoverIntoMountPoints(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -62,7 +62,7 @@ func TestDirectoriesThatAreThere(t *testing.T) {
 }
 
 // A recovery that fails at its last step leaves the old directory unchanged.
-func TestRecoverThatFailsLast(t *testing.T) {
+func TestAFailedRecoveryLeavesTheOldDirectory(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	makeQueue(t, c.nodes["a"], "q")

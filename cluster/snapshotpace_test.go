@@ -86,7 +86,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	t.Error("a node that stops goes on with its snapshot")
 }
 
-func TestEarlySnapshotAtRest(t *testing.T) {
+func TestEarlySnapshotWhenIdle(t *testing.T) {
 	const minBytes = 64 << 20
 	for _, c := range []struct {
 		name                   string
@@ -99,7 +99,7 @@ func TestEarlySnapshotAtRest(t *testing.T) {
 		{"little log beside a large snapshot", 80 << 20, 0, 800 << 20, false},
 		{"less log than is ever worth a snapshot", 30 << 20, 0, minBytes, false},
 	} {
-		var idle rest
+		var idle idleDetector
 		got := false
 		for i := range int64(restChecks + 1) {
 			if got {

@@ -33,7 +33,7 @@ const (
 	// On a low disk, the pause between snapshots that free little is this many times as long as the last one took.
 	snapshotRests = 10
 	// The pause between surveys of the payload files is this many times as long as the last one took.
-	surveyRests = 200
+	surveyPauseFactor = 200
 )
 
 // snapshotter decides when this node compacts its payload files and takes a snapshot, and how
@@ -78,7 +78,7 @@ type growth struct {
 // idleDetector notices that the log has stopped growing. Its limits are absolute. With relative
 // limits, a node under a light but steady load would take early snapshots and write more for
 // each send.
-type rest struct {
+type idleDetector struct {
 	bytes  int64 // the growth at the previous check
 	checks int   // consecutive checks at which the log had hardly grown
 }
@@ -90,7 +90,7 @@ const (
 
 // due reports whether the node is idle and its log is long enough for an early snapshot. An
 // idle node can afford one, and its next start replays less. Call it once for each check.
-func (r *rest) due(g growth, minBytes int64) bool {
+func (r *idleDetector) due(g growth, minBytes int64) bool {
 	if r.checks++; g.bytes-r.bytes >= restBytes {
 		r.checks = 0
 	}
@@ -103,7 +103,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.replica.payloadMark())
 	again := time.Now() // when a snapshot may next be taken although it frees little
 	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
-	var idle rest
+	var idle idleDetector
 	for wait := snapshotCheckInterval; ; {
 		needed := false
 		select {
@@ -162,7 +162,7 @@ func (s *snapshotter) measure() growth {
 	s.disk.step.Store(min(s.last.size, placed) / 2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.compactor.Survey(s.replica.shared(), s.disk.compactionStep())
-		s.nextSurvey = time.Now().Add(surveyRests * time.Since(begun))
+		s.nextSurvey = time.Now().Add(surveyPauseFactor * time.Since(begun))
 	}
 	waste := s.waste.Unused
 	if time.Now().After(s.nextTry) {

@@ -153,12 +153,12 @@ func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 	for _, store := range []string{storage.WAL, storage.Bolt} {
 		t.Run(store, func(t *testing.T) {
 			cfg := alone(t.TempDir(), store)
-			_, leader := raft.NewInmemTransportWithTimeout("L", patience)
-			_, own := raft.NewInmemTransportWithTimeout("F", patience)
+			_, leader := raft.NewInmemTransportWithTimeout("L", testTimeout)
+			_, own := raft.NewInmemTransportWithTimeout("F", testTimeout)
 			leader.Connect("F", own)
 			c := raft.DefaultConfig()
 			c.LocalID, c.Logger = "F", hclog.NewNullLogger()
-			c.HeartbeatTimeout, c.ElectionTimeout = 2*patience, 2*patience
+			c.HeartbeatTimeout, c.ElectionTimeout = 2*testTimeout, 2*testTimeout
 			servers := raft.Configuration{Servers: []raft.Server{{ID: "F", Address: "F"}, {ID: "L", Address: "L"}}}
 			header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte("L"), Addr: []byte("L")}
 			start := func(s *testStorage) *raft.Raft {
@@ -205,7 +205,7 @@ func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 
 // A leader may send a snapshot to a follower that has already acknowledged later entries. The
 // follower must keep them.
-func TestALogGoesOnBehindASnapshotThatIsItsOwn(t *testing.T) {
+func TestASnapshotKeepsLaterMatchingEntries(t *testing.T) {
 	t.Parallel()
 	s := openTestStorage(t, alone(t.TempDir(), ""))
 	defer s.end()

@@ -63,8 +63,8 @@ type pace struct {
 }
 
 const (
-	pieceBytes = 512 << 10
-	pieceRests = 3
+	pieceBytes       = 512 << 10
+	piecePauseFactor = 3
 )
 
 // pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log
@@ -99,7 +99,7 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 		}
 	}
 	select {
-	case <-time.After(pieceRests * time.Since(w.begun)):
+	case <-time.After(piecePauseFactor * time.Since(w.begun)):
 	case <-w.stop:
 		return n, errNodeClosing
 	}

@@ -46,7 +46,7 @@ func ends(t *testing.T, n *Node, why error) {
 		if !errors.Is(err, why) || !errors.Is(err, storage.ErrRemoved) {
 			t.Fatalf("%s: %v", name(n), err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("%s goes on", name(n))
 	}
 }
@@ -106,7 +106,7 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 
 // A clone of a running node starts in an idle cluster. It has the same start history as the
 // original, so the only difference is that the original is still running.
-func TestCloneEnds(t *testing.T) {
+func TestACloneRetires(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -148,7 +148,7 @@ func TestCloneEnds(t *testing.T) {
 
 // A node learns a clone's address by gossip, but the clone stops before it connects. The node
 // must go back to the original's address.
-func TestCloneThatOthersTurnedAway(t *testing.T) {
+func TestAStoppedClonesAddressIsCorrected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	a, b := c.nodes["a"], c.nodes["b"]
@@ -165,7 +165,7 @@ func TestCloneThatOthersTurnedAway(t *testing.T) {
 
 // Stale copies can form a quorum if no reachable node remembers more. The node that returns
 // with the data they lost must keep it.
-func TestMajorityOfOlderCopies(t *testing.T) {
+func TestQuorumOfStaleCopies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -263,7 +263,7 @@ func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	var patient atomic.Bool
 	c := newCluster(t, 3, func(_ string, cfg *Config) {
 		if patient.Load() {
-			cfg.tuning.peerTimeout = patience
+			cfg.tuning.peerTimeout = testTimeout
 		}
 	})
 	a := c.nodes["a"]
@@ -305,7 +305,7 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	makeQueue(t, live.nodes["a"], "q")
 	live.settled()
 	live.stopAll()
-	copies := unfounded(t, 3, func(name string, cfg *Config) { cfg.Network = live.fabric.node("copy of " + name) })
+	copies := newUnstartedCluster(t, 3, func(name string, cfg *Config) { cfg.Network = live.fabric.node("copy of " + name) })
 	if err := os.CopyFS(copies.dir, os.DirFS(live.dir)); err != nil {
 		t.Fatal(err)
 	}

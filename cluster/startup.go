@@ -133,7 +133,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.capacity.disk.run,     // measures the free disk space
 		n.store.Watch.Run,       // detects a stalled disk
 		n.snapshots.run,         // takes snapshots and compacts the log
-		n.replica.relieve,       // moves payloads from memory to disk
+		n.replica.spill,         // moves payloads from memory to disk
 		n.repair.run,            // scrubs the payload files, and fetches what is missing or damaged
 		n.waits.Run,             // wakes long polls when a message falls due
 		n.advanceTime,           // proposes empty entries in an idle cluster

@@ -324,7 +324,7 @@ func TestHangingDisk(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = 500*time.Millisecond, patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = 500*time.Millisecond, testTimeout
 		if name == "a" {
 			cfg.tuning.StoreDead = 5 * time.Second
 		}
@@ -376,7 +376,7 @@ func TestHangingDiskWithoutWrites(t *testing.T) {
 		gate := make(chan struct{}, 1)
 		gate <- struct{}{}
 		disks[name] = gate
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = time.Second, 2*patience
+		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = time.Second, 2*testTimeout
 		cfg.tuning.ProbeDisk = func(*os.File) error {
 			gate <- <-gate
 			return nil
@@ -415,7 +415,7 @@ func TestFullDiskLeader(t *testing.T) {
 	var free sync.Map
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		free.Store(name, uint64(1<<30))
-		cfg.tuning.peerTimeout = patience // No node crashes here, but a busy machine may look silent.
+		cfg.tuning.peerTimeout = testTimeout // No node crashes here, but a busy machine may look silent.
 		cfg.tuning.minFreeBytes = 1 << 20
 		cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
 			v, _ := free.Load(name)

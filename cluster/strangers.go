@@ -17,7 +17,7 @@ import (
 // the members of clusters other than the one at its --join addresses and, if a cluster exists,
 // new nodes with a different --expect. If it cannot tell which cluster is meant, it returns the
 // reason instead.
-func ofOneCluster(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
+func relevantPeers(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
 	names, seeds := make(map[string][]string), make(map[string]bool)
 	for _, p := range others {
 		if p.ClusterID != "" {
@@ -41,7 +41,7 @@ func ofOneCluster(self discovery.Peer, others []discovery.Peer) (left []discover
 
 // splitBrain returns a warning about nodes of another cluster that are at this node's --join
 // addresses or have a member's name. It returns "" if there are none.
-func (n *Node) apart() string {
+func (n *Node) splitBrain() string {
 	own, members, names := n.identity.clusterID(), n.raft.members(), make(map[string][]string)
 	for _, p := range n.discovery.Peers() {
 		named := slices.ContainsFunc(members, func(id member.ID) bool { return id.Node() == p.NodeID })

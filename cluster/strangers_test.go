@@ -12,7 +12,7 @@ import (
 
 // Gossip includes a node of another cluster. A new node still joins the cluster at its join
 // address, and no member saves the foreign node's address.
-func TestAStrangerHoldsNothingUp(t *testing.T) {
+func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	start := func(id string, expect int, join ...string) *Node {
@@ -76,7 +76,7 @@ func TestAMemberOfAnotherCluster(t *testing.T) {
 	}
 }
 
-func TestOfOneCluster(t *testing.T) {
+func TestRelevantPeers(t *testing.T) {
 	in := func(cluster string, seed bool) func(*discovery.Peer) {
 		return func(p *discovery.Peer) { p.ClusterID, p.HasState, p.Seed = cluster, true, seed }
 	}
@@ -93,7 +93,7 @@ func TestOfOneCluster(t *testing.T) {
 		{"somebody waits to found another", []discovery.Peer{announced("b", in("1", false)), waits}, "b"},
 		{"no cluster yet", []discovery.Peer{announced("b", nil), waits}, "bw"},
 	} {
-		left, got := ofOneCluster(announced("a", nil), tt.others)
+		left, got := relevantPeers(announced("a", nil), tt.others)
 		for _, p := range left {
 			got += p.NodeID
 		}

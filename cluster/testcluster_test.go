@@ -18,7 +18,7 @@ import (
 )
 
 // testTimeout bounds every wait in a test. No wait is expected to take this long.
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // testCluster is a cluster whose nodes all run in this process.
 type testCluster struct {
@@ -35,7 +35,7 @@ type testCluster struct {
 // newCluster bootstraps a cluster of n nodes, named a, b, c and so on.
 func newCluster(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	t.Helper()
-	c := unfounded(t, n, change)
+	c := newUnstartedCluster(t, n, change)
 	c.startAll()
 	c.elect()
 	c.leader()
@@ -43,7 +43,7 @@ func newCluster(t testing.TB, n int, change func(string, *Config)) *testCluster 
 }
 
 // newUnstartedCluster returns a cluster whose nodes have not been started.
-func unfounded(t testing.TB, n int, change func(string, *Config)) *testCluster {
+func newUnstartedCluster(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	c := &testCluster{
 		t: t, fabric: newFabric(), hub: discovery.NewHub(), dir: t.TempDir(),
 		nodes: make(map[string]*Node), skew: make(map[string]*atomic.Int64), change: change,
@@ -107,8 +107,8 @@ func (c *testCluster) config(name string) Config {
 		cfg.tuning.heartbeat, cfg.tuning.lease = 100*time.Millisecond, 100*time.Millisecond
 	}
 	cfg.tuning.rpcTimeout, cfg.tuning.pingInterval, cfg.tuning.peerTimeout = time.Second, 100*time.Millisecond, 2*time.Second
-	cfg.tuning.goneAfter, cfg.tuning.levelFor = 2*time.Second, 300*time.Millisecond
-	cfg.tuning.leaderWait, cfg.tuning.confirmTimeout = patience/2, time.Second
+	cfg.tuning.goneAfter, cfg.tuning.promoteAfter = 2*time.Second, 300*time.Millisecond
+	cfg.tuning.leaderWait, cfg.tuning.confirmTimeout = testTimeout/2, time.Second
 	cfg.tuning.minFreeBytes, cfg.tuning.Segment = 0, 1<<20
 	if c.change != nil {
 		c.change(name, &cfg)
@@ -120,7 +120,7 @@ func (c *testCluster) config(name string) Config {
 // It suits a cluster that keeps its first leader.
 func withoutTimeouts(cfg *Config) {
 	t := &cfg.tuning
-	t.heartbeat, t.lease, t.rpcTimeout, t.peerTimeout, t.confirmTimeout = patience, patience/2, patience, patience, patience
+	t.heartbeat, t.lease, t.rpcTimeout, t.peerTimeout, t.confirmTimeout = testTimeout, testTimeout/2, testTimeout, testTimeout, testTimeout
 }
 
 func (c *testCluster) start(name string) *Node {
@@ -144,7 +144,7 @@ func (c *testCluster) stop(name string) {
 	c.t.Helper()
 	n := c.nodes[name]
 	delete(c.nodes, name)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := n.Shutdown(ctx); err != nil {
 		c.t.Errorf("stop %s: %v", name, err)
@@ -158,7 +158,7 @@ func (c *testCluster) stopAll() {
 	c.nodes = make(map[string]*Node)
 	for name, n := range nodes {
 		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
 			if err := n.Shutdown(ctx); err != nil {
 				c.t.Errorf("stop %s: %v", name, err)
@@ -221,7 +221,7 @@ func (c *testCluster) otherNames(than string) (names []string) {
 }
 
 func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

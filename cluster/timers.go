@@ -25,7 +25,7 @@ func (n *Node) advanceTime(stop <-chan struct{}) {
 			return
 		}
 		step = timeStep
-		n.batcher.look()
+		n.batcher.awaitFutures()
 		if !n.raft.serving() || !n.batcher.idle() || !n.replica.due(0) {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // A follower forwards a traced command to an older leader without its span context.
-func TestTracesGoToWhoKnowsThem(t *testing.T) {
+func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
 	t.Parallel()
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)

@@ -25,10 +25,10 @@ func supportsVersion(l *peer.Link, v fsm.Version) bool { return v <= known(l.Pro
 
 // sharedBy returns the last version that all initial members know, or 0 if one of them reported
 // none.
-func sharedBy(founders []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
+func sharedBy(initialMembers []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
 	v := self.Knows
 	for _, p := range others {
-		if slices.Contains(founders, p.ID()) {
+		if slices.Contains(initialMembers, p.ID()) {
 			v = min(v, p.Knows)
 		}
 	}

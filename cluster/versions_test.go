@@ -67,7 +67,7 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	earlier, a := c.start("c"), c.nodes["a"]
 	for _, pair := range [][2]*Node{{a, earlier}, {earlier, a}} {
 		await.Until(t, name(pair[1])+" refuses a connection for the log", func() bool {
-			conn, err := pair[0].dialer.Dial(pair[0].ClusterID(), peer.KindRaft, pair[1].self, patience)
+			conn, err := pair[0].dialer.Dial(pair[0].ClusterID(), peer.KindRaft, pair[1].self, testTimeout)
 			if err == nil {
 				conn.Close()
 				t.Fatalf("%s let %s in, and one of them cannot read the log", name(pair[1]), name(pair[0]))
@@ -199,7 +199,7 @@ func TestAdoption(t *testing.T) {
 }
 
 // In a new cluster, the latest features work from the first entry on.
-func TestFoundedWithTheLatestVersion(t *testing.T) {
+func TestANewClusterUsesTheLatestVersion(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	made := mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
@@ -214,7 +214,7 @@ func TestFoundedWithTheLatestVersion(t *testing.T) {
 }
 
 // A node sends a new frame type only if the peer has reported support for it on the same link.
-func TestLinkKnowsWhatItsPeerTold(t *testing.T) {
+func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, nil)
 	await.Until(t, "the peer has told", func() bool {
@@ -225,7 +225,7 @@ func TestLinkKnowsWhatItsPeerTold(t *testing.T) {
 
 // A non-member must not rule out rollback, because only a member knows which version the log
 // needs.
-func TestAStrangerCutsNoWayBack(t *testing.T) {
+func TestANonMemberCannotPreventRollback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })
 	a := c.nodes["a"]

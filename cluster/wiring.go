@@ -57,7 +57,7 @@ func (n *Node) wireRequests(payloads *backlog.Store) {
 	n.replica = &replica{
 		m: fsm.New(), backlog: payloads, toDisk: make(chan struct{}, 1),
 		clusterID: n.identity.clusterID, clock: steady.now, log: n.log, fatal: n.life.fail,
-		flushed: n.store.Log.Late.Await, holds: n.versions.onEntry, applied: n.applied, answered: n.answer,
+		awaitFsync: n.store.Log.Late.Await, holds: n.versions.onEntry, applied: n.applied, answered: n.answer,
 		pace: pace{dataDir: n.cfg.DataDir, stop: n.life.tasks.stop}, persisted: n.metrics.snapshotted, crowded: n.crowded,
 		elected: func(term uint64) bool { return n.raft.isLeader() && term < n.raft.term() },
 	}
@@ -68,7 +68,7 @@ func (n *Node) wireRequests(payloads *backlog.Store) {
 		offset: n.metrics.clockOffset, tuning: t, log: n.log,
 	}
 	n.batcher.raft, n.batcher.nowMs, n.batcher.observe = n.raft.Load, n.replica.nowMs, n.metrics.committed
-	n.batcher.noRoom, n.batcher.early, n.batcher.checkClock = n.leader.checkDiskSpace, n.versions.check, n.clock.check
+	n.batcher.checkDisk, n.batcher.checkVersion, n.batcher.checkClock = n.leader.checkDiskSpace, n.versions.check, n.clock.check
 	n.batcher.roundTrip = func() time.Duration { return n.transport.RoundTrip() }
 	n.batcher.mayOverlap = func() bool { return n.Rules() >= fsm.OverlappingEntries }
 	n.noticed = &noticedEntries{last: n.lastNoticed, timeout: t.confirmTimeout}
@@ -107,5 +107,5 @@ func (n *Node) wireBackground() {
 		scrubRate: n.cfg.ScrubRate, interval: t.pingInterval, log: n.log, urgent: make(chan struct{}, maxUrgentFetches),
 	}
 	n.replica.repair, n.repair.fetcher.spares = n.repair, n.repair.spares
-	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readHere}
+	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}
 }

@@ -12,7 +12,7 @@ import (
 // although --join names another node. Both clusters could then accept the same keyed send. It
 // ignores addresses that may be the node's own, and names that do not resolve, which may belong
 // to nodes that do not exist yet.
-func (c *Config) mayFoundAlone(lookup func(host string) ([]string, error)) error {
+func (c *Config) mayBootstrapAlone(lookup func(host string) ([]string, error)) error {
 	if c.Expect != 1 || c.Discovery != nil {
 		return nil
 	}

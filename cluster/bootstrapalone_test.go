@@ -10,7 +10,7 @@ import (
 
 // A node is configured both to join another and to bootstrap alone. It may start only if it
 // already has state.
-func TestFoundsNoSecondCluster(t *testing.T) {
+func TestAJoiningNodeDoesNotBootstrapAlone(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t.TempDir(), "")
 	cfg.Discovery, cfg.Advertise, cfg.Gossip = nil, "127.0.0.1", discovery.GossipConfig{Listen: "127.0.0.1:0"}
@@ -38,7 +38,7 @@ func TestFoundsNoSecondCluster(t *testing.T) {
 	}
 }
 
-func TestMayFoundAlone(t *testing.T) {
+func TestMayBootstrapAlone(t *testing.T) {
 	lookup := func(host string) ([]string, error) {
 		at, ok := map[string]string{"n1": "127.0.0.1", "public": "198.51.100.1", "n2": "198.51.100.2"}[host]
 		if !ok {
@@ -58,7 +58,7 @@ func TestMayFoundAlone(t *testing.T) {
 		if tt.join != "" {
 			c.Gossip.Join = strings.Split(tt.join, ",")
 		}
-		if err := c.mayFoundAlone(lookup); (err == nil) != tt.ok {
+		if err := c.mayBootstrapAlone(lookup); (err == nil) != tt.ok {
 			t.Errorf("--join %s --expect %d: %v", tt.join, tt.expect, err)
 		}
 	}

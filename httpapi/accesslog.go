@@ -9,12 +9,12 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// statusClientGone stands in the access log for an answer that nobody was
-// there to get.
+// statusClientGone is the status in the access log if the client disconnected before the
+// response.
 const statusClientGone = 499
 
-// logAccess writes one line about a finished call. What a client sent shows
-// only where it was checked to be a name.
+// logAccess writes one line about a finished request. It includes text from the client only if
+// that text was validated as a name.
 func (s *Server) logAccess(c *call, d time.Duration) {
 	if !s.accessLog {
 		return
@@ -61,7 +61,8 @@ func (s *Server) logAccess(c *call, d time.Duration) {
 	s.logger.LogAttrs(context.Background(), slog.LevelInfo, "request", attrs...)
 }
 
-// knownMethod keeps invented methods out of the log.
+// knownMethod returns "other" for a nonstandard method, which keeps arbitrary text out of the
+// log.
 func knownMethod(method string) string {
 	switch method {
 	case "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS":
@@ -71,7 +72,7 @@ func knownMethod(method string) string {
 	}
 }
 
-// nextRequestID names a request in the log and in its answer.
+// nextRequestID returns the id that identifies a request in the log and in its response.
 func (s *Server) nextRequestID() string {
 	var buf [40]byte
 	b := append(buf[:0], s.requestPrefix...)

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// syncBuffer is a buffer that may be written and read at once.
+// syncBuffer is a buffer that is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -37,8 +37,8 @@ func withLog(w *syncBuffer) func(*Config) {
 	}
 }
 
-// TestAccessLogHoldsNoSecrets puts a secret everywhere that a client can write
-// and looks for it in the log and the metrics.
+// TestAccessLogHoldsNoSecrets puts a secret in every part of a request, and checks that it
+// appears in neither the log nor the metrics.
 func TestAccessLogHoldsNoSecrets(t *testing.T) {
 	const secret = "hunter2hunter2"
 	var log syncBuffer

@@ -21,7 +21,7 @@ const (
 	typePayload        = "application/octet-stream"
 )
 
-// set sets a header of the answer. The name must be in canonical form.
+// set sets a response header. The name must be in canonical form.
 func (c *call) set(name, value string) {
 	if c.valueCount == len(c.values) {
 		c.w.Header()[name] = []string{value}
@@ -33,7 +33,7 @@ func (c *call) set(name, value string) {
 	c.w.Header()[name] = c.values[i : i+1 : i+1]
 }
 
-// setTime sets a header, unless the time is 0: it does not apply then.
+// setTime sets a response header to a time. It omits the header if the time is 0.
 func (c *call) setTime(name string, ms int64) {
 	if ms != 0 {
 		c.set(name, format.Time(ms))
@@ -45,18 +45,20 @@ func (c *call) setMessageID(id fsm.MessageID) {
 	c.set(headerMessageID, format.ID(id))
 }
 
-// answer ends the call with a status and no body.
+// respond writes a response without a body.
 func (c *call) answer(status int) {
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
 }
 
-// answerBody ends the call with a body. The error says that the client can't
-// have got it all.
+// respondBody writes a response with a body. An error means that the client cannot have
+// received all of it.
 func (c *call) answerBody(status int, contentType, body string) error {
 	c.set(echo.HeaderContentType, contentType)
 	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
-	if !c.op.public { // a page of metrics is one for all who ask
+	// Public responses, such as the metrics page, are shared between requests and are not
+	// counted.
+	if !c.op.public {
 		c.answerHeld.set(max(c.answerHeld.bytes, int64(len(body))))
 	}
 	c.wrote, c.status = true, status
@@ -66,7 +68,7 @@ func (c *call) answerBody(status int, contentType, body string) error {
 	return err
 }
 
-// answerJSON ends the call with v as its body.
+// respondJSON writes a response with v as its body.
 func (c *call) answerJSON(status int, v any) {
 	_ = c.answerBody(status, typeJSON, encodeJSON(v))
 }
@@ -80,22 +82,24 @@ func encodeJSON(v any) string {
 	return string(append(b, '\n'))
 }
 
-// errorJSON is an error as it is answered.
+// errorJSON is the body of an error response.
 type errorJSON struct {
 	Kind    string `json:"kind,omitempty"`
 	Message string `json:"message"`
 	Details any    `json:"details,omitempty"`
 }
 
-// unreadBodyTimeout is how long an answer over HTTP/1 waits for the rest of a refused
-// body: long enough for bytes under way, so that the connection can be kept.
+// unreadBodyTimeout is how long an HTTP/1 response waits for the rest of a rejected body. It is
+// long enough for bytes in transit to arrive, so that the connection can be reused.
 const unreadBodyTimeout = 250 * time.Millisecond
 
-// refuse ends the call with a problem.
+// reject writes the error response for a problem.
 func (c *call) refuse(p *problem) {
 	c.problem = p
 	if c.r.ProtoMajor == 1 && (p == problemSlowBody || p == problemShortBody) {
-		c.set(echo.HeaderConnection, "close") // over HTTP/2 it would end the other calls
+		// This is only for HTTP/1, because closing an HTTP/2 connection would end its other
+		// requests.
+		c.set(echo.HeaderConnection, "close")
 	}
 	if c.r.ContentLength != 0 && !c.bodyRead {
 		c.dropBody()
@@ -116,17 +120,17 @@ func (c *call) refuse(p *problem) {
 	c.answerJSON(p.status, errorJSON{Kind: p.kind, Message: p.message, Details: p.details})
 }
 
-// dropBody sees to what a client still sends of a refused body.
+// dropBody discards the unread part of a rejected body.
 func (c *call) dropBody() {
 	control := http.NewResponseController(c.w)
 	switch {
 	case c.r.ProtoMajor == 1:
-		// net/http reads the rest of a body, before the answer or after it. A
-		// client that sends nothing more must hold up neither.
+		// net/http reads the rest of the body before or after it writes the response. The
+		// deadline keeps a stalled client from blocking that.
 		_ = control.SetReadDeadline(time.Now().Add(unreadBodyTimeout))
-	case c.r.Header["Expect"] == nil: // else the client asks before it sends
-		// Some clients take a call that ends before they have sent all for broken,
-		// whatever its answer.
+	case c.r.Header["Expect"] == nil: // With Expect, the client has not sent the body.
+		// Some HTTP/2 clients report an error if the response ends before they have sent the
+		// whole body.
 		plain.Drop(control.SetReadDeadline, c.r.Body.Read)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 )
 
-// anyKey stands for every key where the server takes any.
+// anyKey holds the permissions of every key on a server that accepts any key.
 var anyKey = &apikey.Key{Scopes: AllScopes}
 
-// authorize checks the call's key and scope.
+// authorize checks that the request has a valid API key with the required scopes.
 func (c *call) authorize(need Scope) *problem {
 	if p := c.refuseOwnCall(); p != nil {
 		return p
@@ -28,7 +28,8 @@ func (c *call) authorize(need Scope) *problem {
 	return c.permit(k, need)
 }
 
-// permit records the call's key, and checks that it has the scopes.
+// permit records the request's API key, and checks that it is not blocked and has the required
+// scopes.
 func (c *call) permit(k *apikey.Key, need Scope) *problem {
 	c.key = k
 	c.s.keys.RecordUse(k, c.start)
@@ -41,7 +42,7 @@ func (c *call) permit(k *apikey.Key, need Scope) *problem {
 	return nil
 }
 
-// refuseOwnCall refuses what a channel of this cluster calls.
+// rejectOwnChannel rejects a request that a channel of this cluster sent.
 func (c *call) refuseOwnCall() *problem {
 	if mark := c.r.Header[host.MarkHeader]; len(mark) > 0 && c.s.channels != nil && c.s.channels.OwnCall(mark[0]) {
 		return problemOwnCall
@@ -49,8 +50,8 @@ func (c *call) refuseOwnCall() *problem {
 	return nil
 }
 
-// authorizeAgain is for a call that has waited: its key may have been revoked, or be for
-// less now.
+// authorizeAgain repeats the checks for a request that has waited, because its API key may have
+// been revoked or restricted in the meantime.
 func (c *call) authorizeAgain() *problem {
 	var p *problem
 	if c.sqs != nil {
@@ -73,9 +74,9 @@ func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
 	return k, problemOfKeys(err)
 }
 
-// authorizeSpool checks that the key may use the spool of the path. What concerns
-// no spool, or all, is for keys that may use all. So are the caps of a spool, which
-// bound whoever has a key for it.
+// authorizeSpool checks that the API key may use the spool in the path. A request that names no
+// spool requires a key for all spools. So does creating, changing or deleting a spool, because
+// a restricted key must not lift its own quotas.
 func (c *call) authorizeSpool() *problem {
 	caps := c.op.spools && c.op.method != http.MethodGet
 	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !caps) {
@@ -84,7 +85,7 @@ func (c *call) authorizeSpool() *problem {
 	return problemForeignSpool
 }
 
-// bearer returns the key of the only Authorization header.
+// bearer returns the API key in the Authorization header, which must appear exactly once.
 func bearer(values []string) (string, bool) {
 	const scheme = "Bearer "
 	if len(values) != 1 {

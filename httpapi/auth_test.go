@@ -79,7 +79,7 @@ func TestAuthorization(t *testing.T) {
 	}
 }
 
-// TestScopes tries every call with every key.
+// TestScopes tries every operation with every key.
 func TestScopes(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNotApplied}, func(c *Config) { c.AnyKey, c.Keys = false, parseTestKeys(t) })
 	s.keys = apikey.NewStore(&fakeBroker{}, parseTestKeys(t), nil)

@@ -27,8 +27,8 @@ func wantStatuses(t *testing.T, items []gotItem, want ...int) {
 	}
 }
 
-// TestMixedSendBatch sends a duplicate, new messages and bad ones in one call,
-// one key twice.
+// TestMixedSendBatch sends one batch with a duplicate, new messages, invalid items and a
+// repeated deduplication key.
 func TestMixedSendBatch(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		s := newTestServer(t, newLocalBroker(), func(c *Config) { c.MaxPayloadBytes = 100 })
@@ -38,7 +38,7 @@ func TestMixedSendBatch(t *testing.T) {
 			sentItem{payload: "again", key: "old"},
 			sentItem{payload: "new", key: "new"},
 			sentItem{payload: strings.Repeat("x", 101)},
-			sentItem{payload: "by hash", hash: "11507a0e2f5e69d5dfa40a62a1bd7b6e"}, // of "new"
+			sentItem{payload: "by hash", hash: "11507a0e2f5e69d5dfa40a62a1bd7b6e"}, // the fingerprint of "new"
 			sentItem{payload: "late", delay: fsm.MaxDelaySeconds + 1},
 			sentItem{payload: "odd key", key: "\n"},
 			sentItem{payload: "two keys", key: "a", hash: "00112233445566778899aabbccddeeff"},
@@ -100,10 +100,10 @@ func TestSettleBatch(t *testing.T) {
 		newQueue(t, s, `{"maxRetries":0}`)
 		c.send(t, s, "", make([]sentItem, 7)...)
 		got := c.receive(t, s, "?max=7")
-		foreign := sealed(fsm.Lease) // of another cluster
+		foreign := sealed(fsm.Lease) // a lease from another cluster
 		ops := []settledItem{
 			{lease: got[0].Lease, op: "ack"},
-			{lease: got[0].Lease, op: "ack"}, // settled by then
+			{lease: got[0].Lease, op: "ack"}, // An earlier item has settled this lease.
 			{lease: got[1].Lease, op: "nack"},
 			{lease: got[2].Lease, op: "release", delay: 100},
 			{lease: got[3].Lease, op: "fail"},
@@ -138,8 +138,7 @@ func TestSettleBatch(t *testing.T) {
 	})
 }
 
-// outcomesBroker gives each command of a call an outcome of its own, and counts
-// calls.
+// outcomesBroker returns a preset outcome for each command, and counts the calls of DoAll.
 type outcomesBroker struct {
 	fakeBroker
 	outs  []fsm.Outcome
@@ -151,8 +150,8 @@ func (b *outcomesBroker) DoAll(context.Context, []fsm.Command) []fsm.Outcome {
 	return b.outs
 }
 
-// TestBatchOutcomes gives every item what the table of refusals says, in one
-// call to the broker.
+// TestBatchOutcomes checks that each item gets the error response for its own outcome, and that
+// the broker is called only once.
 func TestBatchOutcomes(t *testing.T) {
 	outs := []fsm.Outcome{
 		{Result: fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 2}}},
@@ -194,7 +193,7 @@ func TestBatchOutcomes(t *testing.T) {
 	})
 }
 
-// TestBatchOfBadItems proposes nothing.
+// TestBatchOfBadItems checks that a batch without a valid item proposes nothing.
 func TestBatchOfBadItems(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		b := &outcomesBroker{}
@@ -207,7 +206,7 @@ func TestBatchOfBadItems(t *testing.T) {
 	})
 }
 
-// TestBatchAsAWhole refuses what cannot be taken apart.
+// TestMalformedBatchFailsAsAWhole sends bodies that cannot be split into items.
 func TestBatchAsAWhole(t *testing.T) {
 	many := make([]sentItem, batch.MaxItems+1)
 	for _, call := range []struct {
@@ -268,8 +267,8 @@ func TestBatchWithoutTheSecret(t *testing.T) {
 	})
 }
 
-// TestBatchThatNobodyTakes gives all leases back where the answer cannot leave,
-// or the client has gone.
+// TestUndeliveredBatchIsReleased checks that all leases are released if the response cannot be
+// written or the client has disconnected.
 func TestBatchThatNobodyTakes(t *testing.T) {
 	granted := fsm.Result{Deliveries: []fsm.Delivery{
 		{ID: fsm.MessageID{Queue: 4, Message: 5}, Moves: 6},

@@ -44,8 +44,8 @@ func sendBatch(c *call) *problem {
 	return nil
 }
 
-// planSends makes the commands of a send-batch. The items of a group form one command, at the
-// place of the first, so that the cluster cannot reject one of them and store its successor.
+// planSends builds the commands of a send-batch. The items of a group form one command, at the
+// position of the first, so that the cluster cannot reject one of them and store its successor.
 func (c *call) planSends(items []batch.Send) *batchPlan {
 	b := newBatchPlan(len(items))
 	fill := func(command *fsm.Command, item *batch.Send) {
@@ -74,7 +74,7 @@ func (c *call) planSends(items []batch.Send) *batchPlan {
 	return b
 }
 
-// groupItems returns the places of each group's items, up to its first invalid one. It marks
+// groupItems returns the indexes of each group's items, up to its first invalid one. It marks
 // the items after that as rejected.
 func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
@@ -154,7 +154,7 @@ func receiveBatch(c *call) *problem {
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs) // the deadlines differ only in a replay
+			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs) // The deadlines differ only if a receive key is repeated.
 		}
 		c.setRetryBackoff(r)
 		if err := c.answerEncoded(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {
@@ -165,7 +165,7 @@ func receiveBatch(c *call) *problem {
 	})
 }
 
-// leaseOf names a delivery.
+// leaseOf returns the lease token of a delivery.
 func leaseOf(d *fsm.Delivery) fsm.Token {
 	return fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
 }

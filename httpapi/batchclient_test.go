@@ -15,8 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// The other side of both encodings, as a client would write it, so that every
-// test of a batch runs over both.
+// This file implements the client side of both encodings, so that each batch test can run with
+// both.
 
 const (
 	batchSendURL    = testQueue + "/send-batch"
@@ -24,7 +24,7 @@ const (
 	batchSettleURL  = spoolURL + "/settle-batch"
 )
 
-// sentItem is an item to send as a client has it. A zero field is not sent.
+// sentItem is a send item on the client side. Fields with a zero value are not sent.
 type sentItem struct {
 	payload string
 	key     string
@@ -44,7 +44,7 @@ type settledItem struct {
 	leaseSeconds uint64
 }
 
-// gotItem is an answer to an item, or a delivery.
+// gotItem is the result of an item, or a delivery.
 type gotItem struct {
 	Status            int            `json:"status"`
 	ID                string         `json:"id"`
@@ -67,10 +67,10 @@ type gotItem struct {
 	MovedFrom  *format.Origin    `json:"movedFrom"`
 }
 
-// client speaks one encoding.
+// client sends and reads batches in one encoding.
 type client struct {
 	name   string
-	h      header // of a request with a body
+	h      header // the headers of a request with a body
 	accept header
 	sends  func([]sentItem) string
 	settle func([]settledItem) string
@@ -88,7 +88,7 @@ func eachEncoding(t *testing.T, test func(*testing.T, client)) {
 	}
 }
 
-// send sends a batch and wants answers.
+// send sends a batch and returns the results of its items.
 func (c client) send(t testing.TB, s *Server, query string, items ...sentItem) []gotItem {
 	t.Helper()
 	return c.items(t, do(s, "POST", batchSendURL+query, c.sends(items), c.h...))
@@ -263,7 +263,7 @@ func (i settledItem) options() []byte {
 	return b
 }
 
-// readBinaryItems reads answers and deliveries.
+// readBinaryItems decodes a binary batch of results or deliveries.
 func readBinaryItems(t testing.TB, w *httptest.ResponseRecorder) (items []gotItem) {
 	t.Helper()
 	b := w.Body.Bytes()

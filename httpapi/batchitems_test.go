@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestJSONItems has mistakes that only JSON can have.
+// TestJSONItems tries the mistakes that are specific to JSON.
 func TestJSONItems(t *testing.T) {
 	for item, status := range map[string]int{
 		`{"payload":"x"}`: 201,
@@ -34,7 +34,7 @@ func TestJSONItems(t *testing.T) {
 		`{"payload":"\ud83d\u0041"}`:             400,
 		"{\"payload\":\"\xff\"}":                 400,
 		`{"payloadBase64":"AP8"}`:                400,
-		`{"payloadBase64":"AP9="}`:               400, // bits that are not there
+		`{"payloadBase64":"AP9="}`:               400, // The padding bits are not zero.
 		`{"payloadBase64":"AP\n8="}`:             400,
 		`{"payloadBase64":"A-8="}`:               400,
 		`{"payload":"x","delaySeconds":"5"}`:     400,
@@ -74,7 +74,7 @@ func TestJSONItems(t *testing.T) {
 	}
 }
 
-// TestBinaryItems has mistakes that only the binary encoding can have.
+// TestBinaryItems tries the mistakes that are specific to the binary encoding.
 func TestBinaryItems(t *testing.T) {
 	for item, status := range map[string]int{
 		"\x00":                        201,
@@ -86,7 +86,7 @@ func TestBinaryItems(t *testing.T) {
 		"":                            400,
 		"\x08payload":                 400,
 		"\x01":                        400,
-		"\x01\x85\x00":                400, // the number is longer than it has to be
+		"\x01\x85\x00":                400, // The number is not in its shortest encoding.
 		"\x01\xff\xff\xff":            400,
 		"\x02":                        400,
 		"\x02\x00payload":             400,
@@ -106,7 +106,7 @@ func TestBinaryItems(t *testing.T) {
 	for item, status := range map[string]int{
 		"\x01" + sealed(fsm.Lease):     204,
 		"\x03\x05" + sealed(fsm.Lease): 204,
-		"\x03" + sealed(fsm.Lease):     400, // its first letter is taken for the delay
+		"\x03" + sealed(fsm.Lease):     400, // The first byte of the lease is read as the delay.
 		"\x00" + sealed(fsm.Lease):     400,
 		"\x07" + sealed(fsm.Lease):     400,
 		"\x03":                         400,

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// nullWriter is a connection that costs nothing.
+// nullWriter is a response writer that discards everything.
 type nullWriter struct{ h http.Header }
 
 func (w *nullWriter) Header() http.Header               { return w.h }
@@ -23,7 +23,7 @@ func (w *nullWriter) WriteString(s string) (int, error) { return len(s), nil }
 func (w *nullWriter) FlushError() error                 { return nil }
 func (w *nullWriter) SetReadDeadline(time.Time) error   { return nil }
 
-// quickBroker answers at once.
+// quickBroker returns a fixed result immediately.
 type quickBroker struct {
 	fakeBroker
 	message fsm.Result

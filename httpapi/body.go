@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	// maxJSONBytes is the longest JSON body. The contract's longest is a small
-	// part of it.
+	// maxJSONBytes is the length limit of a JSON body. Ordinary bodies are much shorter.
 	maxJSONBytes = 64 << 10
-	// firstReadBytes is what is allocated on the word of a Content-Length alone.
-	// Beyond it memory follows what has arrived.
+	// firstReadBytes limits the memory that is allocated on the basis of Content-Length alone.
+	// A larger buffer grows only as data arrives.
 	firstReadBytes = 64 << 10
-	// bodyGrowth is large so that the abandoned buffers are small beside the last one.
+	// bodyGrowth is the factor by which a full buffer grows. It is large, so that the discarded
+	// buffers are small compared with the final one.
 	bodyGrowth = 16
 )
 
 var problemShortBody = badRequest("The request body is incomplete")
 
-// bodyLimit is how long a body the call takes, and what people call it.
+// bodyLimit returns the length limit of the request's body, and the word for that body in error
+// messages.
 func (c *call) bodyLimit() (most int64, what string) {
 	switch c.op.body {
 	case bodyJSON:
@@ -47,12 +48,13 @@ func (c *call) bodyLimit() (most int64, what string) {
 	}
 }
 
-// readBody reads the body whole, whether its length was declared or not.
+// readBody reads the whole body, with or without a Content-Length.
 func (c *call) readBody() *problem {
 	length := c.r.ContentLength
 	if length == 0 {
 		if declared := c.r.Header.Get(echo.HeaderContentLength); strings.Trim(declared, "0") != "" {
-			return problemShortBody // over HTTP/2 a call may end with its headers
+			// An HTTP/2 request can declare a length and still end after its headers.
+			return problemShortBody
 		}
 		return nil
 	}
@@ -64,11 +66,12 @@ func (c *call) readBody() *problem {
 	if length < 0 {
 		expected = most
 	}
-	if expected > plain.MaxBytes && !c.bodyHeld.take(expected) { // else the connection has room for it
+	// A smaller body fits in the connection's own buffer and needs no reservation.
+	if expected > plain.MaxBytes && !c.bodyHeld.take(expected) {
 		return problemNoBodyMemory
 	}
-	// The deadline holds for the body only: net/http takes it away at its end,
-	// where it begins to watch the connection.
+	// The deadline applies only to the body. net/http clears it at the end of the body, when it
+	// starts to watch for a disconnect.
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(c.s.bodyTimeout))
 	var buf []byte
 	var err error
@@ -94,7 +97,7 @@ func (c *call) readBody() *problem {
 	return nil
 }
 
-// problemLongBody is the answer to more than a call takes.
+// problemLongBody returns the response to a body that exceeds its limit.
 func problemLongBody(most int64, what string) *problem {
 	if most == 0 {
 		return badRequest("This request must not have a body")
@@ -102,8 +105,8 @@ func problemLongBody(most int64, what string) *problem {
 	return problemTooLarge(what, most)
 }
 
-// readExactly reads n bytes. Up to firstReadBytes it takes one allocation of
-// the exact size; beyond, the memory grows in proportion to what has arrived.
+// readExactly reads n bytes. Up to firstReadBytes, it makes one allocation of the exact size.
+// Beyond that, the buffer grows in proportion to the data that has arrived.
 func readExactly(r io.Reader, n int) ([]byte, error) {
 	buf := make([]byte, min(n, firstReadBytes))
 	have := 0

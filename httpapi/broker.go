@@ -7,45 +7,44 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 )
 
-// Broker is what the handlers need of a node. Its errors are exactly one of
-// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], wrapped or not.
+// Broker is the node behind the handlers. Each error that it returns matches exactly one of
+// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], and may be wrapped.
 type Broker interface {
 	// Do proposes one command and waits for its result.
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
-	// DoAll proposes commands together and waits for all. They are applied in
-	// their order, and each has an outcome of its own.
+	// DoAll proposes commands together and waits for all of them. They are applied in order,
+	// and each has its own outcome.
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	// Receive grants the oldest visible message of the queue. The code is
-	// fsm.CodeEmpty where there is none. Where ctx is over by the time of the grant,
-	// the grant is undone.
+	// Receive leases the oldest visible message of the queue. The code is fsm.CodeEmpty if
+	// there is none. If ctx has ended by the time of the grant, Receive releases the lease.
 	Receive(ctx context.Context, spool, queue string) (fsm.Result, error)
-	// ReceiveMany is Receive for up to count messages, of which all but the first
-	// have no more than maxBytes of payload together.
+	// ReceiveMany is like Receive for up to count messages. Their payloads total at most
+	// maxBytes, but the first message is delivered whatever its size.
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
-	// Await has wake called, perhaps more than once, when a Receive of the queue may
-	// find something: those who wait have their turns in the order of the calls. leave
-	// ends the wait, or the turn that the Receive was.
+	// Await calls wake, possibly more than once, when a Receive on the queue may find a
+	// message. Waiters are woken in the order in which they called Await. The caller calls
+	// leave when it stops waiting, or after the Receive that follows a wake.
 	Await(spool, queue string, wake func()) (leave func())
-	// Read answers linearizably.
+	// Read runs a linearizable query.
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	// ReadStale answers from this node's own state, which may be behind.
+	// ReadStale runs a query on this node's own state, which may be out of date.
 	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	// History tells what a spool and queues in it were like.
+	// History returns past statistics of a spool and its queues.
 	History(ctx context.Context, q history.Query) (history.Answer, error)
-	// Documents reads the documents of a kind from this node's own state, which may be
-	// behind. The channel is closed once one may have changed since.
+	// Documents returns the documents of a kind from this node's own state, which may be out of
+	// date. The channel is closed as soon as one of them may have changed.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
-	// Sealer makes and opens tokens. It is not ok until this node has the
-	// cluster's secret.
+	// Sealer returns the sealer of lease and handle tokens. It reports false until this node
+	// has the cluster's secret.
 	Sealer() (fsm.Sealer, bool)
-	// NowMs is the time by which leases end, as far as this node knows it. Its own
-	// clock may be another.
+	// NowMs returns this node's estimate of the log time, by which leases expire. It can differ
+	// from the node's own clock.
 	NowMs() int64
-	// SpoolState is fsm.CodeOK, or why a spool can't be used. Only the refusal is
-	// certain to be up to date.
+	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. A rejection is
+	// always up to date, but fsm.CodeOK may be stale.
 	SpoolState(spool string) fsm.Code
-	// Ready is nil where a leader is known and this node has caught up. Else it
-	// says why not, in words for people and without addresses.
+	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
+	// explains why in plain words, and contains no addresses.
 	Ready() error
 }
 

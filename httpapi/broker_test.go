@@ -9,14 +9,14 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 )
 
-// localBroker applies commands to a machine of its own at once. Its clock only
-// moves when a test moves it, and a wait ends by that clock.
+// localBroker applies commands immediately to its own state machine. Its clock advances only
+// when a test moves it.
 type localBroker struct {
 	mu      sync.Mutex
 	machine *fsm.Machine
 	index   uint64
 	nowMs   int64
-	changed chan struct{} // closed at every change and every move of the clock
+	changed chan struct{} // closed whenever the state or the clock changes
 	waiting chan struct{} // gets a value when a receive begins to wait
 }
 
@@ -34,7 +34,7 @@ func newLocalBrokerAt(v fsm.Version) *localBroker {
 	return b
 }
 
-// apply is for tests to reach the machine beside the API.
+// apply applies a command directly, bypassing the API.
 func (b *localBroker) apply(c fsm.Command) fsm.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +67,7 @@ func (b *localBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) 
 	return b.apply(*c), nil
 }
 
-// DoAll applies all commands as one batch, as a leader mostly does.
+// DoAll applies all commands in one log entry, as a leader usually does.
 func (b *localBroker) DoAll(_ context.Context, cs []fsm.Command) []fsm.Outcome {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -88,12 +88,12 @@ func (b *localBroker) ReceiveMany(_ context.Context, spool, queue string, count,
 	return b.apply(fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes}), nil
 }
 
-// Await wakes everybody at every change.
+// Await wakes every waiter at every change.
 func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.machine.Receivable(spool, queue, b.nowMs).Code != fsm.CodeEmpty {
-		wake() // it came since the caller asked
+		wake() // A message arrived after the caller's receive.
 	}
 	left, changed := make(chan struct{}), b.changed
 	go func() {
@@ -144,7 +144,7 @@ func (b *localBroker) SpoolState(spool string) fsm.Code {
 
 func (b *localBroker) Ready() error { return nil }
 
-// fakeBroker answers what a test gives it and records what it was asked.
+// fakeBroker returns preset results, and records the commands and queries that it gets.
 type fakeBroker struct {
 	mu       sync.Mutex
 	commands []fsm.Command
@@ -174,7 +174,7 @@ func (b *fakeBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 	return plausible(b.result), b.err
 }
 
-// DoAll answers each command as Do would.
+// DoAll returns the result of Do for each command.
 func (b *fakeBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	outs := make([]fsm.Outcome, len(cs))
 	for i := range cs {
@@ -183,7 +183,7 @@ func (b *fakeBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome 
 	return outs
 }
 
-// plausible fills in what every answer of a machine has.
+// plausible fills in the fields that a real state machine's result always has.
 func plausible(r fsm.Result) fsm.Result {
 	if r.Code == fsm.CodeOK && r.ID == (fsm.MessageID{}) {
 		r.ID = fsm.MessageID{Queue: 1, Message: 1}
@@ -197,7 +197,7 @@ func plausible(r fsm.Result) fsm.Result {
 	return r
 }
 
-// someQueue is a queue for answers in which it does not matter.
+// someQueue is the queue in results whose details do not matter.
 var someQueue = fsm.QueueInfo{Name: "orders", UID: "1", State: fsm.QueueActive, Settings: fsm.DefaultSettings(), EffectiveRetentionSeconds: 60}
 
 func (b *fakeBroker) Receive(context.Context, string, string) (fsm.Result, error) {
@@ -241,7 +241,7 @@ func (b *fakeBroker) History(_ context.Context, q history.Query) (history.Answer
 	return b.past, b.err
 }
 
-// Documents are none, and never change.
+// Documents returns no documents, and never reports a change.
 func (b *fakeBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	return nil, nil
 }

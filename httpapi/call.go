@@ -20,12 +20,12 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
-// callTimeout bounds what the Broker may take for a command or a read, and
-// for a receive beyond its wait.
+// brokerTimeout limits the time that the Broker may take for a command or a read. The wait of a
+// long poll does not count toward it.
 const callTimeout = 10 * time.Second
 
-// call is one request on its way through the checks. It is pooled, and nothing
-// may keep it after end.
+// request is the state of one HTTP request. It is pooled, so nothing may refer to it after
+// [request.end].
 type call struct {
 	s     *Server
 	op    *operation
@@ -34,14 +34,14 @@ type call struct {
 	r     *http.Request
 	start time.Time
 	id    string
-	span  trace.Span // nil: the call is not traced
-	rest  func()     // what remains of a call that is parked
-	sqs   *sqs.Call  // nil: the request is not for the SQS API
+	span  trace.Span // nil if the request is not traced
+	rest  func()     // continues a parked long poll
+	sqs   *sqs.Call  // nil unless the request is for the SQS API
 
-	key      *apikey.Key // that the call was made with, nil: none that is known
+	key      *apikey.Key // nil until the request's API key has been found
 	spool    string
 	queue    string // from the path, or the target of an ack-and-send
-	node     string // of the cluster
+	node     string // the name of a cluster node
 	document string // the name of a channel or a connector, or the id of a key or a job
 
 	sealer       fsm.Sealer
@@ -49,26 +49,26 @@ type call struct {
 	send         input.Send // from the headers; a settlement uses only its delay, and a search only its key
 	hasDelay     bool
 	reason       string
-	receiveKey   fsm.Fingerprint // zero: none
+	receiveKey   fsm.Fingerprint // zero if there is none
 	job          *fsm.JobOrder   // for the audit log
 	query        queryValues
-	payload      string // the body, whatever its sort
-	maxBodyBytes int64  // that a channel takes; 0: it is no delivery
-	bodyRead     bool   // to its end
+	payload      string // the body, whether it is a payload or JSON
+	maxBodyBytes int64  // the body limit of a channel, or 0 outside a delivery
+	bodyRead     bool   // whether the whole body has been read
 
 	bodyHeld, answerHeld held
 
 	wrote     bool
 	status    int
 	problem   *problem
-	outcome   string // of an answer without a problem
+	outcome   string // the outcome for metrics, if there is no problem
 	messageID fsm.MessageID
-	items     int // of a batch
+	items     int // the number of items in a batch
 	bytesIn   int64
 	bytesOut  int64
 
-	// values backs the header values of the answer: one allocation for all. It
-	// outlives the call with the header, and is not pooled.
+	// values holds the values of the response headers in a single allocation. It is not pooled,
+	// because the header map can outlive the request.
 	values     *[8]string
 	valueCount int
 }
@@ -84,7 +84,8 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 	return nil
 }
 
-// begin returns the call of a request, which [call.through] must end.
+// begin returns the state for a new request. The caller must pass it through
+// [request.runAndEnd].
 func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *call {
 	c := s.calls.Get().(*call)
 	*c = call{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
@@ -94,7 +95,8 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *c
 	return c
 }
 
-// through answers with what run does, and ends the call unless run has parked it.
+// runAndEnd calls run and writes the error response if run returns a problem. It then ends the
+// request, unless run has parked it.
 func (c *call) through(run func() *problem) {
 	defer c.end()
 	if p := run(); p != nil {
@@ -102,10 +104,11 @@ func (c *call) through(run func() *problem) {
 	}
 }
 
-// noStore keeps answers from whoever stands between: one key's are not for another.
+// noStore keeps proxies from caching responses, which could reveal one API key's data to
+// another client.
 var noStore = []string{"no-store"}
 
-// run makes the checks in the order of the contract, then the operation.
+// run makes the checks in their documented order, and then runs the operation.
 func (c *call) run() *problem {
 	op := c.op
 	if p := c.refuseSpare(); p != nil {
@@ -126,7 +129,8 @@ func (c *call) run() *problem {
 	return op.run(c)
 }
 
-// refuseSpare closes a connection that is beyond the limit, and lets only a public request through.
+// rejectSpare handles a connection beyond the connection limit. It closes the connection after
+// the response, and rejects the request unless it is public.
 func (c *call) refuseSpare() *problem {
 	if plain.IsSpare(c.r) {
 		c.set(echo.HeaderConnection, "close")
@@ -147,7 +151,7 @@ func (c *call) checkUnscoped() *problem {
 	return c.readInput()
 }
 
-// readInput checks and keeps the headers, the query and the body.
+// readInput validates and stores the headers, the query and the body.
 func (c *call) readInput() *problem {
 	if p := c.readHeaders(); p != nil {
 		return p
@@ -158,7 +162,7 @@ func (c *call) readInput() *problem {
 	return c.readBody()
 }
 
-// readSubject checks the names in the path, and that the spool can be used.
+// readSubject validates the names in the path, and checks that the spool can be used.
 func (c *call) readSubject() *problem {
 	if c.op.cluster || c.op.about != 0 {
 		if p := c.authorizeSpool(); p != nil {
@@ -181,12 +185,13 @@ func (c *call) readSubject() *problem {
 	return problemOfCode(c.s.broker.SpoolState(c.spool), "")
 }
 
-// end recovers from a panic, counts and logs the call and gives it back.
+// end recovers from a panic, counts and logs the request, and returns it to the pool. For a
+// parked request, it starts the goroutine that resumes it instead.
 func (c *call) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
 		if !c.wrote {
-			// The panic may have come after the change.
+			// The change may have been applied before the panic.
 			c.refuse(problemUnconfirmed)
 		}
 	} else if rest := c.rest; rest != nil {
@@ -207,8 +212,8 @@ func (c *call) end() {
 	s.calls.Put(c)
 }
 
-// logPanic says where it happened. Of the value only a runtime error's text is
-// logged, since any other could hold a part of a message.
+// logPanic logs the stack of a panic. It logs the panic's value only if that is a runtime
+// error, because any other value could contain part of a message.
 func (c *call) logPanic(v any) {
 	cause := fmt.Sprintf("%T", v)
 	if err, ok := v.(runtime.Error); ok {
@@ -217,7 +222,7 @@ func (c *call) logPanic(v any) {
 	c.s.logger.Error("a handler panicked", "requestId", c.id, "operation", c.op.name, "cause", cause, "stack", string(debug.Stack()))
 }
 
-// readPath checks the names of the path. They may be percent-encoded.
+// readPath validates the names in the path, which may be percent-encoded.
 func (c *call) readPath() *problem {
 	names := c.ec.ParamValues()
 	if len(names) == 0 {
@@ -236,8 +241,8 @@ func (c *call) readPath() *problem {
 	return p
 }
 
-// unescaped is a name of the path. Malformed escapes stay as they are and are no
-// name.
+// unescaped decodes a name from the path. It leaves a malformed escape unchanged, which makes
+// the name invalid.
 func (c *call) unescaped(text string) string {
 	if c.r.URL.RawPath != "" {
 		if decoded, err := url.PathUnescape(text); err == nil {
@@ -255,15 +260,15 @@ func (c *call) readName(what, text string) (string, *problem) {
 	return text, nil
 }
 
-// needSealer fetches the maker of tokens. It must be called before anything is
-// proposed whose answer carries a token.
+// loadSealer fetches the token sealer, and reports whether this node has one yet. A handler
+// must call it before it proposes a command whose response carries a token.
 func (c *call) needSealer() bool {
 	var ok bool
 	c.sealer, ok = c.s.broker.Sealer()
 	return ok
 }
 
-// do proposes a command.
+// do proposes a command, and returns a problem if it failed or was rejected.
 func (c *call) do(command *fsm.Command) (fsm.Result, *problem) {
 	result, err := c.s.broker.Do(c.limited(), command)
 	if err != nil {
@@ -286,13 +291,14 @@ func targetOf(command *fsm.Command) string {
 	return command.Patch.To.DeadLetterQueue
 }
 
-// read asks the Broker, or where that will do this node alone. A read that fails
-// has changed nothing, so that every failure of it is a 503. Its context is not the
-// request's, as in do.
+// read runs a query, on this node's own state if the request allows a stale read. A failed read
+// has changed nothing, so it always gets 503. As with a command, a disconnect normally does not
+// cancel it.
 func (c *call) read(q fsm.Query) (fsm.Answer, *problem) {
 	parent := context.Background()
 	if q.Match != "" {
-		parent = c.r.Context() // it may cost seconds, which nobody should spend for a client that has left
+		// Matching can take seconds, so it stops if the client disconnects.
+		parent = c.r.Context()
 	}
 	ctx, cancel := context.WithTimeout(parent, callTimeout)
 	defer cancel()

@@ -5,8 +5,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// kafkaJSON is how the topics of a channel are. Counts are the node's own, since it
-// loaded the channel; the rest is the brokers'.
+// kafkaJSON is the status of a channel's Kafka topics. The totals count events on this node
+// since it loaded the channel. The other values come from the Kafka brokers.
 type kafkaJSON struct {
 	TopicLag                *int64   `json:"topicLag,omitempty"`
 	UnreadPartitions        int      `json:"unreadPartitions"`
@@ -34,7 +34,7 @@ func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 	return out
 }
 
-// known is nil for a lag that is not.
+// knownLag returns nil for a negative lag, which means that the lag is unknown.
 func known(lag int64) *int64 {
 	if lag < 0 {
 		return nil

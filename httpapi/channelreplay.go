@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel/host"
 )
 
-// replayTime is how long a call brings dead letters back. Clients repeat it.
+// replayTime limits how long one request replays dead letters. Clients repeat the request to
+// replay the rest.
 const replayTime = 30 * time.Second
 
 type replayJSON struct {
@@ -24,7 +25,8 @@ func replayChannel(c *call) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), replayTime)
 	defer cancel()
 	control := http.NewResponseController(c.w)
-	_ = control.SetWriteDeadline(time.Time{}) // the last delivery may take longer, by its channel's timeout
+	// The last delivery can run past replayTime, up to its channel's timeout.
+	_ = control.SetWriteDeadline(time.Time{})
 	r, err := c.s.channels.Replay(ctx, c.document)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))
 	if errors.Is(err, host.ErrNoTopic) {

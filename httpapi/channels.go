@@ -20,32 +20,34 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// Channels is what the calls about channels need of a node, beside its Broker.
+// Channels is the part of a node that runs channels.
 type Channels interface {
-	// Deliver has a channel process a delivery. The error is a *channel.Refusal, or
-	// what one of the delivery's functions returned.
+	// Deliver passes a delivery to a channel. The error is a *channel.Refusal, or an error from
+	// one of the delivery's functions.
 	Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error)
-	// Replay brings the dead letters of a channel's topics back through it. The error is a
-	// *channel.Refusal, or host.ErrNoTopic.
+	// Replay delivers the dead letters of a channel's topics to that channel again. The error
+	// is a *channel.Refusal, or host.ErrNoTopic.
 	Replay(ctx context.Context, name string) (channel.Replayed, error)
-	// Status tells how a channel is on this node, where it is known there.
+	// Status returns the status of a channel on this node. It reports false if this node does
+	// not know the channel.
 	Status(name string) (host.Status, bool)
-	// Quarantined are the channels that this node does not run, with the reasons.
+	// Quarantined returns the channels that this node does not run, with the reasons.
 	Quarantined() map[string]string
-	// Degraded are the channels whose store of keys fails, with what that means.
+	// Degraded returns the channels whose key store is failing, with the consequences for their
+	// deliveries.
 	Degraded() map[string]string
-	// OwnCall reports whether a call with this mark is a channel's of this cluster, which may
-	// not make it.
+	// OwnCall reports whether a request with this mark comes from a channel of this cluster
+	// that is not allowed to send it.
 	OwnCall(mark string) bool
-	// Check refuses a configuration that is about to be stored. The error is a
+	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError.
 	Check(name string, config *channel.Config) error
-	// Await waits a moment for this node to have a version of a channel.
+	// Await waits briefly until this node has a version of a channel.
 	Await(name string, version uint64)
 }
 
-// documentJSON is a channel or a connector. The state is a channel's on the node
-// that answers.
+// documentJSON is a channel or a connector. A channel's state is its state on the responding
+// node.
 type documentJSON struct {
 	Name      string          `json:"name"`
 	Version   uint64          `json:"version"`
@@ -62,13 +64,13 @@ type channelStatusJSON struct {
 	Detail   string      `json:"detail,omitempty"`
 	Warning  string      `json:"warning,omitempty"`
 	Since    string      `json:"since"`
-	Store    string      `json:"store,omitempty"` // of its keys
+	Store    string      `json:"store,omitempty"` // where the channel keeps its deduplication keys
 	Claims   *claimsJSON `json:"claims,omitempty"`
 	KafkaLag *int64      `json:"kafkaLag,omitempty"`
 	Kafka    *kafkaJSON  `json:"kafka,omitempty"`
 }
 
-// claimsJSON is what the replicated store knows of a channel.
+// claimsJSON counts a channel's claims in the replicated key store.
 type claimsJSON struct {
 	Open          uint64 `json:"open"`
 	Settled       uint64 `json:"settled"`
@@ -92,8 +94,8 @@ func (c *call) readDocumentName() *problem {
 	return nil
 }
 
-// checkDocument returns a configuration as it is stored: valid, and without the
-// spaces of its writer, with the version that nodes need for it.
+// checkDocument validates a configuration and returns it as compact JSON, with the version that
+// nodes need for it.
 func (c *call) checkDocument() (text string, since fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
@@ -136,7 +138,8 @@ func putDocument(c *call) *problem {
 		c.s.channels.Await(c.document, result.Version)
 	}
 	if getDocument(c) != nil {
-		return problemUnconfirmed // that of a read says that nothing has changed
+		// The read's own error would claim that nothing was changed.
+		return problemUnconfirmed
 	}
 	return nil
 }
@@ -200,9 +203,9 @@ const keyRulesLink = `<https://github.com/spoolraft/spoolraft/blob/main/docs/gui
 
 var origins = http.NewCrossOriginProtection()
 
-// deliver gives the request to a channel, whose guards make the checks that other
-// calls make before they run. It is carried through where the client goes: the
-// steps may have had their effect already.
+// deliver passes the request to a channel, which calls back for the checks that other
+// operations make before they run. The delivery continues if the client disconnects, because
+// its steps may already have had effects.
 func deliver(c *call) *problem {
 	authenticate := func() error {
 		if p := c.authorize(c.op.scope); p != nil {
@@ -221,12 +224,15 @@ func deliver(c *call) *problem {
 		if origins.Check(c.r) != nil {
 			return problemCrossOrigin
 		}
-		return orNil(c.refuseOwnCall()) // which a delivery with a signature has not met yet
+		// A delivery with a signature skips authorize, which would otherwise make this check.
+		return orNil(c.refuseOwnCall())
 	}
 	d.Read = func(most int) error {
 		c.maxBodyBytes = int64(most)
 		p := c.readHeaders()
-		if p == nil && !d.Webhook { // providers and their users add parameters to a webhook's URL
+		// A webhook's query is ignored, because providers and their users add parameters to the
+		// URL.
+		if p == nil && !d.Webhook {
 			p = c.readQuery()
 		}
 		if p == nil {
@@ -239,7 +245,7 @@ func deliver(c *call) *problem {
 		return nil
 	}
 	control := http.NewResponseController(c.w)
-	_ = control.SetWriteDeadline(time.Time{}) // the channel's timeout bounds it
+	_ = control.SetWriteDeadline(time.Time{}) // The channel's own timeout applies instead.
 	body, err := c.s.channels.Deliver(c.traced(context.Background()), c.document, d)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))
 	var repeat *channel.Refusal
@@ -258,7 +264,8 @@ func deliver(c *call) *problem {
 	return nil
 }
 
-// answerDelivery passes on what a step's server answered, as far as the channel has that.
+// respondDelivery forwards the parts of a step's response that the channel is configured to
+// return.
 func (c *call) answerDelivery(a *channel.Answer, body string) {
 	for name, values := range a.Header {
 		c.w.Header()[name] = values
@@ -271,7 +278,7 @@ func (c *call) answerDelivery(a *channel.Answer, body string) {
 	}
 }
 
-// orNil keeps a nil problem from becoming an error.
+// orNil converts a problem to an error, so that a nil problem becomes a nil error.
 func orNil(p *problem) error {
 	if p == nil {
 		return nil

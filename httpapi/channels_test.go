@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Documents and Alone let a localBroker carry channels.
+// Documents and the methods below let a localBroker host channels.
 func (b *localBroker) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -29,7 +29,7 @@ func (b *localBroker) Alone() bool       { return false }
 func (b *localBroker) ClusterID() string { return "c" }
 func (b *localBroker) Upgraded() bool    { return false }
 
-// fakeChannels make the checks of a delivery and nothing more.
+// fakeChannels runs the checks of a delivery and nothing else.
 type fakeChannels struct{}
 
 func (fakeChannels) Deliver(_ context.Context, _ string, d *channel.Delivery) ([]byte, error) {
@@ -54,13 +54,13 @@ func (fakeChannels) OwnCall(string) bool                 { return false }
 func (fakeChannels) Check(string, *channel.Config) error { return nil }
 func (fakeChannels) Await(string, uint64)                {}
 
-// channelServer is an API whose channels run, and a server for their steps.
+// channelServer is a server that runs channels, together with an HTTP server for their steps.
 type channelServer struct {
 	*Server
-	steps  string // the URL of that server
+	steps  string // the URL of the server for steps
 	status atomic.Int32
 	runs   atomic.Int32
-	during func() // called in each run
+	during func() // called each time that a step runs
 }
 
 func newChannelServer(t *testing.T, change ...func(*Config)) *channelServer {
@@ -88,7 +88,7 @@ const (
 	testDelivery = testChannel + "/deliver"
 )
 
-// put configures the channel with a step to the server.
+// put configures the test channel with one HTTP step.
 func (c *channelServer) put(t *testing.T, more string) {
 	t.Helper()
 	wantStatus(t, do(c, "PUT", testChannel, `{"deduplication": {"header": "Idempotency-Key"}, "steps": [{"http": {"url": "`+c.steps+`"}}]`+more+`}`), 200)
@@ -160,12 +160,14 @@ func TestDeliveryChecks(t *testing.T) {
 	wantStatus(t, do(c, "POST", testDelivery, "x", "Authorization", send), 200)
 }
 
-// TestWebhooks have a signature and no key, which does not do in its place.
+// TestWebhooks checks that a webhook needs its signature, and that an API key cannot replace
+// it.
 func TestWebhooks(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t, func(config *Config) { config.AnyKey, config.Keys = false, parseTestKeys(t) })
 	const signature, good, body = "X-Hub-Signature-256", "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17", "Hello, World!"
-	wantProblem(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good), 503, "channel_quarantined") // until this node knows the channel
+	// This node does not know the channel yet.
+	wantProblem(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good), 503, "channel_quarantined")
 	const config = `{"steps": [{"enqueue": {"queue": "orders"}}], "max_body_bytes": 13, "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`
 	wantStatus(t, do(c, "PUT", testQueue, "{}", "Authorization", "Bearer admin-key"), 201)
 	wantStatus(t, do(c, "PUT", testChannel, config, "Authorization", "Bearer admin-key"), 200)
@@ -175,7 +177,8 @@ func TestWebhooks(t *testing.T) {
 	wantProblem(t, do(c, "POST", testDelivery, body+"!", "Authorization", "", signature, good), 413, "payload_too_large")
 	wantProblem(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "Sec-Fetch-Site", "cross-site"), 403, "cross_origin")
 	wantStatus(t, do(c, "PUT", testChannel, strings.Replace(config, "{", `{"deduplication": {"header": "X-GitHub-Delivery"}, `, 1), "Authorization", "Bearer admin-key"), 200)
-	for range 2 { // a sender would bring it again for days if the repeat were a 409
+	// A repeat must get 200, because a provider would retry a 409 for days.
+	for range 2 {
 		wantStatus(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "X-GitHub-Delivery", "1"), 200)
 	}
 	if queued := fields(t, do(c, "GET", testQueue, "", "Authorization", "Bearer read-key"))["stats"].(map[string]any)["total"]; queued != 2.0 {
@@ -186,7 +189,8 @@ func TestWebhooks(t *testing.T) {
 	}
 }
 
-// TestAnswersOfSteps are those of deliveries where the channel says so.
+// TestStepResponsesAreForwarded checks that a delivery returns a step's response if the channel
+// is configured to do so.
 func TestAnswersOfSteps(t *testing.T) {
 	t.Parallel()
 	c := newChannelServer(t)
@@ -223,7 +227,7 @@ func TestAnswersOfSteps(t *testing.T) {
 	status = http.StatusPaymentRequired
 	deliver("3", 502, "")
 	status = http.StatusAccepted
-	put(step + `, {"http": {"url": "` + c.steps + `"}}`) // whose answer it is now
+	put(step + `, {"http": {"url": "` + c.steps + `"}}`) // The last step now provides the response.
 	deliver("4", 200, "")
 }
 
@@ -231,7 +235,8 @@ func TestAWebhookReachesAQueueWithItsHeaders(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t)
 	wantStatus(t, do(c, "PUT", testQueue, "{}"), 201)
-	for _, more := range []string{"", `"deduplication": {"header": "X-GitHub-Delivery"}, `} { // a plain send, and one with the claim
+	// The channel first uses a plain send, and then a send with a claim.
+	for _, more := range []string{"", `"deduplication": {"header": "X-GitHub-Delivery"}, `} {
 		wantStatus(t, do(c, "PUT", testChannel, `{`+more+`"steps": [{"enqueue": {"queue": "orders"}}], "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`), 200)
 		wantStatus(t, do(c, "POST", testDelivery+"?shop=1", "Hello, World!", "Content-Type", "application/json", "X-GitHub-Event", "push", "X-GitHub-Delivery", "1",
 			"X-Hub-Signature-256", "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17"), 200)
@@ -318,7 +323,8 @@ func TestConfiguringChannels(t *testing.T) {
 	wantStatus(t, do(c, "DELETE", testChannel, ""), 204)
 }
 
-// TestPutThatCannotBeReadBack: what was put must not be answered as if it were not.
+// TestPutThatCannotBeReadBack checks that the response does not deny a stored change if the
+// following read fails.
 func TestPutThatCannotBeReadBack(t *testing.T) {
 	stored := func(fsm.Command) (fsm.Result, error) { return fsm.Result{Version: 1}, nil }
 	for name, b := range map[string]*fakeBroker{

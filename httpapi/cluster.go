@@ -10,32 +10,32 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-// Cluster is what the calls about the cluster need of a node. The errors of its
-// changes are a *[ClusterRefusal], or those of a [Broker].
+// Cluster is the part of a node that administers the cluster. A failed change returns a
+// *[ClusterRefusal], or one of the errors of a [Broker].
 type Cluster interface {
-	// Overview tells how the cluster is, as the leader sees it, or where that cannot
-	// be asked, as this node does.
+	// Overview returns the leader's view of the cluster, or this node's view if the leader is
+	// unreachable.
 	Overview(ctx context.Context) ClusterOverview
-	// Remove takes a node out of the cluster for good, only the one of the instance
-	// where one is given.
+	// Remove permanently removes a node from the cluster. If instance is not empty, the node
+	// must have that instance id.
 	Remove(ctx context.Context, node, instance string) error
-	// Transfer hands leadership to a node, or where none is named to one that is fit
-	// for it, and names the new leader.
+	// Transfer transfers leadership to a node, or to any suitable node if to is empty. It
+	// returns the new leader.
 	Transfer(ctx context.Context, to string) (leader string, err error)
-	// Backup returns the state of the whole cluster with every change that was answered
-	// before, to be written while all goes on.
+	// Backup returns the state of the whole cluster, including every change that was
+	// acknowledged earlier. The cluster keeps serving requests while the caller writes it.
 	Backup(ctx context.Context) (io.WriterTo, error)
-	// Missing names the members of which this node has not heard for a while.
+	// Missing returns the members that this node has not heard from recently.
 	Missing() []string
 }
 
-// ClusterRefusal is a change of the cluster that was not carried out and will not
-// be. Its kind is one of the error table's, its message a full sentence.
+// ClusterRefusal is a cluster change that was not applied and never will be. Kind is one of the
+// API's error kinds, and Message is a complete sentence.
 type ClusterRefusal struct{ Kind, Node, Message string }
 
 func (r *ClusterRefusal) Error() string { return r.Message }
 
-// ClusterOverview is the answer to GET /v1/cluster.
+// ClusterOverview is the response to GET /v1/cluster.
 type ClusterOverview struct {
 	ClusterID string        `json:"clusterId,omitempty"`
 	Term      uint64        `json:"term"`
@@ -49,13 +49,13 @@ type ClusterOverview struct {
 	Nodes     []ClusterNode `json:"nodes"`
 }
 
-// ClusterNode is a node of a cluster. What is not known of it is absent.
+// ClusterNode describes one node of a cluster. Unknown values are omitted.
 type ClusterNode struct {
 	Name          string `json:"name"`
 	Instance      string `json:"instance"`
 	Role          string `json:"role"`
 	Reachable     bool   `json:"reachable"`
-	LastContactMs int64  `json:"lastContactMs"` // -1: none yet
+	LastContactMs int64  `json:"lastContactMs"` // -1 if there has been no contact
 
 	PeerAddress   string `json:"peerAddress,omitempty"`
 	APIAddress    string `json:"apiAddress,omitempty"`
@@ -88,7 +88,7 @@ type transferJSON struct {
 	Leader string `json:"leader"`
 }
 
-// maxNodeBytes is the longest name of a node.
+// maxNodeBytes is the length limit of a node's name.
 const maxNodeBytes = 64
 
 func validNode(name string) bool {
@@ -122,7 +122,7 @@ func clusterOverview(c *call) *problem {
 	return nil
 }
 
-// removeNode, as transferLead, is carried through where the client goes.
+// removeNode continues if the client disconnects, as transferLeadership does.
 func removeNode(c *call) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -144,8 +144,8 @@ func transferLead(c *call) *problem {
 	return nil
 }
 
-// backupPieceTimeout is how long a client may take to read a piece of a backup. The
-// whole takes as long as it takes.
+// backupPieceTimeout limits how long a client may take to read one piece of a backup. The
+// backup as a whole has no time limit.
 const backupPieceTimeout = 30 * time.Second
 
 func backup(c *call) *problem {
@@ -163,12 +163,13 @@ func backup(c *call) *problem {
 	w := &patientWriter{c, http.NewResponseController(c.w)}
 	if c.bytesOut, err = state.WriteTo(w); err != nil {
 		c.outcome = outcomeClientGone
-		_ = w.control.SetWriteDeadline(time.Unix(1, 0)) // so that it does not end as if it were whole
+		// Break the connection, so that the response does not end like a complete backup.
+		_ = w.control.SetWriteDeadline(time.Unix(1, 0))
 	}
 	return nil
 }
 
-// patientWriter gives each piece its own time, as long as the key is good.
+// backupWriter checks the API key and renews the write deadline before each write.
 type patientWriter struct {
 	c       *call
 	control *http.ResponseController
@@ -178,13 +179,13 @@ func (w *patientWriter) Write(b []byte) (int, error) {
 	if w.c.authorizeAgain() != nil {
 		return 0, errRevoked
 	}
-	_ = w.control.SetWriteDeadline(time.Now().Add(backupPieceTimeout)) // a recorder of tests has none
+	_ = w.control.SetWriteDeadline(time.Now().Add(backupPieceTimeout)) // A test recorder does not support deadlines.
 	return w.c.w.Write(b)
 }
 
 var errRevoked = errors.New("the API key no longer permits this request")
 
-// problemOfClusterError is the answer to a change of the cluster that failed.
+// problemOfClusterError returns the response to a failed cluster change.
 func problemOfClusterError(err error) *problem {
 	var r *ClusterRefusal
 	if errors.As(err, &r) {

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// fakeCluster answers what a test gives it and records what it was asked.
+// fakeCluster returns preset results, and records the calls that it gets.
 type fakeCluster struct {
 	asked   []string
 	err     error
@@ -55,7 +55,7 @@ func TestClusterCalls(t *testing.T) {
 		method, target string
 		status         int
 		asked          string
-		body           string // a part of it
+		body           string // a substring of the response body
 	}{
 		{"GET", "/v1/cluster", 200, "overview", `"leader":"n1"`},
 		{"HEAD", "/v1/cluster", 200, "overview", ""},
@@ -113,7 +113,6 @@ func TestClusterOverviewIsAnsweredWhole(t *testing.T) {
 	}
 }
 
-// TestClusterNeedsAdmin: no other scope will do.
 func TestClusterNeedsAdmin(t *testing.T) {
 	f := &fakeCluster{}
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.AnyKey, c.Keys, c.Cluster = false, parseTestKeys(t), f })
@@ -153,7 +152,7 @@ func TestClusterRefusals(t *testing.T) {
 	}
 }
 
-// TestReadyNamesMissingNodes: they do not make a node unready.
+// TestReadyNamesMissingNodes also checks that missing nodes do not make this node unready.
 func TestReadyNamesMissingNodes(t *testing.T) {
 	s := newClusterServer(t, &fakeCluster{missing: []string{"n3"}})
 	w := do(s, http.MethodGet, "/readyz", "")

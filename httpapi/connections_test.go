@@ -18,8 +18,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// listenTLS serves with the certificate that package httptest has for tests, and
-// returns a client that trusts it.
+// listenTLS serves s with the certificate of package httptest, and returns a client that trusts
+// it.
 func listenTLS(t *testing.T, s *Server, change ...func(*http.Server)) (url string, client *http.Client) {
 	t.Helper()
 	certified := httptest.NewTLSServer(http.NotFoundHandler())
@@ -49,8 +49,8 @@ func listenTLS(t *testing.T, s *Server, change ...func(*http.Server)) (url strin
 	return "https://" + l.Addr().String(), &http.Client{Transport: transport}
 }
 
-// TestHTTP2 goes through what the contract has to say about headers, bodies and
-// waits, which HTTP/2 carries in other ways.
+// TestHTTP2 checks headers, bodies and long polls over HTTP/2, which transmits them
+// differently.
 func TestHTTP2(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
@@ -103,7 +103,7 @@ func TestHTTP2(t *testing.T) {
 		t.Errorf("receive: %d, %d bytes", status, len(text))
 	}
 
-	// A client that goes away while it waits gets no lease.
+	// A client that disconnects while it waits gets no lease.
 	ctx, cancel := context.WithCancel(t.Context())
 	gone := make(chan struct{})
 	go func() {
@@ -120,7 +120,8 @@ func TestHTTP2(t *testing.T) {
 	<-gone
 }
 
-// TestProtocolsOverTLS: each is agreed on where the client has no other.
+// TestProtocolsOverTLS checks that each protocol is negotiated if the client offers only that
+// one.
 func TestProtocolsOverTLS(t *testing.T) {
 	url, client := listenTLS(t, newTestServer(t, &fakeBroker{}))
 	for _, protocol := range []string{"h2", "http/1.1", "http/1.0"} {
@@ -138,7 +139,8 @@ func TestProtocolsOverTLS(t *testing.T) {
 	}
 }
 
-// TestBrokenUploads over HTTP/2 leave the connection to the other calls.
+// TestBrokenUploads checks that a broken HTTP/2 upload leaves the connection open for other
+// requests.
 func TestBrokenUploads(t *testing.T) {
 	var opened atomic.Int64
 	s := newTestServer(t, &fakeBroker{})
@@ -173,11 +175,11 @@ func TestBrokenUploads(t *testing.T) {
 	}
 }
 
-// TestRefusedUploads over HTTP/2 are read to their end: some clients take a call that
-// ends earlier for broken.
+// TestRejectedUploads checks that a rejected HTTP/2 body is read to its end. Some clients
+// report an error if the response ends earlier.
 func TestRefusedUploads(t *testing.T) {
 	url, client := listenTLS(t, newTestServer(t, &fakeBroker{}))
-	large := strings.NewReader(strings.Repeat("x", 4<<20)) // more than is under way at a time
+	large := strings.NewReader(strings.Repeat("x", 4<<20)) // more than can be in transit at once
 	sent := make(chan struct{})
 	r, err := http.NewRequestWithContext(t.Context(), "POST", url+testQueue+"/send", struct {
 		io.Reader
@@ -199,13 +201,13 @@ func TestRefusedUploads(t *testing.T) {
 	}
 }
 
-// closer is called once.
+// closer is an io.Closer that calls a function.
 type closer func()
 
 func (c closer) Close() error { c(); return nil }
 
-// TestTooManyConnections: those beyond the bound may only ask how the node is, those
-// far beyond it are closed, and a place that is free again is given to the next.
+// TestTooManyConnections checks that connections just above the limit may use only the public
+// endpoints, and that further ones are closed. A freed slot goes to the next connection.
 func TestTooManyConnections(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	addr, _ := listen(t, s)

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// deadlineStep is how much longer than callTimeout the Broker may have for a command.
+// deadlineStep is the period during which commands share one context.
 const deadlineStep = time.Second
 
-// deadlines hands out contexts that end callTimeout from now or up to deadlineStep
-// later. Those who ask within a step share one, as a timer for each costs more than a
-// good part of the call's own work.
+// deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later.
+// Requests within one step share a context, because a timer for each would be a large part of a
+// request's cost.
 type deadlines struct{ latest atomic.Pointer[deadline] }
 
 type deadline struct {
 	context.Context
-	given time.Time // until then it is handed out
+	given time.Time // when the context stops being shared
 }
 
 func (d *deadlines) next() context.Context {
@@ -25,12 +25,12 @@ func (d *deadlines) next() context.Context {
 		return latest
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+callTimeout))
-	_ = cancel // it ends by itself: nobody knows who is the last to need it
+	_ = cancel // The context ends at its deadline, because its last user is unknown.
 	made := &deadline{ctx, now.Add(deadlineStep)}
 	d.latest.Store(made)
 	return made
 }
 
-// limited is the context of a command: it does not end with the request, as a change
-// that has begun is carried through.
+// commandContext returns the context for a command. It does not end if the client disconnects,
+// so that a change that has begun reaches a known outcome.
 func (c *call) limited() context.Context { return c.traced(c.s.deadlines.next()) }

@@ -139,7 +139,7 @@ func TestLeaseLength(t *testing.T) {
 	})
 }
 
-// TestLeaseRemainingOnALaggingNode: the fake broker's clock is at zero, like a node's that has
+// TestLeaseRemainingOnALaggingNode uses a broker whose log time is zero, as on a node that has
 // just started.
 func TestLeaseRemainingOnALaggingNode(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{result: fsm.Result{AtMs: 1e12, LeaseExpiresAtMs: 1e12 + 3000}})
@@ -178,7 +178,8 @@ func (keyWaiter) Await(string, string, func()) (leave func()) {
 	panic("the wait ignores its receive key")
 }
 
-// TestLongPollsShareAReceiveKey: an abandoned attempt and its retry lease one message, not two.
+// TestLongPollsShareAReceiveKey checks that an abandoned attempt and its retry lease only one
+// message.
 func TestLongPollsShareAReceiveKey(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, keyWaiter{currentBroker{b}})
@@ -347,7 +348,8 @@ func TestStatsShowWaitingReceives(t *testing.T) {
 	}
 }
 
-// TestJobTakesOnlyWhatWasCounted: a message fails in the same millisecond as the count.
+// TestJobTakesOnlyWhatWasCounted fails a message in the same millisecond in which the
+// statistics were read.
 func TestJobTakesOnlyWhatWasCounted(t *testing.T) {
 	s, b := newDeliveryServer(t, "")
 	counted, later := leaseOne(t, s), leaseOne(t, s)
@@ -402,7 +404,8 @@ func TestAsOfIdentifiesAQueueCreatedAfterARestore(t *testing.T) {
 	}
 }
 
-// upgradingBroker rejects what the adopted version lacks, as a cluster does.
+// upgradingBroker rejects commands that need a later version than the adopted one, as a cluster
+// does.
 type upgradingBroker struct{ currentBroker }
 
 func (b upgradingBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
@@ -475,7 +478,8 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 	}
 }
 
-// TestBrokerWithoutDeliveryMethods: a Broker written for an earlier release still works.
+// TestBrokerWithoutDeliveryMethods checks that a Broker written for an earlier release still
+// works.
 func TestBrokerWithoutDeliveryMethods(t *testing.T) {
 	b := &fakeBroker{}
 	wantStatus(t, do(newTestServer(t, b), "POST", testQueue+"/recv?leaseSeconds=5", ""), 200)

@@ -14,31 +14,32 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// problem is a refusal as the client sees it. Problems without details are
-// shared and must not be changed.
+// problem is an error response. Problems without details are shared and must not be changed.
 type problem struct {
 	status            int
-	kind              string // "" where the contract gives none
+	kind              string // "" if the error has no documented kind
 	message           string
-	details           any    // nil where the contract gives none
-	retryAfterSeconds int64  // 0: no Retry-After
-	retryAfterMs      int64  // the same time exactly, 0: no Retry-After-Ms
-	outcome           string // for metrics, if it is not the kind
-	cause             error  // of a 503, for the SQS API
+	details           any    // nil if the error has no details
+	retryAfterSeconds int64  // 0 omits Retry-After
+	retryAfterMs      int64  // the exact wait; 0 omits Retry-After-Ms
+	outcome           string // the metric label, if it differs from kind
+	cause             error  // the cause of a 503, for the SQS API
 
-	sqs *wire.Error // if set, the response of the SQS API, which needs only kind and outcome besides
+	// If sqs is set, it is the response, and only kind and outcome are used besides.
+	sqs *wire.Error
 }
 
-// Error lets a channel hand back what one of the transport's own checks refused.
+// Error lets a problem pass through code that handles errors, such as a channel or a batch
+// item.
 func (p *problem) Error() string { return p.message }
 
-// label is the outcome that metrics count the problem under.
+// label returns the outcome under which metrics count the problem.
 func (p *problem) label() string {
 	return cmp.Or(p.outcome, p.kind)
 }
 
-// The table of refusals. A message states the fact, what it means for the
-// caller's message, and what to do.
+// These are the fixed error responses. Each message says what happened, what became of the
+// client's message, and what to do.
 var (
 	problemUnauthorized = &problem{status: 401, kind: "unauthenticated",
 		message: "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
@@ -104,8 +105,8 @@ var (
 var problemClusterUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
 	message: "The outcome of this cluster change is unknown: it may have been applied, or may still be. Check GET /v1/cluster before you retry."}
 
-// clusterRefusals are the kinds of refused changes of the cluster. Their messages
-// name nodes, and come with the refusal.
+// clusterRefusals maps each kind of [ClusterRefusal] to its status. The refusal brings its own
+// message, which names the nodes.
 var clusterRefusals = map[string]int{
 	"node_not_found":   404,
 	"not_a_voter":      409,
@@ -127,12 +128,12 @@ func problemOfRefusal(r *ClusterRefusal) *problem {
 var problemCrossOrigin = &problem{status: 403, kind: "cross_origin",
 	message: "A browser sent this delivery from another site, so it was not processed. Send it from a server, or from a page on this site."}
 
-// problemOfDelivery is the answer to a delivery without an outcome.
+// problemOfDelivery returns the response to a failed channel delivery.
 func problemOfDelivery(err error) *problem {
 	var r *channel.Refusal
 	if !errors.As(err, &r) {
 		var p *problem
-		if errors.As(err, &p) { // one of the transport's own
+		if errors.As(err, &p) { // One of this package's own checks failed.
 			return p
 		}
 		return problemUnconfirmed
@@ -145,11 +146,11 @@ func problemInvalidConfig(e *channel.ConfigError) *problem {
 		message: "The configuration was not saved: " + e.Error() + ". Correct it and send it again."}
 }
 
-// documentWords are what people call the documents that the API configures.
+// documentWords are the names of the document kinds in error responses.
 var documentWords = map[fsm.DocumentKind]string{fsm.ChannelDocument: "channel", fsm.ConnectorDocument: "connector"}
 
-// problemOfDocument is the answer to a refusal that only documents meet, nil where
-// the code is another.
+// problemOfDocument returns the response to a code that concerns only documents, or nil for any
+// other code.
 func problemOfDocument(code fsm.Code, kind fsm.DocumentKind, limit uint64) *problem {
 	what := documentWords[kind]
 	switch code {
@@ -164,7 +165,8 @@ func problemOfDocument(code fsm.Code, kind fsm.DocumentKind, limit uint64) *prob
 	}
 }
 
-// badRequest is a 400 without a kind. The fact is a clause without its full stop.
+// badRequest returns a 400 without a kind. The format describes the mistake in one sentence,
+// without the full stop.
 func badRequest(format string, args ...any) *problem {
 	return &problem{status: 400, outcome: "bad_request",
 		message: fmt.Sprintf(format, args...) + ". Nothing was changed; correct the request and send it again."}
@@ -223,8 +225,8 @@ func problemQueueNotFound(queue string) *problem {
 		message: "The queue " + queue + " does not exist in this spool, so nothing was changed. Create it first, or check its name."}
 }
 
-// problemQueueReplaced names the queue that is there, nil where a leader of an earlier
-// version does not tell.
+// problemQueueReplaced returns a 412 with the uid of the current queue. The queue is nil if the
+// leader runs an earlier version that does not report it.
 func problemQueueReplaced(there *fsm.QueueInfo) *problem {
 	p := &problem{status: 412, kind: "queue_replaced",
 		message: "The queue that the uid or asOf refers to was deleted, and a new queue now has its name. Nothing was changed."}
@@ -270,7 +272,7 @@ func problemRateLimited(retryAfterMs int64) *problem {
 		message: "The queue has reached its receive rate limit, so no message was delivered. Retry after the time in Retry-After."}
 }
 
-// capNames are the names of a spool's caps in answers.
+// quotaNames are the names of a spool's quotas in responses.
 var capNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
 
 func problemSpoolFull(limit fsm.CapKind, most uint64) *problem {
@@ -282,18 +284,19 @@ func problemSpoolFull(limit fsm.CapKind, most uint64) *problem {
 		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", most, name)}
 }
 
-// problemNodeFull is the answer to what a node has no room for.
+// problemNodeFull returns the response for a node that has too little memory or disk space.
 func problemNodeFull(full *fsm.FullNode) *problem {
 	return &problem{status: 507, kind: "node_full", details: map[string]any{"node": full.Name, "limit": full.On},
 		message: fmt.Sprintf("The node %s has too little %s left, so nothing was stored. Consume messages or give that node more %[2]s, and then retry.", full.Name, full.On)}
 }
 
-// upgradeSeconds is when to call again that waits for people: clients that repeat
-// calls for less give up at once, and tell why.
+// upgradeSeconds is the Retry-After of a request that must wait for an operator to upgrade
+// nodes. It is long, so that clients with a shorter retry period give up immediately and report
+// the cause.
 const upgradeSeconds = 60
 
-// problemOfBehind is the answer where nodes of an earlier version are in the way, nil
-// where the error is another.
+// problemOfBehind returns the response to a request that needs a later version than some nodes
+// run. It returns nil for any other error.
 func problemOfBehind(err error) *problem {
 	var behind *fsm.BehindError
 	if !errors.As(err, &behind) {
@@ -324,8 +327,8 @@ func unreadable(err error) *problem {
 	return p
 }
 
-// problemOfError is the answer to a failure of agreement about a change. Only
-// what provably entered no log is a 503.
+// problemOfError returns the response to a failed proposal. It is a 503 only if the command
+// provably entered no log.
 func problemOfError(err error) *problem {
 	if p := problemOfBehind(err); p != nil {
 		return p
@@ -336,7 +339,7 @@ func problemOfError(err error) *problem {
 	return problemUnconfirmed
 }
 
-// problemOfResult is the answer to a result's refusal, nil where it is none.
+// problemOfResult returns the response to a rejected command, or nil if the command succeeded.
 func problemOfResult(r *fsm.Result, queue string) *problem {
 	switch r.Code {
 	case fsm.CodeRateLimited:
@@ -363,8 +366,8 @@ func problemOfResult(r *fsm.Result, queue string) *problem {
 	}
 }
 
-// problemOfCode is the answer to a code that needs no more of a result than
-// itself, nil where the code is no refusal.
+// problemOfCode is [problemOfResult] for the codes whose response needs no other field of the
+// result.
 func problemOfCode(code fsm.Code, queue string) *problem {
 	switch code {
 	case fsm.CodeOK, fsm.CodeDuplicate, fsm.CodeEmpty:
@@ -408,7 +411,7 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 	case fsm.CodeNotInitialised:
 		return problemNoState
 	default:
-		// A code of a later version: whether it changed something is not known here.
+		// This code comes from a later version, so it is unknown whether anything was changed.
 		return problemUnconfirmed
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestProblemsOfResults drives every code of the machine, and every failure of
-// agreement, through a call that can meet it.
+// TestProblemsOfResults checks the response to every result code and every proposal error, each
+// with a request that can get it.
 func TestProblemsOfResults(t *testing.T) {
 	lease, handle := []string{headerLease, sealed(fsm.Lease)}, []string{headerHandle, sealed(fsm.Handle)}
 	send := func(h ...string) func(*Server) (string, string, []string) {
@@ -99,7 +99,7 @@ func TestProblemsOfResults(t *testing.T) {
 	}
 }
 
-// TestReadRefusals: what a query answers instead of data.
+// TestRejectedReads checks the responses to queries that the state machine rejects.
 func TestReadRefusals(t *testing.T) {
 	const spool = "/v1/spools/default"
 	tests := []struct {
@@ -121,7 +121,7 @@ func TestReadRefusals(t *testing.T) {
 	}
 }
 
-// TestNothingInternalLeaks: an error's own text is never shown.
+// TestNothingInternalLeaks checks that no response contains the text of an internal error.
 func TestNothingInternalLeaks(t *testing.T) {
 	secret := "10.1.2.3:7000 /var/lib raft"
 	for _, err := range []error{fsm.ErrNotApplied, fsm.ErrUnknown, fsm.ErrClosed} {
@@ -143,7 +143,7 @@ func TestPanicIsUnconfirmed(t *testing.T) {
 	if strings.Contains(body, "/etc/x") {
 		t.Errorf("the answer shows the panic: %s", body)
 	}
-	// The server goes on.
+	// The server still works.
 	b.onDo = nil
 	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), http.StatusCreated)
 }

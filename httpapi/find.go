@@ -7,20 +7,21 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// foundJSON is a message that was looked for.
+// foundJSON is one result of a search for a message.
 type foundJSON struct {
 	Queue string `json:"queue"`
 	messageJSON
-	DedupUntil string `json:"dedupUntil,omitempty"` // where it was looked for by its key
+	DedupUntil string `json:"dedupUntil,omitempty"` // only in a search by deduplication key
 }
 
-// stateGone is the state of a message that was there.
+// stateGone is the state of a message that no longer exists.
 const stateGone = "gone"
 
-// queuesPerSearch are looked into while the machine is held.
+// queuesPerSearch limits the queues that one query searches while it holds the state machine's
+// lock.
 const queuesPerSearch = 1_000
 
-// findMessages looks for the message of an id, or in every queue for the one of a key.
+// findMessages finds a message by its id, or searches all queues for a deduplication key.
 func findMessages(c *call) *problem {
 	if (c.query.id != fsm.MessageID{}) == c.send.Keyed {
 		return badRequest("The request must have exactly one of the query parameter id, the header %s and the header %s", headerDedupString, headerDedupHash)

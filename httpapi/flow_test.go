@@ -39,7 +39,7 @@ func TestSendFlow(t *testing.T) {
 	want(201, "1-1")(send("", "plain"))
 	want(201, "1-2")(send("", "one", headerDedupString, "order-4711"))
 	want(200, "1-2")(send("", "another body", headerDedupString, "order-4711"))
-	// The hash of a string is the same key, and a duplicate gets no handle.
+	// A string and its hash are the same key. A duplicate gets no handle.
 	want(200, "1-2")(send("?handle=true", "", headerDedupHash, fmt.Sprintf("%X", fsm.FingerprintOf("order-4711"))))
 	want(201, "1-3")(send("", "", headerDedupString, "ORDER-4711"))
 	b.advance(time.Minute - time.Millisecond)
@@ -74,7 +74,7 @@ func TestKeyedSendWithoutWindow(t *testing.T) {
 	wantProblem(t, do(s, "POST", testQueue+"/send", "", headerDedupString, "k"), 400, "dedup_disabled")
 }
 
-// received is what a receive brought.
+// received is the response to a receive.
 type received struct{ id, lease, expires, remaining, retries, created, payload string }
 
 func recv(t *testing.T, s *Server) received {
@@ -141,14 +141,14 @@ func TestLeaseFlow(t *testing.T) {
 	post("/discard", 204, headerLease, m.lease)
 	post("/discard", 410, headerLease, m.lease)
 
-	// A lease without an end has no header that says when.
+	// A lease that never expires has no expiry header.
 	wantStatus(t, do(s, "PATCH", testQueue, `{"leaseTimeoutSeconds":0}`), 200)
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
 	m = recv(t, s)
 	if m.expires != "" || post("/renew", 204, headerLease, m.lease) != "" {
 		t.Fatalf("an endless lease ends: %+v", m)
 	}
-	// Whoever lost it can have it taken back, by the handle that the listing gives.
+	// A lost lease can be taken back with the handle from the message listing.
 	named := func() string {
 		var page struct{ Items []struct{ Handle string } }
 		if err := json.Unmarshal(do(s, "GET", testQueue+"/messages?handle=true", "").Body.Bytes(), &page); err != nil || len(page.Items) != 1 {
@@ -160,7 +160,7 @@ func TestLeaseFlow(t *testing.T) {
 	post("/take-back", 204, headerHandle, leased)
 	post("/ack", 410, headerLease, m.lease)
 	post("/take-back", 410, headerHandle, leased)
-	post("/take-back", 410, headerHandle, named()) // nobody has it
+	post("/take-back", 410, headerHandle, named()) // The message is no longer leased.
 	m = recv(t, s)
 	post("/ack", 204, headerLease, m.lease)
 }
@@ -293,7 +293,7 @@ func TestQueuePages(t *testing.T) {
 		next         any
 	}{
 		{"", "a b c d x1", nil},
-		{"?limit=5", "a b c d x1", nil}, // full and last
+		{"?limit=5", "a b c d x1", nil}, // The last page is exactly full.
 		{"?limit=2", "a b", "b"},
 		{"?limit=2&after=b", "c d", "d"},
 		{"?limit=2&after=d", "x1", nil},
@@ -342,7 +342,7 @@ func TestStatsAndMessages(t *testing.T) {
 		t.Fatalf("%v", got)
 	}
 
-	// Every answer with a queue has them, and the spool has the sums.
+	// Every response with a queue includes its statistics, and the spool reports their sums.
 	wantStatus(t, do(s, "DELETE", spoolURL+"/queues/empty?mode=force", ""), 202)
 	for _, w := range []*httptest.ResponseRecorder{
 		do(s, "GET", testQueue, ""), do(s, "PATCH", testQueue, `{"maxRetries":5}`), do(s, "GET", spoolURL+"/queues", ""), do(s, "GET", spoolURL, ""),

@@ -32,7 +32,7 @@ func FuzzSettings(f *testing.F) {
 	})
 }
 
-// FuzzHeaders sends a send with odd headers.
+// FuzzHeaders sends a message with arbitrary headers.
 func FuzzHeaders(f *testing.F) {
 	f.Add("Spooler-Dedup-String", "k", "Spooler-Delay-Seconds", "5")
 	f.Add("Spooler-Dedup-Hash", "00112233445566778899aabbccddeeff", "spooler-foo", "")
@@ -69,8 +69,8 @@ func FuzzTokens(f *testing.F) {
 	})
 }
 
-// FuzzJSONText compares our reading of JSON strings with the standard library's,
-// which replaces what is no text.
+// FuzzJSONText compares jsonscan's decoding of strings with the standard library's, which
+// replaces invalid Unicode.
 func FuzzJSONText(f *testing.F) {
 	for _, value := range []string{`""`, `"\u0041\n\/"`, `"\ud83d\ude00"`, `"\ud83d"`, "\"\xff\"", `"\ufffd"`, `5`} {
 		f.Add(value)
@@ -90,8 +90,8 @@ func FuzzJSONText(f *testing.F) {
 	})
 }
 
-// FuzzCalls sends anything anywhere. Over a broker that always works there is
-// no 5xx.
+// FuzzRequests sends arbitrary requests to every route. With a working broker, none may get a
+// 5xx.
 func FuzzCalls(f *testing.F) {
 	for i := range operations {
 		f.Add(byte(i), "default", "orders", "", "Spooler-Foo", "1", []byte("body"), false)
@@ -117,7 +117,7 @@ func FuzzCalls(f *testing.F) {
 		if w.Code >= 500 || w.Code < 200 {
 			t.Fatalf("%s %q?%q %q: %q: %d %s", op.method, path, query, name, value, w.Code, w.Body)
 		}
-		// The server is as it should be.
+		// The server still works.
 		if queue != "orders" {
 			wantStatus(t, do(s, "GET", testQueue, ""), 200)
 		}

@@ -13,7 +13,7 @@ import (
 
 const testQueue = "/v1/spools/default/queues/orders"
 
-// newTestServer returns a server over b that takes any key.
+// newTestServer returns a server for b that accepts any API key.
 func newTestServer(t testing.TB, b Broker, change ...func(*Config)) *Server {
 	t.Helper()
 	config := Config{Broker: b, Cluster: &fakeCluster{}, Channels: fakeChannels{}, AnyKey: true, Version: "test"}
@@ -27,10 +27,10 @@ func newTestServer(t testing.TB, b Broker, change ...func(*Config)) *Server {
 	return s
 }
 
-// header is a list of names and values of a request.
+// header holds request headers as alternating names and values.
 type header []string
 
-// newRequest makes a request with a key, unless the headers bring their own.
+// newRequest returns a request with a default API key, which the headers can override.
 func newRequest(method, target, body string, h header) *http.Request {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.Header.Set("Authorization", "Bearer test-key")
@@ -45,8 +45,8 @@ func newRequest(method, target, body string, h header) *http.Request {
 	return r
 }
 
-// serve sends one request through the handler. Every answer in every test is
-// held against the OpenAPI document, where the test binary has the validator.
+// serve passes one request to the handler. If the test binary includes the validator, it also
+// checks the response against the OpenAPI document.
 func serve(s http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
@@ -63,7 +63,7 @@ func do(s http.Handler, method, target, body string, h ...string) *httptest.Resp
 	return serve(s, newRequest(method, target, body, h))
 }
 
-// wantStatus fails the test unless the answer has the status.
+// wantStatus fails the test unless the response has the status.
 func wantStatus(t testing.TB, w *httptest.ResponseRecorder, status int) {
 	t.Helper()
 	if w.Code != status {
@@ -71,7 +71,8 @@ func wantStatus(t testing.TB, w *httptest.ResponseRecorder, status int) {
 	}
 }
 
-// wantProblem fails the test unless the answer is this error, well formed.
+// wantProblem fails the test unless the response is a well-formed error with this status and
+// kind.
 func wantProblem(t testing.TB, w *httptest.ResponseRecorder, status int, kind string) errorJSON {
 	t.Helper()
 	wantStatus(t, w, status)
@@ -110,12 +111,12 @@ func fields(t testing.TB, w *httptest.ResponseRecorder) map[string]any {
 	return got
 }
 
-// sealed makes a token of the fake broker's cluster.
+// sealed returns a token that the fake broker's cluster accepts.
 func sealed(sort fsm.TokenSort) string {
 	return fsm.Sealer{}.Seal(fsm.Token{Sort: sort, Moves: 3, Queue: 1, Message: 2})
 }
 
-// example is a path of the operation.
+// example returns a valid path for the operation.
 func example(op *operation) string {
 	return strings.NewReplacer(":spool", "default", ":queue", "orders", ":job", "j", ":node", "n1", ":key", idOf("k"), ":channel", "c", ":connector", "c").Replace(op.path)
 }

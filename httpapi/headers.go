@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// The contract's headers, in the canonical form that net/http keys its maps by.
+// These are the API's headers, in the canonical form that net/http uses as map keys.
 const (
 	headerPrefix         = "Spooler-"
 	headerDelay          = "Spooler-Delay-Seconds"
@@ -36,12 +36,12 @@ const (
 	headerRetryBackoff      = "Spooler-Retry-Backoff"
 )
 
-// headerSet says which of the contract's headers an operation takes.
+// headerSet is the set of Spooler headers that an operation accepts.
 type headerSet uint8
 
 const (
 	takesDelay headerSet = 1 << iota
-	takesDedup           // either of the two dedup headers
+	takesDedup           // either of the two deduplication headers
 	takesLease
 	takesHandle
 	takesQueue
@@ -49,8 +49,8 @@ const (
 	takesReason
 )
 
-// headerBit is the bit of a header in canonical form, 0 where no operation
-// takes it.
+// headerBit returns the bit for a header name in canonical form, or 0 if no operation accepts
+// that header.
 func headerBit(name string) headerSet {
 	switch name {
 	case headerDelay:
@@ -72,7 +72,7 @@ func headerBit(name string) headerSet {
 	}
 }
 
-// readHeaders checks and keeps the call's Spooler headers.
+// readHeaders validates and stores the request's Spooler headers.
 func (c *call) readHeaders() *problem {
 	takes := c.op.headers
 	if p := c.refuseUnknownHeaders(takes); p != nil || takes == 0 {
@@ -111,8 +111,9 @@ func (c *call) readHeaders() *problem {
 	return nil
 }
 
-// isOurs reports whether a header is meant as one of the contract's. Some programs and
-// proxies write underscores for dashes: a dedup key that was passed over would be none.
+// isSpoolerHeader reports whether a header is meant as one of the API's. That includes known
+// names written with underscores, as some programs and proxies do. Ignoring those would
+// silently drop a deduplication key.
 func isOurs(name string) bool {
 	end := len(headerPrefix) - 1
 	if len(name) <= end || !strings.EqualFold(name[:end], headerPrefix[:end]) {
@@ -121,8 +122,8 @@ func isOurs(name string) bool {
 	return name[end] == '-' || name[end] == '_' && headerBit(http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))) != 0
 }
 
-// refuseUnknownHeaders names the first by name, so that the answer does not
-// depend on the order of a map.
+// rejectUnknownHeaders rejects Spooler headers that the operation does not accept. It names the
+// alphabetically first one, so that the response does not depend on map order.
 func (c *call) refuseUnknownHeaders(takes headerSet) *problem {
 	unknown := ""
 	for name := range c.r.Header {
@@ -139,8 +140,8 @@ func (c *call) refuseUnknownHeaders(takes headerSet) *problem {
 	return nil
 }
 
-// readTokens opens the lease or the handle. An operation that takes both takes
-// exactly one of them.
+// readTokens verifies and decodes the lease or the handle. An operation that accepts both
+// requires exactly one of them.
 func (c *call) readTokens(takes headerSet) *problem {
 	leases, handles := c.r.Header[headerLease], c.r.Header[headerHandle]
 	if len(leases) > 0 && len(handles) > 0 {

@@ -54,8 +54,8 @@ func TestDedupString(t *testing.T) {
 	}
 }
 
-// A server of HTTP/2 hands on what stands around a value, and a batch has no
-// headers.
+// TestSpacesAroundAKeyAreIgnored covers HTTP/2 headers and batch items, from which the
+// transport does not strip spaces.
 func TestSpacesAroundAKeyAreNoPartOfIt(t *testing.T) {
 	b := &fakeBroker{}
 	want := fsm.FingerprintOf("a b")
@@ -145,8 +145,8 @@ func TestHeaderCombinations(t *testing.T) {
 	}
 }
 
-// TestUnknownHeaders tries, on every call, every Spooler header that it does
-// not take, near misses and answers' headers.
+// TestUnknownHeaders sends every operation each Spooler header that it does not accept,
+// including misspellings and response headers.
 func TestUnknownHeaders(t *testing.T) {
 	names := []string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue,
 		headerMessageID, headerLeaseExpiresAt, headerRetries, headerState, "Spooler-", "Spooler-Dedup", "Spooler-Dedup-Strings",
@@ -168,15 +168,15 @@ func TestUnknownHeaders(t *testing.T) {
 			}
 		}
 	}
-	// Only the prefix is ours.
+	// Headers that only resemble the prefix are ignored.
 	wantStatus(t, do(newTestServer(t, &fakeBroker{}), "POST", testQueue+"/send", "", "X-Spooler-Foo", "1", "Spooler_Foo", "1", "Spoolerfoo", "1"), 201)
-	// Taken names are taken in any case.
+	// Header names are case-insensitive.
 	b := &fakeBroker{}
 	do(newTestServer(t, b), "POST", testQueue+"/send", "", "sPOOLER-dedup-STRING", "k")
 	if !b.proposed().Keyed {
 		t.Error("the header was not taken in another case")
 	}
-	// Of several, always the same is named.
+	// With several unknown headers, the error always names the same one.
 	for range 20 {
 		w := do(s, "POST", testQueue+"/send", "", "Spooler-C", "1", "Spooler-A", "1", "Spooler-B", "1")
 		if got := wantProblem(t, w, 400, "unknown_header"); got.Details.(map[string]any)["header"] != "Spooler-A" {
@@ -214,8 +214,8 @@ func TestAlteredTokens(t *testing.T) {
 	}
 }
 
-// TestNoSecretYet: a node that can't make or open tokens takes no call that
-// needs one.
+// TestNoSecretYet checks that a node without the cluster's secret rejects every request that
+// involves a token.
 func TestNoSecretYet(t *testing.T) {
 	b := &fakeBroker{noSecret: true, result: fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 1}}}
 	s := newTestServer(t, b)
@@ -230,8 +230,8 @@ func TestNoSecretYet(t *testing.T) {
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
 }
 
-// TestOrderOfChecks sends a call that is wrong in every way and puts one thing
-// right at a time.
+// TestOrderOfChecks starts with a request that fails every check, and corrects one mistake at a
+// time.
 func TestOrderOfChecks(t *testing.T) {
 	b := &fakeBroker{state: fsm.CodeSpoolNotFound, result: fsm.Result{Code: fsm.CodeQueueNotFound}}
 	s := newTestServer(t, b, func(c *Config) {

@@ -18,20 +18,22 @@ type healthJSON struct {
 type readyJSON struct {
 	Ready   bool     `json:"ready"`
 	Reason  string   `json:"reason,omitempty"`
-	Missing []string `json:"missing,omitempty"` // members that are not heard of
-	// Channels that this node does not run, with the reasons. It takes everything else.
+	Missing []string `json:"missing,omitempty"` // members that this node has not heard from recently
+	// Quarantined lists the channels that this node does not run, with the reasons. They do not
+	// make the node unready.
 	Quarantined map[string]string `json:"quarantined,omitempty"`
-	// Channels whose store of keys fails, with what that means for their deliveries.
+	// Degraded lists the channels whose key store is failing, with the consequences for their
+	// deliveries.
 	Degraded map[string]string `json:"degraded,omitempty"`
 }
 
-// health says that the process answers, and nothing about the cluster.
+// health reports that the process is running. It says nothing about the cluster.
 func health(c *call) *problem {
 	c.answerJSON(http.StatusOK, healthJSON{Status: "ok", Version: c.s.version})
 	return nil
 }
 
-// ready says whether this node should get traffic.
+// ready reports whether this node should receive traffic.
 func ready(c *call) *problem {
 	reason := ""
 	if c.s.draining.Err() != nil {

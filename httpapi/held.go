@@ -8,24 +8,26 @@ import (
 )
 
 const (
-	// Parts of the process's memory that bodies and answers may take while their calls are
-	// under way. On its way through the cluster a body becomes several times as much, and
-	// those of all nodes have to fit into the leader's queue.
+	// The bodies and the responses of requests in progress may each use the memory limit
+	// divided by these numbers. A body is copied several times on its way through the cluster,
+	// and the bodies from all nodes must fit in the leader's queue.
 	bodiesPart  = 32
 	answersPart = 16
-	// deliveredPart bounds one answer, so that several fit into that.
+	// deliveredDivisor limits the size of one response, so that several fit in the memory for
+	// responses.
 	deliveredPart = 8 * answersPart
-	// heldPatience is how long a call waits for others to end.
+	// memoryTimeout is how long a request waits for other requests to release memory.
 	heldPatience = 5 * time.Second
 )
 
-// held is what a call has of a pool, until it ends.
+// reservation is the memory that a request holds in a pool until it ends.
 type held struct {
 	pool  *budget.Pool
 	bytes int64
 }
 
-// take waits until there is room, and reports false where that takes too long.
+// take reserves more memory. It waits until that is available, and reports false after
+// memoryTimeout.
 func (h *held) take(bytes int64) bool {
 	if !h.pool.Take(bytes, heldPatience) {
 		return false
@@ -34,7 +36,7 @@ func (h *held) take(bytes int64) bool {
 	return true
 }
 
-// set has the call hold so much, whether there is room or not.
+// set changes the reservation to this size, even if that exceeds the pool.
 func (h *held) set(bytes int64) {
 	h.pool.Add(bytes - h.bytes)
 	h.bytes = bytes
@@ -42,7 +44,8 @@ func (h *held) set(bytes int64) {
 
 var errNoMemory error = fsm.NotAppliedError("other requests are using all the memory that this node reserves for responses")
 
-// askWithin asks for messages once there is room for as many bytes as may come.
+// receiveWithinBudget reserves memory for the largest possible response and then tries a
+// receive. Afterward it reduces the reservation to the size of the result.
 func (c *call) askWithin(most int64, ask func() (fsm.Result, error)) (fsm.Result, error) {
 	if !c.answerHeld.take(most) {
 		return fsm.Result{}, errNoMemory

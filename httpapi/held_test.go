@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// slowBroker carries out what it is asked once it is let.
+// slowBroker blocks each command until the test releases it.
 type slowBroker struct {
 	*fakeBroker
 	begun chan struct{}
@@ -30,8 +30,8 @@ func (b *slowBroker) Receive(ctx context.Context, spool, queue string) (fsm.Resu
 	return b.fakeBroker.Receive(ctx, spool, queue)
 }
 
-// TestCallsShareTheMemory: bodies and answers wait until there is room for them, and are
-// refused where that takes too long. They are not in each other's way.
+// TestRequestsShareTheMemory checks that bodies and responses wait for memory, and are rejected
+// if that takes too long. Their pools are independent.
 func TestCallsShareTheMemory(t *testing.T) {
 	const size, fit, calls = 10_000, 3, 5
 	for _, test := range []struct {

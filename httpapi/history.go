@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// historyJSON is the stats of a spool at several times: each list has a value for each.
+// historyJSON holds past statistics of a spool. Each list has one value for each time in
+// SampledAt.
 type historyJSON struct {
 	IntervalSeconds int                    `json:"intervalSeconds"`
 	SampledAt       []string               `json:"sampledAt"`
@@ -30,8 +31,8 @@ type pastStatsJSON struct {
 	AddedTotal       []uint64 `json:"addedTotal"`
 	AckedTotal       []uint64 `json:"ackedTotal"`
 	NackedTotal      []uint64 `json:"nackedTotal"`
-	OldestAgeSeconds []uint64 `json:"oldestAgeSeconds"` // 0: there was no message
-	WaitingSeconds   []uint64 `json:"waitingSeconds"`   // 0: no message was deliverable
+	OldestAgeSeconds []uint64 `json:"oldestAgeSeconds"` // 0 if there was no message
+	WaitingSeconds   []uint64 `json:"waitingSeconds"`   // 0 if no message was deliverable
 }
 
 func readHistory(c *call) *problem {

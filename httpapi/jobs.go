@@ -12,11 +12,11 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 )
 
-// jobJSON has its fields where they apply.
+// jobJSON is a job in a response. Fields that do not apply are omitted.
 type jobJSON struct {
 	ID       string `json:"id"`
 	Action   string `json:"action"`
-	State    string `json:"state,omitempty"` // absent: any
+	State    string `json:"state,omitempty"` // omitted if the job selects every state
 	To       string `json:"to,omitempty"`
 	Status   string `json:"status"`
 	Expected uint64 `json:"expected"`
@@ -45,7 +45,7 @@ func jobOf(j *fsm.Job) jobJSON {
 
 var jobMembers = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention"}
 
-// readJob puts what a body asks for into a command.
+// readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
 	err := input.Body(body, jobMembers, func(member int, value string) error {
 		text, _ := jsonscan.Text(value)
@@ -109,9 +109,10 @@ func parseAction(s string) (fsm.Action, bool) {
 // formatPoint encodes a point as an opaque token.
 //
 // Clients generated from a released OpenAPI document accept only three numbers, of at most 19,
-// 19 and 14 digits. A point with Changes has four, so it is packed: the lengths of the queue and
-// message numbers and then the three counters fill the first two places, and a zero before the
-// time marks this form. Changes is set only once every node can parse it.
+// 19 and 14 digits. A point with Changes has four numbers, so it is packed into that form. The
+// first two parts hold the lengths of the queue and message numbers, followed by those numbers
+// and Changes. A zero before the time marks a packed token. Changes is set only once every node
+// can parse it.
 func formatPoint(p fsm.Point) string {
 	switch {
 	case p == fsm.Point{}:
@@ -125,10 +126,11 @@ func formatPoint(p fsm.Point) string {
 	return fmt.Sprintf("%s-%s-0%d", digits[:cut], digits[cut:], p.AtMs)
 }
 
-// shortQueue is the queue number in a packed point. Restores give queue and message numbers 13
-// or more digits each, which would leave too few for Changes. The number only tells a queue from
-// earlier ones of its name, so a remainder is enough. The divisor is a prime just below the unit
-// of a restore's gap, which makes each such unit count as 63.
+// shortQueue returns the queue number for a packed point. After a restore, queue and message
+// numbers have 13 or more digits each, which would leave too few for Changes. The number only
+// has to distinguish a queue from earlier ones with the same name, so a remainder is enough.
+// The divisor is a prime 63 below one billion, the unit by which a restore advances the
+// numbers, so each such unit changes the remainder by 63.
 func shortQueue(number uint64) uint64 { return 1 + (number-1)%999_999_937 }
 
 // lengthBias gives each packed length exactly two digits, of which the first is not zero.
@@ -161,7 +163,7 @@ func parsePoint(s string) (p fsm.Point, ok bool) {
 	return p, ok && p.Last.Queue > 0
 }
 
-// expected is how many messages a job is for, as far as the stats tell.
+// expected estimates from a queue's statistics how many messages a job will process.
 func expected(s *fsm.Stats, c *fsm.Command) uint64 {
 	switch c.State {
 	case fsm.StateFailed:
@@ -200,7 +202,7 @@ func putJob(c *call) *problem {
 	}
 	job, p := c.findJob()
 	if p != nil {
-		return problemUnconfirmed // the call may be repeated
+		return problemUnconfirmed // The job was started, and repeating the request is safe.
 	}
 	status := http.StatusCreated
 	if result.Code == fsm.CodeDuplicate {

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// work does one piece of the queue's job, as the leader would.
+// work runs one step of the queue's job, as the leader would.
 func (b *localBroker) work(count uint32) {
 	b.apply(fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "orders", Count: count})
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// keyJSON is a key as the API tells of it. The key itself is known to nobody but
-// its holder.
+// keyJSON describes a stored API key. The server never knows the key itself.
 type keyJSON struct {
 	ID         string   `json:"id"`
 	Name       string   `json:"name"`
@@ -28,7 +27,7 @@ func keyOf(id string, d apikey.Document) keyJSON {
 	return k
 }
 
-// ownKeyJSON is what the holder of a key learns about it.
+// ownKeyJSON describes the API key that a request was sent with.
 type ownKeyJSON struct {
 	Name   string   `json:"name,omitempty"`
 	Scopes []string `json:"scopes"`
@@ -44,7 +43,7 @@ func showKey(c *call) *problem {
 	return nil
 }
 
-// readKeyID checks the digest of a key in the path.
+// readKeyID validates the key id in the path.
 func (c *call) readKeyID() *problem {
 	for _, text := range c.ec.ParamValues() {
 		if _, ok := apikey.ParseDigest(text); !ok || strings.ToLower(text) != text {

@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestCallsAreNotWatched pins what Listener knows of net/http: a call that
-// does not wait has no reader beside it, so that its client may end its side.
+// TestSendSurvivesHalfClose checks that a client may close its side of the connection while its
+// send is in progress. The listener starts no background read for a request that does not wait.
 func TestCallsAreNotWatched(t *testing.T) {
 	proposed, left := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {
@@ -31,10 +31,11 @@ func TestCallsAreNotWatched(t *testing.T) {
 	}
 }
 
-// TestLineInPieces: net/http may read a single byte of a long line too.
+// TestLineInPieces checks that a long request line survives if net/http reads a single byte of
+// it.
 func TestLineInPieces(t *testing.T) {
 	text := "GET /" + strings.Repeat("x", 5000) + " HTTP/1.1\r\nHost: x\r\n\r\n"
-	const cut = 4095 // one less than its buffer has
+	const cut = 4095 // one byte less than the buffer of net/http
 	taken := make(chan struct{})
 	addr, _ := listen(t, newTestServer(t, &fakeBroker{}), func(s *http.Server) {
 		s.ConnState = func(_ net.Conn, state http.ConnState) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// page is the envelope of every listing.
+// page is one page of a listing.
 type page[T any] struct {
 	Items []T    `json:"items"`
 	Next  string `json:"next,omitempty"` // absent on the last page
@@ -28,10 +28,10 @@ type statsJSON struct {
 	FailedTotal     uint64 `json:"failedTotal"`
 	DiscardedTotal  uint64 `json:"discardedTotal"`
 	ExpiredTotal    uint64 `json:"expiredTotal"`
-	OldestCreatedAt string `json:"oldestCreatedAt,omitempty"` // absent without messages
-	SampledAt       string `json:"sampledAt,omitempty"`       // absent where a leader of an earlier version answers
+	OldestCreatedAt string `json:"oldestCreatedAt,omitempty"` // omitted if there are no messages
+	SampledAt       string `json:"sampledAt,omitempty"`       // omitted if the leader runs an earlier version
 	StartedAt       string `json:"startedAt,omitempty"`
-	AsOf            string `json:"asOf,omitempty"` // of a queue: see readJob
+	AsOf            string `json:"asOf,omitempty"` // only for a queue; see formatPoint
 
 	DeadLetteredTotal uint64 `json:"deadLetteredTotal,omitempty"`
 	Groups            uint64 `json:"groups,omitempty"`
@@ -64,7 +64,7 @@ type spoolStatsJSON struct {
 	Queues     page[queueJSON] `json:"queues"`
 }
 
-// messageJSON has its fields where they apply.
+// messageJSON is a message in a listing. Fields that do not apply are omitted.
 type messageJSON struct {
 	ID             string         `json:"id"`
 	State          string         `json:"state"`
@@ -80,7 +80,8 @@ type messageJSON struct {
 	Handle         string         `json:"handle,omitempty"`
 }
 
-// pageOf makes a page of what a query found. last is the key of an item.
+// pageOf converts the results of a query to a page. If there are more results, last returns the
+// cursor for the page's final item.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {
 	out := page[T]{Items: make([]T, len(found))}
 	for i := range found {

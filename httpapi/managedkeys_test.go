@@ -28,8 +28,7 @@ func withKeys(t *testing.T) func(*Config) {
 
 var asAdmin = []string{"Authorization", "Bearer admin-key"}
 
-// TestManagedKeys makes, uses, changes and revokes a key at one node, and uses it
-// at another.
+// TestManagedKeys creates, changes and revokes a key at one node, and uses it at another.
 func TestManagedKeys(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withKeys(t)), newTestServer(t, b, withKeys(t))
@@ -63,7 +62,8 @@ func TestManagedKeys(t *testing.T) {
 	wantProblem(t, do(one, "DELETE", path, "", asAdmin...), 404, "key_not_found")
 }
 
-// TestKeyChangesWhileItsCallWaits: what comes afterwards is not for it.
+// TestKeyChangesDuringLongPoll checks that a long poll gets no message after its key has lost
+// the permission.
 func TestKeyChangesWhileItsCallWaits(t *testing.T) {
 	for name, test := range map[string]struct {
 		method, body string
@@ -96,7 +96,7 @@ func TestKeyChangesWhileItsCallWaits(t *testing.T) {
 	}
 }
 
-// withAdminKey is for a node that has no other key in its file.
+// withAdminKey configures a key file that contains only admin-key.
 func withAdminKey(t *testing.T) func(*Config) {
 	keys, err := ParseKeys(strings.NewReader("admin-key\n"))
 	if err != nil {
@@ -105,12 +105,12 @@ func withAdminKey(t *testing.T) func(*Config) {
 	return func(c *Config) { c.AnyKey, c.Keys = false, keys }
 }
 
-// TestKeysOfFileAndCluster: where they differ, the stricter holds.
+// TestKeysOfFileAndCluster checks that a key in both places may do only what both allow.
 func TestKeysOfFileAndCluster(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
 	wantStatus(t, do(one, "PUT", testQueue, "{}", asAdmin...), 201)
-	both := []string{"Authorization", "Bearer both-key"} // which the file lets send and receive
+	both := []string{"Authorization", "Bearer both-key"} // The file lets this key send and receive.
 	path := "/v1/keys/" + idOf("both-key")
 	wantStatus(t, do(one, "PUT", path, `{"name": "both", "scopes": ["send", "read"], "spools": ["default"]}`, asAdmin...), 201)
 	wantStatus(t, do(two, "POST", testQueue+"/send", "x", both...), 201)
@@ -128,7 +128,8 @@ func TestKeysOfFileAndCluster(t *testing.T) {
 	wantStatus(t, do(one, "POST", testQueue+"/send", "x", both...), 201)
 }
 
-// TestRevokedKeysAreForgotten to make room for others, but not those of a file.
+// TestRevokedKeysAreEvicted checks that a new key can replace a revoked one, unless the revoked
+// key is in a key file.
 func TestRevokedKeysAreForgotten(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
@@ -159,7 +160,8 @@ func TestRevokedKeysAreForgotten(t *testing.T) {
 	refused()
 }
 
-// TestKeysEndWithTheirSpool: the next one of that name is not theirs.
+// TestKeysEndWithTheirSpool checks that a key does not apply to a later spool with the same
+// name.
 func TestKeysEndWithTheirSpool(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	remake := func() {
@@ -185,7 +187,7 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 204)
 
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_ahead"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
-	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 404) // as scripts do first
+	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 404) // Scripts often delete a spool before they create it.
 	remake()
 	if got := look("srk_ahead", "team"); got != 200 {
 		t.Errorf("a key that was made ahead of its spool gets %d", got)
@@ -200,7 +202,7 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	}
 }
 
-// lastingSpools are a broker's that deletes none right now.
+// undeletableSpools is a broker that fails every spool deletion.
 type lastingSpools struct{ *localBroker }
 
 func (b lastingSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
@@ -210,7 +212,8 @@ func (b lastingSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, erro
 	return b.localBroker.Do(ctx, c)
 }
 
-// TestASpoolThatOutlastsItsKeys: nobody is told that nothing was changed.
+// TestFailedSpoolDeletionAfterKeyChange checks that the response does not claim that nothing
+// was changed.
 func TestASpoolThatOutlastsItsKeys(t *testing.T) {
 	s := newTestServer(t, lastingSpools{newLocalBroker()}, withKeys(t))
 	wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
@@ -219,7 +222,7 @@ func TestASpoolThatOutlastsItsKeys(t *testing.T) {
 	wantProblem(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 500, "operation_unconfirmed")
 }
 
-// revokingBackup revokes the key that reads it, after the first piece.
+// revokingBackup revokes the API key of its reader after the first piece.
 type revokingBackup struct {
 	fakeCluster
 	revoke func()
@@ -247,8 +250,8 @@ func TestBackupEndsWithItsKey(t *testing.T) {
 	}
 }
 
-// TestAKeyOfALaterVersion is none here: what this version does not know may forbid
-// something. Nor is it written back without that.
+// TestAKeyOfALaterVersion checks that a key with an unknown field is rejected, because that
+// field may be a restriction. The document must also stay unchanged.
 func TestAKeyOfALaterVersion(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b, withKeys(t))
@@ -262,7 +265,7 @@ func TestAKeyOfALaterVersion(t *testing.T) {
 	}
 }
 
-// TestAKeyLearnsWhatItMayDo, whatever that is.
+// TestAKeyCanReadItsPermissions checks that GET /v1/key needs no scope.
 func TestAKeyLearnsWhatItMayDo(t *testing.T) {
 	keys, err := ParseKeys(strings.NewReader("one scopes=receive,send spools=team-a name=shop\nall\nold blocked\n"))
 	if err != nil {
@@ -300,8 +303,8 @@ func TestKeyCallsRefuse(t *testing.T) {
 	}
 }
 
-// TestUnknownKeysWithoutALeader: nobody can tell whether such a key was made a
-// moment ago.
+// TestUnknownKeysWithoutALeader expects 503, because only the leader knows whether the key was
+// just created.
 func TestUnknownKeysWithoutALeader(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNotApplied}, withKeys(t))
 	wantProblem(t, do(s, "GET", testQueue, "", "Authorization", "Bearer nobody"), 503, "")
@@ -310,7 +313,8 @@ func TestUnknownKeysWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestKeysOfSpools: what concerns other spools, or all, is not for them.
+// TestKeysOfSpools checks that a restricted key cannot use other spools or cluster-wide
+// endpoints.
 func TestKeysOfSpools(t *testing.T) {
 	keys, err := ParseKeys(strings.NewReader("tenant spools=default,a\n"))
 	if err != nil {

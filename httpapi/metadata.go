@@ -109,7 +109,7 @@ func (c *call) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin) {
 	if attributes == nil {
 		return
 	}
-	if e.Len() <= maxMetadataHeaders { // a larger one is not worth encoding
+	if e.Len() <= maxMetadataHeaders { // A larger envelope cannot fit, so it is not encoded.
 		if text := asciiJSON(format.AppendAttributes(nil, attributes)); len(text) <= min(room, maxAttributesHeader) {
 			c.set(headerAttributes, text)
 			return

@@ -123,8 +123,8 @@ func TestReasonsAreRepaired(t *testing.T) {
 	}
 }
 
-// TestLargeAttributes: whatever fits the request header comes back in the response header.
-// Larger attributes are flagged there, and a batch returns them.
+// TestLargeAttributes checks that attributes which fit the request header also fit the response
+// header. Larger ones are flagged as omitted, and a batch receive returns them.
 func TestLargeAttributes(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		s, _ := newDeliveryServer(t, "")
@@ -211,7 +211,8 @@ func TestBatchMetadata(t *testing.T) {
 	})
 }
 
-// TestOlderBinaryClients get the item kind that they ask for, whatever the message carries.
+// TestOlderBinaryClients checks that a client gets the item kind that it asks for, whatever the
+// message carries.
 func TestOlderBinaryClients(t *testing.T) {
 	for accept, kind := range map[string]byte{"": 4, ";traceparent=1": 5, ";traceparent=1;metadata=1": 7} {
 		s, _ := newDeliveryServer(t, "")

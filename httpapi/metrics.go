@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Outcomes of answers without a problem. Those with one count under its kind,
-// or under the word that the error table gives.
+// These are the outcomes of requests that have no problem. A request with a problem is counted
+// under [problem.label].
 const (
 	outcomeOK         = "ok"
 	outcomeDuplicate  = "duplicate"
@@ -18,12 +18,10 @@ const (
 	outcomeNoProfile  = "no_profile"
 )
 
-// latencyBuckets reach from a read in memory to a receive that waits its
-// longest.
+// latencyBuckets range from a read in memory to the longest long poll.
 var latencyBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 20, 30, 60}
 
-// requestMetrics count calls. Their labels come from the operations and from
-// the error table.
+// requestMetrics counts requests. Its labels come from the operations and the error kinds.
 type requestMetrics struct {
 	requests    *prometheus.CounterVec
 	latency     *prometheus.HistogramVec
@@ -31,10 +29,10 @@ type requestMetrics struct {
 	dedupHits   prometheus.Counter
 	ignoredKeys prometheus.Counter
 	items       *prometheus.CounterVec
-	common      map[*operation]commonMetrics // read only after New
+	common      map[*operation]commonMetrics // not changed after New
 }
 
-// commonMetrics are what most calls need, looked up once.
+// commonMetrics caches the series that most requests of an operation update.
 type commonMetrics struct {
 	ok      prometheus.Counter
 	latency prometheus.Observer
@@ -83,7 +81,8 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 	return m, nil
 }
 
-// add has the series of a call begin with 0: an increase that nobody saw begin can't be told.
+// add creates an operation's important series with the value 0. Prometheus cannot detect the
+// first increase of a series that did not exist before.
 func (m *requestMetrics) add(op *operation) {
 	if op.method != "" && op.method != http.MethodGet {
 		m.requests.WithLabelValues(op.name, problemUnconfirmed.label())
@@ -94,7 +93,7 @@ func (m *requestMetrics) add(op *operation) {
 	m.common[op] = commonMetrics{ok: m.requests.WithLabelValues(op.name, outcomeOK), latency: m.latency.WithLabelValues(op.name)}
 }
 
-// observe counts a finished call.
+// observe counts a finished request.
 func (m *requestMetrics) observe(c *call, d time.Duration) {
 	common := m.common[c.op]
 	common.latency.Observe(d.Seconds())
@@ -105,7 +104,7 @@ func (m *requestMetrics) observe(c *call, d time.Duration) {
 	}
 }
 
-// result is the outcome of a finished call.
+// result returns the outcome of a finished request.
 func (c *call) result() string {
 	if c.problem != nil && c.outcome != outcomeClientGone {
 		return c.problem.label()

@@ -61,8 +61,6 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestThePageOfMetricsIsShared: it needs no key, so that many calls must not cost
-// much more than one. None gets what is older than its call.
 func TestAPendingUpgradeKeepsItsReleasedOutcome(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: &fsm.BehindError{Nodes: []string{"n2"}}})
 	wantProblem(t, do(s, "POST", testQueue+"/send", ""), 503, "upgrade_pending")
@@ -107,7 +105,7 @@ func TestThePageOfMetricsIsShared(t *testing.T) {
 	}
 }
 
-// TestMetricsWithoutNames tell nobody what users have made.
+// TestMetricsWithoutNames checks that Nameless hides the names of spools, queues and channels.
 func TestMetricsWithoutNames(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	for _, label := range []string{"queue", "state"} {
@@ -127,7 +125,7 @@ func TestMetricsWithoutNames(t *testing.T) {
 	}
 }
 
-// TestMetricsAreCompressed for who takes that.
+// TestMetricsAreCompressed checks that a client that accepts gzip gets it.
 func TestMetricsAreCompressed(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	w := do(s, "GET", "/metrics", "", "Accept-Encoding", "gzip")

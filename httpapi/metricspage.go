@@ -13,22 +13,23 @@ import (
 )
 
 const (
-	// metricsEvery is how often a page is made at most. Asking needs no key, and a
-	// page of many queues takes memory and time.
+	// metricsInterval is the minimum time between two renderings of the page. The endpoint
+	// needs no API key, and a page with many queues costs memory and time.
 	metricsEvery = time.Second
-	// metricsTimeout is how long a client may take to read a page, which bounds how
-	// many are held.
+	// metricsTimeout limits how long a client may take to read a page, and so how many pages
+	// stay in memory.
 	metricsTimeout = 20 * time.Second
 )
 
-// metricsPage is one page for all who ask while it is due. It is never older than
-// the call that it answers.
+// metricsPage shares one rendering of the metrics among concurrent requests. A request never
+// gets a page that was started before the request arrived.
 type metricsPage struct {
 	handler  http.Handler
 	encoding string
-	turn     chan struct{} // has a value while nobody uses the fields below
-	begun    time.Time
-	page     *recordedAnswer
+	// lock guards the fields below. It holds a value while it is free.
+	turn  chan struct{}
+	begun time.Time
+	page  *recordedAnswer
 }
 
 func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
@@ -37,7 +38,7 @@ func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
 	return p
 }
 
-// withoutNames leaves out metrics that name what users have made.
+// withoutNames omits the metrics whose labels name a spool, a queue or a channel.
 func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
 	named := func(l *dto.LabelPair) bool {
 		return slices.Contains([]string{"spool", "queue", "channel"}, l.GetName())
@@ -48,7 +49,7 @@ func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
 	})
 }
 
-// since returns a page that was begun after a time. It fails only with ctx.
+// since returns a page that was started after the given time. It fails only if ctx ends.
 func (p *metricsPage) since(ctx context.Context, asked time.Time) (*recordedAnswer, error) {
 	select {
 	case <-p.turn:
@@ -98,7 +99,7 @@ func answerMetrics(c *call) *problem {
 	if encoding := answer.header.Get("Content-Encoding"); encoding != "" {
 		c.set("Content-Encoding", encoding)
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(metricsTimeout)) // a recorder of tests has none
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(metricsTimeout)) // A test recorder does not support deadlines.
 	_ = c.answerBody(answer.status, answer.header.Get("Content-Type"), answer.body.String())
 	return nil
 }

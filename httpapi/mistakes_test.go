@@ -83,7 +83,8 @@ func TestInvalidBatchItems(t *testing.T) {
 	})
 }
 
-// TestEmptyValuesNeverWiden: an unset shell variable must not remove a restriction.
+// TestEmptyValuesNeverWiden checks that an empty value, such as an unset shell variable, cannot
+// remove a restriction.
 func TestEmptyValuesNeverWiden(t *testing.T) {
 	for _, field := range []string{"state", "asOf", "to", "perSecond"} {
 		for _, empty := range []string{`""`, `null`} {
@@ -148,7 +149,7 @@ func TestIdempotencyKeyIsIgnoredButReported(t *testing.T) {
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
 		first := warnings()
-		time.Sleep(ignoredKeyInterval) // in the bubble's clock
+		time.Sleep(ignoredKeyInterval) // This is virtual time.
 		wantStatus(t, do(s, "POST", batchSendURL, jsonSends([]sentItem{{}}), ignored...), 200)
 		if first != 1 || warnings() != 2 || strings.Contains(log.String(), "order-secret") {
 			t.Errorf("%d and then %d warnings: %s", first, warnings(), log.String())

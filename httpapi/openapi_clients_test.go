@@ -15,9 +15,9 @@ import (
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// TestDocumentKeepsClients: clients that were generated from the document of the latest
-// release, testdata/openapi.yaml, go on working. What is new there has to be optional.
-// A release copies the document.
+// TestDocumentKeepsClients checks that clients generated from the latest release's document
+// still work, so every addition must be optional. Each release copies its document to
+// testdata/openapi.yaml.
 func TestDocumentKeepsClients(t *testing.T) {
 	released, err := os.ReadFile("testdata/openapi.yaml")
 	if err != nil {
@@ -28,7 +28,7 @@ func TestDocumentKeepsClients(t *testing.T) {
 	}
 }
 
-// TestBreakingChanges: the comparison finds what breaks clients, and nothing else.
+// TestBreakingChanges checks that the comparison reports breaking changes and no others.
 func TestBreakingChanges(t *testing.T) {
 	for _, tt := range []struct {
 		old, new string
@@ -56,7 +56,7 @@ func TestBreakingChanges(t *testing.T) {
 	}
 }
 
-// comparison is of a document that clients were made from with a later one.
+// comparison compares a released document with a later one.
 type comparison struct {
 	was, now object
 	problems []string
@@ -82,7 +82,7 @@ func (c *comparison) breaks(format string, args ...any) {
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
 }
 
-// member is an object in an object, nil where there is none.
+// member returns a nested object, or nil if there is none.
 func member(of object, name string) object {
 	m, _ := of[name].(object)
 	return m
@@ -135,7 +135,7 @@ func (c *comparison) operation(at string, was, now object) {
 	}
 }
 
-// content compares bodies, and the headers of answers.
+// content compares bodies and response headers.
 func (c *comparison) content(at string, was, now object, answer bool) {
 	if was["required"] != now["required"] {
 		c.breaks("%s: whether the body is required has changed", at)
@@ -155,11 +155,11 @@ func (c *comparison) content(at string, was, now object, answer bool) {
 	}
 }
 
-// schema compares what clients send, which must still be taken, or what they are
-// answered, which must be no more than they know.
+// schema compares two schemas. A request schema must still accept everything that it did, and a
+// response schema must allow nothing new.
 func (c *comparison) schema(at string, was, now object, answer bool) {
 	was, now = resolved(c.was, was), resolved(c.now, now)
-	// What a value can be must not get narrower in a request, nor wider in an answer.
+	// The set of allowed values must not shrink in a request or grow in a response.
 	narrow, wide := now, was
 	if answer {
 		narrow, wide = was, now

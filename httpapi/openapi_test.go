@@ -25,8 +25,8 @@ import (
 	v3 "github.com/pb33f/libopenapi/datamodel/high/v3"
 )
 
-// contract is the parsed document, for every test of the package. Answers are open to
-// members that come later, but here each has to be described.
+// contract is the parsed OpenAPI document, which all tests share. The document allows extra
+// fields in responses, but the tests require every field to be described.
 type contract struct {
 	mu      sync.Mutex
 	model   *v3.Document
@@ -46,12 +46,12 @@ var loadContract = sync.OnceValue(func() *contract {
 	return &contract{model: &model.Model, answers: responses.NewResponseBodyValidator(&model.Model)}
 })
 
-// template is the document's form of a route.
+// template converts a route to the document's path syntax.
 func template(path string) string {
 	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":job", "{job}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
 }
 
-// operationOf finds the route that a request meets, nil for none.
+// operationOf returns the operation that a request matches, or nil.
 func operationOf(r *http.Request) *operation {
 	segments := strings.Split(r.URL.EscapedPath(), "/")
 	for i := range segments {
@@ -73,7 +73,7 @@ func holdAgainstDocument(r *http.Request, w *httptest.ResponseRecorder) error {
 	return loadContract().check(r, w)
 }
 
-// check compares an answer with what the document says about it.
+// check validates a response against the document.
 func (c *contract) check(r *http.Request, w *httptest.ResponseRecorder) error {
 	op := operationOf(r)
 	if op == nil {
@@ -162,7 +162,7 @@ func TestDocumentMatchesRoutes(t *testing.T) {
 	for route := range routes {
 		t.Errorf("%s is served and not described", route)
 	}
-	// The router serves what the table says.
+	// The router must serve exactly the routes in the table.
 	served := map[string]bool{}
 	for _, route := range newTestServer(t, &fakeBroker{}).echo.Routes() {
 		served[route.Method+" "+route.Path] = true
@@ -225,7 +225,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 	}
 	for _, status := range []string{"400", "401", "402", "403", "404", "500", "503"} {
 		if status == "402" && (op.cluster || op.spools || op.guarded || op.about != 0) {
-			continue // no spool that could be suspended
+			continue // These operations use no spool that could be suspended.
 		}
 		if described.Responses.Codes.GetOrZero(status) == nil {
 			t.Errorf("%s: %s is not described", op.name, status)
@@ -236,7 +236,8 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 func TestSettingTableMatchesDocument(t *testing.T) {
 	schemas := loadContract().model.Components.Schemas
 	request, response := schemas.GetOrZero("SettingsPatch").Schema(), schemas.GetOrZero("Settings").Schema()
-	if request.Properties.Len() != len(settings) || response.Properties.Len() != len(settings)+1 { // effectiveRetentionSeconds
+	// Responses add effectiveRetentionSeconds.
+	if request.Properties.Len() != len(settings) || response.Properties.Len() != len(settings)+1 {
 		t.Errorf("the document has %d settings in requests and %d in responses, but the table has %d", request.Properties.Len(), response.Properties.Len(), len(settings))
 	}
 	for _, s := range settings {

@@ -1,7 +1,7 @@
 package httpapi
 
-// park leaves the rest of the call to a goroutine that holds next to nothing. It reports
-// false where that can't be done.
+// park moves the rest of a long poll to a goroutine that needs very little memory. It reports
+// false if the connection cannot be parked.
 func (w *waiter) park() bool {
 	c := w.c
 	answer := w.conn.Park(c.w, c.r)

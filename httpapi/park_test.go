@@ -23,7 +23,7 @@ type parkable struct {
 	broker *localBroker
 	addr   string
 	http   *http.Server
-	parked chan weak.Pointer[plain.Conn] // gets each
+	parked chan weak.Pointer[plain.Conn] // receives each connection that is parked
 }
 
 func newParkable(t *testing.T, change ...func(*Config)) *parkable {
@@ -49,7 +49,8 @@ func (p *parkable) send(t *testing.T, payload string) {
 
 const receiveRequest = "POST " + testQueue + "/recv HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n"
 
-// TestParkedCallsKeepTheirConnection over several receives with other calls between.
+// TestParkedRequestsKeepTheirConnection alternates long polls and other requests on one
+// connection.
 func TestParkedCallsKeepTheirConnection(t *testing.T) {
 	var log syncBuffer
 	p := newParkable(t, withLog(&log), func(c *Config) { c.MaxConnections = 1 })
@@ -81,8 +82,9 @@ func TestParkedCallsKeepTheirConnection(t *testing.T) {
 	await.Until(t, "the connection is no longer counted", func() bool { return p.clients.Connected() == 0 })
 }
 
-// TestRequestsSentAhead: what comes while a receive waits is answered after it,
-// whether it came before the call was parked or after, and whoever had the connection.
+// TestPipelinedRequestsDuringLongPoll checks that a request that arrives during a long poll is
+// served after it. The request may arrive before or after parking, on the fast path or through
+// net/http.
 func TestRequestsSentAhead(t *testing.T) {
 	for i := range 4 {
 		before, end := i%2 == 0, "\r\n"
@@ -92,7 +94,7 @@ func TestRequestsSentAhead(t *testing.T) {
 		p := newParkable(t)
 		c := dial(t, p.addr)
 		for range 3 {
-			ahead := "\r\n" + head("Content-Length: 5") + "ahead" // some clients send a line more
+			ahead := "\r\n" + head("Content-Length: 5") + "ahead" // Some clients send an extra empty line.
 			if before {
 				c.write(receiveRequest + end + ahead)
 				<-p.parked
@@ -115,7 +117,8 @@ func TestRequestsSentAhead(t *testing.T) {
 	}
 }
 
-// TestParkedCallClosesWhereAsked by its client.
+// TestParkedRequestClosesIfAsked checks that the connection is closed if the client asked for
+// that.
 func TestParkedCallClosesWhereAsked(t *testing.T) {
 	p := newParkable(t)
 	for _, request := range []string{receiveRequest + "Connection: close\r\n\r\n", strings.Replace(receiveRequest, "HTTP/1.1", "HTTP/1.0", 1) + "\r\n"} {
@@ -132,7 +135,8 @@ func TestParkedCallClosesWhereAsked(t *testing.T) {
 	}
 }
 
-// TestShutdownEndsParkedCalls with an answer, and closes what is idle after one.
+// TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests, and closes
+// connections that are idle after one.
 func TestShutdownEndsParkedCalls(t *testing.T) {
 	p := newParkable(t)
 	idle, waiting := dial(t, p.addr), dial(t, p.addr)
@@ -157,7 +161,7 @@ func TestShutdownEndsParkedCalls(t *testing.T) {
 	}
 }
 
-// TestParkedCallPanics as another does: with an answer.
+// TestParkedRequestPanics checks that a panic in a parked request still produces a response.
 func TestParkedCallPanics(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -172,7 +176,8 @@ func TestParkedCallPanics(t *testing.T) {
 	}
 }
 
-// TestParkedCallsLeaveNothing in memory once their clients have gone.
+// TestParkedRequestsLeakNothing checks that parked requests are freed after their clients
+// disconnect.
 func TestParkedCallsLeaveNothing(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -189,7 +194,7 @@ func TestParkedCallsLeaveNothing(t *testing.T) {
 	})
 }
 
-// TestClientGoesAfterItsNextRequest: it gets no lease.
+// TestDisconnectAfterPipelinedRequest checks that the client gets no lease.
 func TestClientGoesAfterItsNextRequest(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -204,7 +209,7 @@ func TestClientGoesAfterItsNextRequest(t *testing.T) {
 	}
 }
 
-// TestClientGoesAfterStrayBytes: that is noticed behind them.
+// TestDisconnectAfterStrayBytes checks that unexpected bytes do not hide a disconnect.
 func TestClientGoesAfterStrayBytes(t *testing.T) {
 	for _, stray := range []string{"x", "\r\n", strings.Repeat("x", 1000)} {
 		p := newParkable(t)
@@ -217,11 +222,12 @@ func TestClientGoesAfterStrayBytes(t *testing.T) {
 	}
 }
 
-// TestSlowReaders have the time that others have, but no more than a little at shutdown.
+// TestSlowReaders checks that a slow reader of a parked response gets the usual write timeout,
+// and only a short one at shutdown.
 func TestSlowReaders(t *testing.T) {
 	p := newParkable(t, func(c *Config) { c.MaxPayloadBytes = fsm.MaxPayloadBytes })
 	p.clients.Closing = time.Nanosecond
-	large := strings.Repeat("x", fsm.MaxPayloadBytes) // more than a connection holds
+	large := strings.Repeat("x", fsm.MaxPayloadBytes) // more than a connection can buffer
 	reading, stuck := dial(t, p.addr), dial(t, p.addr)
 	reading.write(receiveRequest + "\r\n")
 	<-p.parked

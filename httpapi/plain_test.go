@@ -17,10 +17,11 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// notPlain is a header with which a request goes to net/http's server.
+// notPlain is a header that sends a request through net/http instead of the fast path.
 const notPlain = "Pragma: none\r\n"
 
-// TestBothWaysAnswerAlike makes the same calls as plain requests and through net/http.
+// TestFastPathMatchesNetHTTP sends the same requests through the fast path and through
+// net/http.
 func TestBothWaysAnswerAlike(t *testing.T) {
 	const (
 		queue  = "POST " + testQueue
@@ -86,7 +87,8 @@ func TestBothWaysAnswerAlike(t *testing.T) {
 	}
 }
 
-// TestFromPlainToOther: a connection goes on whatever comes over it, in whatever pieces.
+// TestSwitchFromFastPath checks that a connection keeps working with any mix of requests,
+// however they are split.
 func TestFromPlainToOther(t *testing.T) {
 	plain := head("Content-Length: 5") + "12345"
 	other := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -146,8 +148,8 @@ func TestBodiesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// holding is a Broker that decides a send with a payload when decided is closed. It
-// closes proposed when it has that send.
+// holding returns a broker that blocks a send with a payload until decided is closed. It closes
+// proposed when that send arrives.
 func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	proposed, decided = make(chan struct{}), make(chan struct{})
 	return &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {
@@ -159,7 +161,8 @@ func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	}}, proposed, decided
 }
 
-// TestShutdownAnswersPlainRequests that are under way, and closes what is idle.
+// TestShutdownFinishesPlainRequests checks that a shutdown finishes the requests on the fast
+// path and closes idle connections.
 func TestShutdownAnswersPlainRequests(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
@@ -186,7 +189,7 @@ func TestShutdownAnswersPlainRequests(t *testing.T) {
 	await.Until(t, "no connection is counted", func() bool { return s.clients.Connected() == 0 })
 }
 
-// TestShutdownIsBounded: a call that hangs does not keep the server.
+// TestShutdownIsBounded checks that a hanging request cannot block a shutdown.
 func TestShutdownIsBounded(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
@@ -204,7 +207,7 @@ func TestShutdownIsBounded(t *testing.T) {
 	}
 }
 
-// TestIdleTimeIsNoneOfTheCall: a call may take longer than a client may be idle.
+// TestIdleTimeoutSparesRequests checks that a request may take longer than the idle timeout.
 func TestIdleTimeIsNoneOfTheCall(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
@@ -228,7 +231,8 @@ func TestIdleTimeIsNoneOfTheCall(t *testing.T) {
 	}
 }
 
-// TestBrokenAnswerIsTheLast: nothing may follow what a client got a part of.
+// TestBrokenResponseClosesConnection checks that nothing follows a response that was written
+// only in part.
 func TestBrokenAnswerIsTheLast(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	addr, _ := listen(t, s, func(h *http.Server) {
@@ -246,8 +250,8 @@ func TestBrokenAnswerIsTheLast(t *testing.T) {
 	c.wantClosed()
 }
 
-// TestPlainAnswerOfAnotherHandler: whoever stands before the API may write nothing,
-// take the connection, or panic.
+// TestFastPathWithAnotherHandler checks that a handler in front of the API may write nothing,
+// hijack the connection or panic.
 func TestPlainAnswerOfAnotherHandler(t *testing.T) {
 	var log syncBuffer
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Logger = slog.New(slog.NewJSONHandler(&log, nil)) })

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 )
 
-// param is a query parameter. Two that share a name differ in what they take.
+// param is a query parameter. Two parameters can share a name if they accept different values.
 type param uint8
 
 const (
@@ -48,7 +48,7 @@ var paramNames = [paramCount]string{
 	"leaseSeconds", "receiveKey", "perGroup", "repeatable", "restartRetention",
 }
 
-// paramSet says which query parameters an operation takes.
+// paramSet is the set of query parameters that an operation accepts.
 type paramSet uint32
 
 func (p param) bit() paramSet { return 1 << p }
@@ -61,7 +61,7 @@ var (
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()
 )
 
-// Bounds of query parameters.
+// These are the defaults and limits of query parameters.
 const (
 	defaultWaitSeconds = 20
 	maxWaitSeconds     = 60
@@ -71,12 +71,13 @@ const (
 	maxQueueParams     = 1000
 	maxUIDBytes        = 64
 
-	// maxMatchSteps bounds the work for each letter of each name. What is written
-	// out has fewer; counted repetitions come to hundreds of thousands.
+	// maxMatchSteps limits the size of a compiled expression, and so the work for each
+	// character of each name. An expression without counted repetitions stays below it, while
+	// one with them can reach hundreds of thousands of steps.
 	maxMatchSteps = 2 * maxMatchBytes
 )
 
-// queryValues are the parameters as they apply to a call.
+// queryValues holds the parsed query parameters of a request.
 type queryValues struct {
 	given       paramSet
 	waitSeconds int
@@ -90,23 +91,22 @@ type queryValues struct {
 	afterID     fsm.MessageID
 	state       fsm.MessageState
 	queues      []string
-	to          string // a node
-	instance    string // of a node
-	stale       bool   // this node's own state will do
+	to          string // the node that should become the leader
+	instance    string // the instance id of a node
+	stale       bool   // whether a read of this node's own state is enough
 	id          fsm.MessageID
 	stableID    bool // id is an [fsm.StableID]
 	period      history.Period
 
-	leaseSeconds     int // 0: the queue's timeout
+	leaseSeconds     int // 0 for the queue's lease timeout
 	receiveKey       string
 	perGroup         int
 	repeatable       bool
 	restartRetention bool
 }
 
-// readQuery checks and keeps the query. What is unknown or given twice is
-// refused rather than ignored, since it means that the caller expects
-// something else than what would happen.
+// readQuery validates and stores the query parameters. It rejects an unknown or repeated
+// parameter, because the client expects an effect that it would not get.
 func (c *call) readQuery() *problem {
 	c.query.waitSeconds, c.query.limit = defaultWaitSeconds, defaultLimit
 	if c.r.URL.RawQuery == "" {
@@ -152,7 +152,7 @@ func (c *call) readParam(name, value string) *problem {
 	return badRequest("This request does not accept the query parameter %s", strconv.QuoteToASCII(name))
 }
 
-// keep stores the value of p, or says what is wrong with it.
+// set stores the value of p, or returns what is wrong with it.
 func (q *queryValues) keep(p param, value string) (fault string) {
 	switch p {
 	case paramWait:
@@ -186,7 +186,7 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 		}
 		q.drain = value == "drain"
 	case paramUID:
-		// Empty would match any queue, which is what uid is there to prevent.
+		// An empty uid would match any queue, which defeats its purpose.
 		if value == "" || len(value) > maxUIDBytes || !input.Printable(value) {
 			return "must be the uid of a queue"
 		}
@@ -268,7 +268,7 @@ func (q *queryValues) keepFilter(p param, value string) (fault string) {
 		}
 		q.to = value
 	case paramInstance:
-		// Empty would match any, which is what instance is there to prevent.
+		// An empty instance would match any node of that name, which defeats its purpose.
 		if !validNode(value) {
 			return "must be the instance of a node"
 		}
@@ -285,7 +285,7 @@ func (q *queryValues) keepFilter(p param, value string) (fault string) {
 	return ""
 }
 
-// parseID reads N-M.
+// parseID parses a message id of the form QUEUE-MESSAGE.
 func parseID(s string) (fsm.MessageID, bool) {
 	left, right, _ := strings.Cut(s, "-")
 	q, ok := parseIDPart(left)
@@ -305,7 +305,7 @@ func parseIDPart(s string) (uint64, bool) {
 	return n, err == nil
 }
 
-// stateNames are the states of a message in answers.
+// stateNames are the names of message states in the API.
 var stateNames = [...]string{
 	fsm.StateDelayed:     "delayed",
 	fsm.StateVisible:     "visible",

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// rawConn is a connection that writes bytes as they are.
+// rawConn is a client connection that sends arbitrary bytes.
 type rawConn struct {
 	t *testing.T
 	*net.TCPConn
@@ -39,7 +39,7 @@ func (c *rawConn) write(s string) {
 	}
 }
 
-// read reads one answer whole.
+// read reads one complete response.
 func (c *rawConn) read() (*http.Response, string) {
 	c.t.Helper()
 	w, err := http.ReadResponse(c.in, nil)
@@ -53,7 +53,7 @@ func (c *rawConn) read() (*http.Response, string) {
 	return w, string(body)
 }
 
-// wantClosed fails the test unless nothing more comes.
+// wantClosed fails the test unless the server closes the connection without sending more.
 func (c *rawConn) wantClosed() {
 	c.t.Helper()
 	if n, err := io.Copy(io.Discard, c.in); n != 0 {
@@ -61,7 +61,7 @@ func (c *rawConn) wantClosed() {
 	}
 }
 
-// head is the start of a send, with more headers.
+// head returns the request line and headers of a send, with additional headers.
 func head(more ...string) string {
 	lines := append([]string{"POST " + testQueue + "/send HTTP/1.1", "Host: x", "Authorization: Bearer k"}, more...)
 	return strings.Join(lines, "\r\n") + "\r\n\r\n"
@@ -161,8 +161,8 @@ func TestExpectContinue(t *testing.T) {
 	}
 }
 
-// TestResets cuts the connection at every stage of a send. Only a body that
-// came whole is proposed.
+// TestResets resets the connection at every stage of a send. Only a complete body may be
+// proposed.
 func TestResets(t *testing.T) {
 	whole := head("Content-Length: 5") + "12345"
 	for cut := 0; cut <= len(whole); cut += 7 {
@@ -190,8 +190,7 @@ func TestResets(t *testing.T) {
 	}
 }
 
-// TestResetWhileProposed: a client that goes after its body came does not
-// hinder its command.
+// TestResetWhileProposed checks that a disconnect after the body does not cancel the command.
 func TestResetWhileProposed(t *testing.T) {
 	proposed, gone, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {
@@ -210,8 +209,8 @@ func TestResetWhileProposed(t *testing.T) {
 	<-done
 }
 
-// TestPipeline: answers come in order on one connection, with payloads of odd
-// bytes between them.
+// TestPipeline checks that pipelined requests with binary payloads get their responses in
+// order.
 func TestPipeline(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
@@ -236,7 +235,8 @@ func TestPipeline(t *testing.T) {
 	}
 }
 
-// TestHandlerPanicKeepsTheServer: the connection and the server go on.
+// TestHandlerPanicKeepsTheServer checks that the connection and the server still work after a
+// panic.
 func TestHandlerPanicKeepsTheServer(t *testing.T) {
 	var log syncBuffer
 	b := &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {
@@ -281,7 +281,8 @@ func (l deadlineListener) Accept() (net.Conn, error) {
 	return deadlineConn{c, l.last}, err
 }
 
-// TestBodyDeadlineIsTakenAway: the limit on a body is none on its command.
+// TestBodyDeadlineIsCleared checks that the body's read deadline does not apply while the
+// command runs.
 func TestBodyDeadlineIsTakenAway(t *testing.T) {
 	var last atomic.Pointer[time.Time]
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {

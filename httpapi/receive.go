@@ -41,8 +41,8 @@ func (c *call) scopedReceiveKey() fsm.Fingerprint {
 
 func (c *call) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
 
-// receiveWith asks the Broker for messages, of so many bytes at most, waiting for one if
-// need be.
+// receiveWith runs a receive whose payloads total at most maxBytes. If there is no message, it
+// waits for as long as the request allows.
 func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
 	if !c.needSealer() {
 		return problemNoState
@@ -64,8 +64,8 @@ func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, er
 	return c.conclude(&result, err, deliver)
 }
 
-// conclude answers a receive: it delivers what was granted, or gives it back where
-// nobody is there to take it.
+// finishReceive writes the response to a receive. It delivers the granted messages, or releases
+// them if the client has disconnected.
 func (c *call) conclude(r *fsm.Result, err error, deliver func(*fsm.Result) error) *problem {
 	switch {
 	case err != nil:
@@ -83,7 +83,8 @@ func (c *call) conclude(r *fsm.Result, err error, deliver func(*fsm.Result) erro
 	conn := plain.Of(c.r)
 	closed := c.clientGone()
 	switch {
-	case closed && conn == nil && !c.hasReceiveKey(): // 204 would say that the key is still unused
+	// With a receive key, a 204 would wrongly say that the key is still unused.
+	case closed && conn == nil && !c.hasReceiveKey():
 		c.answerEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
 		return nil
@@ -93,7 +94,7 @@ func (c *call) conclude(r *fsm.Result, err error, deliver func(*fsm.Result) erro
 	return nil
 }
 
-// answerEmpty ends a receive without a message.
+// respondEmpty writes the response to a receive that got no message.
 func (c *call) answerEmpty() {
 	if c.sqs != nil {
 		_ = c.answerSQS()
@@ -102,8 +103,8 @@ func (c *call) answerEmpty() {
 	}
 }
 
-// deliver writes a granted message and makes sure that it has left this
-// process, as far as the connection tells.
+// deliver writes a granted message and flushes it. An error means that the client cannot have
+// received the message.
 func (c *call) deliver(r *fsm.Result) error {
 	c.setMessageID(r.ID)
 	c.set(headerLease, c.sealer.Seal(tokenOf(fsm.Lease, r)))
@@ -120,8 +121,8 @@ func (c *call) deliver(r *fsm.Result) error {
 	return c.flush()
 }
 
-// setLeaseEnd tells when a lease ends that was just granted, and how long that is: the
-// client's clock may be another. 0 is never.
+// setLeaseEnd sets the headers for a new lease's deadline, unless the lease never expires. It
+// also sends the remaining time, because the client's clock may differ.
 func (c *call) setLeaseEnd(r *fsm.Result) {
 	if r.LeaseExpiresAtMs != 0 {
 		c.set(headerLeaseExpiresAt, format.Time(r.LeaseExpiresAtMs))
@@ -129,7 +130,8 @@ func (c *call) setLeaseEnd(r *fsm.Result) {
 	}
 }
 
-// setLeaseRemaining counts from the result's log time if this node's own is still behind it.
+// setLeaseRemaining sets the header with the time until endMs. It counts from the result's log
+// time if this node's log time is still earlier.
 func (c *call) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	nowMs := max(c.s.broker.NowMs(), r.AtMs)
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
@@ -142,7 +144,7 @@ func (c *call) setRetryBackoff(r *fsm.Result) {
 	}
 }
 
-// flush hands what was answered to the connection.
+// flush writes the buffered response to the connection.
 func (c *call) flush() error {
 	err := http.NewResponseController(c.w).Flush()
 	if errors.Is(err, http.ErrNotSupported) {
@@ -151,8 +153,8 @@ func (c *call) flush() error {
 	return err
 }
 
-// undo gives back leases that nobody holds. Where that fails, they end by their
-// timeout. A grant with a receive key stays, because the client's retry may already hold it.
+// releaseLeases releases leases that could not be delivered. If that fails, they expire
+// normally. A grant with a receive key is kept, because the client's retry may already hold it.
 func (c *call) undo(r *fsm.Result) {
 	if c.hasReceiveKey() {
 		return
@@ -171,9 +173,9 @@ func (c *call) undo(r *fsm.Result) {
 	_ = c.doAll(releases)
 }
 
-// clientGone reports whether the client has closed its connection, or its side of one
-// that [plain.Of] knows. A shutdown ends the request's context too, but then the client is
-// still there for an answer.
+// clientGone reports whether the client has closed its connection. For a connection that
+// [plain.Of] knows, a half-close counts too. A shutdown also ends the request's context, but
+// the client is then still waiting for a response.
 func (c *call) clientGone() bool {
 	if conn := plain.Of(c.r); conn != nil {
 		return conn.IsGone()

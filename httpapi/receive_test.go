@@ -19,14 +19,14 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// listen serves s on a loopback port of the system's choice.
+// listen serves s on a free loopback port.
 func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string, server *http.Server) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.parkAfter = 0 // what waits is parked
+	s.parkAfter = 0 // Long polls are parked immediately.
 	server = s.HTTPServer()
 	for _, f := range change {
 		f(server)
@@ -42,7 +42,7 @@ func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string,
 	return l.Addr().String(), server
 }
 
-// answered is an answer, or why there is none.
+// response is an HTTP response, or the error that prevented it.
 type answered struct {
 	status int
 	header http.Header
@@ -50,7 +50,7 @@ type answered struct {
 	err    error
 }
 
-// start sends a request and answers on the channel.
+// start sends a request in the background, and returns a channel for its response.
 func start(ctx context.Context, method, url, body string, h ...string) <-chan answered {
 	out := make(chan answered, 1)
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
@@ -88,7 +88,8 @@ func TestWaitingReceiveIsWoken(t *testing.T) {
 	}
 }
 
-// TestWaitEnds after the time that was asked for, and after 20 s where nothing was.
+// TestWaitEnds checks that a long poll ends after the requested time, or after 20 seconds by
+// default.
 func TestWaitEnds(t *testing.T) {
 	for query, want := range map[string]time.Duration{"": 20 * time.Second, "?waitSeconds=0": 0, "?waitSeconds=60": time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
@@ -102,8 +103,8 @@ func TestWaitEnds(t *testing.T) {
 	}
 }
 
-// TestRefusedWhileWaiting: a wait outlasts a cluster that is between leaders, and ends
-// at another error.
+// TestErrorsWhileWaiting checks that a long poll survives a leader change, but ends at any
+// other error.
 func TestRefusedWhileWaiting(t *testing.T) {
 	for _, tt := range []struct {
 		last   error
@@ -129,7 +130,7 @@ func TestRefusedWhileWaiting(t *testing.T) {
 	}
 }
 
-// TestManyWaiters: each message wakes one, and all get one.
+// TestManyWaiters checks that every long poll gets one of the messages.
 func TestManyWaiters(t *testing.T) {
 	const count = 200
 	b := newLocalBroker()
@@ -149,7 +150,7 @@ func TestManyWaiters(t *testing.T) {
 	for range count {
 		<-b.waiting
 	}
-	go func() { // keep the signal from filling up
+	go func() { // Drain the channel, so that it does not fill up.
 		for range b.waiting {
 		}
 	}()
@@ -163,7 +164,7 @@ func TestManyWaiters(t *testing.T) {
 	close(b.waiting)
 }
 
-// TestClientGoesWhileWaiting: the broker learns it.
+// TestDisconnectWhileWaiting checks that the long poll leaves the broker's list of waiters.
 func TestClientGoesWhileWaiting(t *testing.T) {
 	waiting, left := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{
@@ -179,7 +180,7 @@ func TestClientGoesWhileWaiting(t *testing.T) {
 	<-left
 }
 
-// TestClientGoesBeforeTheGrant: a lease that came too late is given back.
+// TestDisconnectBeforeTheGrant checks that a lease granted after the disconnect is released.
 func TestClientGoesBeforeTheGrant(t *testing.T) {
 	var conn *plain.Conn
 	asked, gone, released := make(chan struct{}), make(chan struct{}), make(chan fsm.Command, 1)
@@ -210,7 +211,8 @@ func TestClientGoesBeforeTheGrant(t *testing.T) {
 	wantRelease(t, <-released)
 }
 
-// TestHalfClosedClient gets what is there: it has said all that it has to say, and reads.
+// TestHalfClosedClient checks that a client that has closed only its sending side still gets an
+// available message.
 func TestHalfClosedClient(t *testing.T) {
 	var conn *plain.Conn
 	asked, closed := make(chan struct{}), make(chan struct{})
@@ -238,7 +240,7 @@ func TestHalfClosedClient(t *testing.T) {
 	if w, body := c.read(); w.StatusCode != 200 || body != "there" {
 		t.Errorf("%d %s", w.StatusCode, body)
 	}
-	c.wantClosed() // after the server has made sure
+	c.wantClosed() // The server has finished with the connection.
 }
 
 func wantRelease(t *testing.T, c fsm.Command) {
@@ -285,7 +287,7 @@ func TestAnswerThatFailsGivesTheLeaseBack(t *testing.T) {
 	}
 }
 
-// TestShutdown ends waiting receives with an answer and lets a send finish.
+// TestShutdown checks that a shutdown responds to long polls and lets a send finish.
 func TestShutdown(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
@@ -313,8 +315,8 @@ func TestShutdown(t *testing.T) {
 	}
 }
 
-// TestShutdownDeliversWhatWasGranted: a grant that raced the shutdown has a
-// client that waits for it.
+// TestShutdownDeliversWhatWasGranted checks that a lease granted during a shutdown still
+// reaches its client.
 func TestShutdownDeliversWhatWasGranted(t *testing.T) {
 	asked := make(chan struct{})
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) { panic("released") }}
@@ -335,8 +337,8 @@ func TestShutdownDeliversWhatWasGranted(t *testing.T) {
 	}
 }
 
-// TestNoNewWaitWhileShuttingDown: a receive that comes late is sent elsewhere
-// at once, and nothing is asked of the broker.
+// TestNoNewWaitWhileShuttingDown checks that a receive during a shutdown is rejected
+// immediately, without a call to the broker.
 func TestNoNewWaitWhileShuttingDown(t *testing.T) {
 	b := &fakeBroker{}
 	s := newTestServer(t, b)
@@ -348,7 +350,7 @@ func TestNoNewWaitWhileShuttingDown(t *testing.T) {
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
 }
 
-// limitedBroker refuses receives until a time, as a queue with a rate limit does.
+// limitedBroker rejects receives until a given time, as a queue with a rate limit does.
 type limitedBroker struct {
 	*localBroker
 	until time.Time

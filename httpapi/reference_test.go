@@ -64,7 +64,7 @@ func kindsInCode(t *testing.T) map[string]int {
 
 func TestErrorsPage(t *testing.T) {
 	kinds := kindsInCode(t)
-	kinds["queue_busy"] = 409 // reserved
+	kinds["queue_busy"] = 409 // This kind is reserved, and the code never returns it.
 	for _, row := range tableRows(t, "errors.md", 5) {
 		if !strings.HasPrefix(row[1], "`") {
 			continue

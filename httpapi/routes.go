@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// bodyRule says what an operation takes as its body.
+// bodyRule is the kind of body that an operation accepts.
 type bodyRule uint8
 
 const (
@@ -20,23 +20,22 @@ const (
 	bodySQS
 )
 
-// operation is a call of the API. Its name is the label that metrics and the
-// access log know it by.
+// operation is one endpoint of the API. Its name is its label in metrics and the access log.
 type operation struct {
 	name    string
-	method  string // "" for the answers to calls that have no route
+	method  string // "" for the operations that handle unrouted requests
 	path    string
-	public  bool             // no key, none of the checks of a call under /v1
-	cluster bool             // about the cluster, not about a spool
-	spools  bool             // about spools themselves, also where one is suspended
-	guarded bool             // run makes the checks of a call under /v1
-	about   fsm.DocumentKind // a channel, a connector or a key, not a spool
+	public  bool             // needs no API key and skips the checks of /v1
+	cluster bool             // concerns the cluster instead of a spool
+	spools  bool             // concerns spools themselves, even suspended ones
+	guarded bool             // run makes the checks of /v1 itself
+	about   fsm.DocumentKind // set if it concerns a channel, a connector or an API key
 	scope   Scope
 	orScope Scope // another scope that is enough by itself
 	headers headerSet
 	query   paramSet
 	body    bodyRule
-	command fsm.Op // for the settles, which differ in nothing else
+	command fsm.Op // the command of a settlement, since all share one handler
 	run     func(*call) *problem
 }
 
@@ -53,7 +52,7 @@ const (
 	keysPath      = "/v1/keys"
 )
 
-// operations is every route there is.
+// operations lists every route.
 var operations = []operation{
 	{name: "spools_list", method: http.MethodGet, path: spoolsPath, spools: true, scope: ScopeAdmin, query: listParams | paramConsistency.bit(), run: listSpools},
 	{name: "spool_create", method: http.MethodPut, path: spoolPath, spools: true, scope: ScopeAdmin, body: bodyJSON, run: createSpool},
@@ -127,15 +126,15 @@ var operations = []operation{
 	{name: "openapi", method: http.MethodGet, path: "/openapi.yaml", public: true, run: openAPI},
 }
 
-// The answers to calls that have no row of their own.
+// These operations handle requests that match no route.
 var (
 	opOptions          = operation{name: "options", run: options}
 	opNotFound         = operation{name: "not_found", run: notFound}
 	opMethodNotAllowed = operation{name: "method_not_allowed", run: methodNotAllowed}
 )
 
-// register makes the router. A path that answers GET answers HEAD too, and
-// every path OPTIONS.
+// register builds the router. Every path with GET also supports HEAD, and every path supports
+// OPTIONS.
 func (s *Server) register() {
 	e := echo.New()
 	e.HTTPErrorHandler = func(err error, ec echo.Context) {
@@ -173,8 +172,8 @@ func (s *Server) register() {
 	s.echo = e
 }
 
-// options, notFound and methodNotAllowed answer under /v1 only to a key, as
-// every call there.
+// options requires an API key under /v1, as every request there does. So do notFound and
+// methodNotAllowed.
 func options(c *call) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
@@ -188,7 +187,7 @@ func notFound(c *call) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
 	}
-	// The router is asked without the request, so that no handler runs.
+	// The probe has no request, so the router runs no handler.
 	probe := c.s.echo.NewContext(nil, nil)
 	c.s.echo.Router().Find(c.r.Method, "/v1"+echo.GetPath(c.r), probe)
 	if c.s.allow[probe.Path()] != "" {
@@ -198,7 +197,7 @@ func notFound(c *call) *problem {
 }
 
 func methodNotAllowed(c *call) *problem {
-	delete(c.w.Header(), echo.HeaderAllow) // the router's own, in another order
+	delete(c.w.Header(), echo.HeaderAllow) // The router's own header lists the methods in a different order.
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
 	}

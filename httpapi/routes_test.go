@@ -32,7 +32,7 @@ func TestPaths(t *testing.T) {
 		{"GET", "/v1/spools/default/queues/%C3%A9", 400},
 		{"GET", "/v1/spools/default/queues/..", 400},
 		{"GET", "/v1/spools/../queues/a", 400},
-		{"GET", "/v1/spools/default/queues/:queue", 200}, // a colon is part of a name
+		{"GET", "/v1/spools/default/queues/:queue", 200}, // A name may contain a colon.
 		{"POST", "/v1/spools/default/queues/a.b/send", 400},
 
 		{"GET", "/", 404},
@@ -98,8 +98,8 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// TestKeyComesFirst: under /v1 nothing answers without a key, not even what is
-// not there; beside it no key is asked for.
+// TestKeyComesFirst checks that every path under /v1 requires an API key, even an unknown one,
+// and that other paths require none.
 func TestKeyComesFirst(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	none := header{"Authorization", ""}
@@ -140,7 +140,7 @@ func TestBodiesWhereNoneBelong(t *testing.T) {
 	}
 }
 
-// TestBodyThatIsMissing: over HTTP/2 a call may declare a length and end with its headers.
+// TestMissingBody checks an HTTP/2 request that declares a length but ends after its headers.
 func TestBodyThatIsMissing(t *testing.T) {
 	b := &fakeBroker{}
 	s := newTestServer(t, b)

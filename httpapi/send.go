@@ -16,7 +16,8 @@ func ackAndSend(c *call) *problem {
 	return c.append(&fsm.Command{Op: fsm.OpAckAndSend, Token: c.token, Repeatable: c.query.repeatable})
 }
 
-// append proposes a command that stores the body.
+// store proposes a command that stores the body as a message, and writes the response. A
+// duplicate gets 200 and the id of the original message.
 func (c *call) append(command *fsm.Command) *problem {
 	c.send.Payload, c.send.Trace = c.payload, c.sendersTrace()
 	if p := c.checkSize(&c.send); p != nil {
@@ -29,7 +30,8 @@ func (c *call) append(command *fsm.Command) *problem {
 	command.Spool, command.Queue = c.spool, c.queue
 	c.send.Fill(command)
 	result, p := c.do(command)
-	// The duplicate of an ack-and-send is a repeated settlement, not a known deduplication key.
+	// For an ack-and-send, CodeDuplicate means a repeated settlement and not a known
+	// deduplication key.
 	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
 		c.s.metrics.dedupHits.Inc()
 	}
@@ -78,7 +80,8 @@ func (c *call) noteIgnoredKey(keyed bool) {
 	}
 }
 
-// tokenOf names the message of a result as it is then.
+// tokenOf returns a token for the message of a result, valid until that message next changes
+// state.
 func tokenOf(sort fsm.TokenSort, r *fsm.Result) fsm.Token {
 	return fsm.Token{Sort: sort, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}
 }

@@ -29,57 +29,57 @@ import (
 // DefaultMaxPayloadBytes is the largest payload unless configured otherwise.
 const DefaultMaxPayloadBytes = 1 << 20
 
-// Limits of a connection.
+// These are the limits of a connection.
 const (
 	maxHeaderBytes    = 64 << 10
 	readHeaderTimeout = 10 * time.Second
 	bodyTimeout       = 30 * time.Second
 	idleTimeout       = 2 * time.Minute
-	// writeTimeout runs from the end of the headers, so that it covers a body,
-	// the longest wait, what the Broker may take, and the answer.
+	// writeTimeout runs from the end of the request headers. It must therefore cover the body,
+	// the longest wait, the Broker's time and the response.
 	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + callTimeout + 30*time.Second
-	// closingTimeout is how long a shutdown leaves to clients that are reading the
-	// answers of parked calls.
+	// closingTimeout is how long a shutdown waits for clients that are reading the responses of
+	// parked requests.
 	closingTimeout = 5 * time.Second
 )
 
-// Config is what a [Server] is made of.
+// Config configures a [Server].
 type Config struct {
 	Broker   Broker
-	Cluster  Cluster  // nil: there are no calls about it
-	Channels Channels // nil: there are none
-	Keys     *Keys    // nil only with AnyKey
-	AnyKey   bool     // every bearer key has every scope
+	Cluster  Cluster  // nil disables the cluster endpoints
+	Channels Channels // nil disables channels
+	Keys     *Keys    // may be nil only with AnyKey
+	AnyKey   bool     // gives every bearer key every scope
 
-	SQS     *SQSConfig // nil: the Amazon SQS API is off
-	SQSKeys *SQSKeys   // nil: API keys have no AWS credentials
+	SQS     *SQSConfig // nil disables the Amazon SQS API
+	SQSKeys *SQSKeys   // nil if API keys have no AWS credentials
 
-	MaxPayloadBytes int64          // 0: DefaultMaxPayloadBytes
-	MaxConnections  int            // 0: no bound
-	Memory          *budget.Memory // what the process may use; nil: no limit
+	MaxPayloadBytes int64          // 0 for DefaultMaxPayloadBytes
+	MaxConnections  int            // 0 for no limit
+	Memory          *budget.Memory // the memory budget of the process, or nil for no limit
 
-	Logger    *slog.Logger         // nil: log nothing
-	AccessLog bool                 // a line a request
-	Metrics   *prometheus.Registry // nil: one of its own
-	Nameless  bool                 // whoever asks for the metrics learns no names of spools, queues and channels
-	Tracer    trace.Tracer         // nil: no call is traced
-	Version   string               // for /healthz
-	Profiler  http.Handler         // serves /debug/pprof/ to admin keys; nil: profiling is off
+	Logger    *slog.Logger         // nil disables logging
+	AccessLog bool                 // logs one line for each request
+	Metrics   *prometheus.Registry // nil for a registry of the server's own
+	Nameless  bool                 // omits the metrics that name spools, queues or channels
+	Tracer    trace.Tracer         // nil disables tracing
+	Version   string               // reported by /healthz
+	Profiler  http.Handler         // serves /debug/pprof/ to admin keys; nil disables profiling
 
 	// HideLeader omits the leader header from responses, so that clients stay at their node.
 	HideLeader bool
 }
 
-// Server answers the public API. It is an [http.Handler].
+// Server serves the public API. It is an [http.Handler].
 type Server struct {
 	broker                          Broker
 	delivery                        DeliveryBroker
-	leader                          LeaderBroker // nil: responses have no leader header
+	leader                          LeaderBroker // nil if responses have no leader header
 	cluster                         Cluster
 	channels                        Channels
 	keys                            *apikey.Store
 	anyKey                          bool
-	sqs                             *sqsAPI // nil: it is off
+	sqs                             *sqsAPI // nil if the SQS API is disabled
 	maxPayloadBytes                 int64
 	logger                          *slog.Logger
 	accessLog                       bool
@@ -90,13 +90,13 @@ type Server struct {
 	profiler                        http.Handler
 	clients                         *plain.Clients
 	bodies, answers                 *budget.Pool
-	maxDeliveredBytes               int64 // payloads of one answer, beyond one message
+	maxDeliveredBytes               int64 // limits the payloads of a batch response
 	version                         string
 	bodyTimeout                     time.Duration
 	parkAfter                       time.Duration
 
 	echo  *echo.Echo
-	allow map[string]string // by path of a route
+	allow map[string]string // the Allow header for each route's path
 	calls sync.Pool
 
 	deadlines deadlines
@@ -106,14 +106,14 @@ type Server struct {
 	requestPrefix string
 	requestCount  atomic.Uint64
 
-	draining context.Context // over once the server shuts down
+	draining context.Context // ends when the server shuts down
 	drain    context.CancelCauseFunc
 }
 
-// errDraining is why a request's context ends at shutdown.
+// errDraining is the cause with which a shutdown ends the contexts of requests.
 var errDraining = errors.New("the server is shutting down")
 
-// New returns a server, or what is wrong with the configuration.
+// New returns a server, or an error if the configuration is invalid.
 func New(config Config) (*Server, error) {
 	s := &Server{
 		broker:          config.Broker,
@@ -164,7 +164,7 @@ func New(config Config) (*Server, error) {
 	}
 	s.metricsPlain, s.metricsCompressed = newMetricsPage(shown, "identity"), newMetricsPage(shown, "gzip")
 	var id [4]byte
-	_, _ = rand.Read(id[:]) // never fails
+	_, _ = rand.Read(id[:]) // It never fails.
 	s.requestPrefix = hex.EncodeToString(id[:]) + "-"
 	s.calls.New = func() any { return new(call) }
 	if config.SQS != nil {
@@ -189,10 +189,11 @@ func New(config Config) (*Server, error) {
 	return s, nil
 }
 
-// ServeHTTP answers one request.
+// ServeHTTP serves one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// The router looks at the escaped path where there is one. Escapes that stand
-	// for themselves must not hide a route; an escaped slash must not make one.
+	// The router matches the escaped path if there is one. Dropping it keeps unnecessary
+	// escapes from hiding a route. It stays if it has an escaped slash, which must not act as a
+	// separator.
 	if raw := r.URL.RawPath; raw != "" && !strings.Contains(strings.ToLower(raw), "%2f") {
 		u := *r.URL
 		u.RawPath = ""
@@ -203,15 +204,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.echo.ServeHTTP(w, r)
 }
 
-// Listener returns l for server, which is one of HTTPServer's or TLSServer's: plain requests
-// are answered by its Handler without it.
+// Listener wraps l in the fast path, which passes simple requests directly to the server's
+// Handler and all others to net/http. The server must come from HTTPServer or TLSServer.
 func (s *Server) Listener(l net.Listener, server *http.Server) net.Listener {
 	return s.clients.Listener(l, server)
 }
 
-// HTTPServer returns an [http.Server] that suits the API: limits on headers and
-// idle connections, and none on a request's whole time, since receives wait.
-// Its Shutdown ends waiting receives.
+// HTTPServer returns an [http.Server] that is configured for the API. It limits headers and
+// idle connections, but has no read timeout, which would end long polls. Its Shutdown ends the
+// waiting long polls.
 func (s *Server) HTTPServer() *http.Server {
 	h := &http.Server{
 		Handler:           s,
@@ -228,16 +229,16 @@ func (s *Server) HTTPServer() *http.Server {
 	return h
 }
 
-// maxStreams is how many calls a client may have under way on one connection of
-// HTTP/2. Waiting receives take one each.
+// maxStreams limits the concurrent requests on one HTTP/2 connection. Each waiting long poll
+// counts as one.
 const maxStreams = 1000
 
-// TLSServer returns an [http.Server] as HTTPServer does, whose ServeTLS answers
-// HTTP/2, HTTP/1.1 and HTTP/1.0.
+// TLSServer is like HTTPServer, for use with ServeTLS. It supports HTTP/2, HTTP/1.1 and
+// HTTP/1.0.
 func (s *Server) TLSServer(config *tls.Config) *http.Server {
 	h := s.HTTPServer()
 	h.TLSConfig = config.Clone()
-	h.TLSConfig.NextProtos = []string{"h2", "http/1.1", "http/1.0"} // net/http leaves out the last
+	h.TLSConfig.NextProtos = []string{"h2", "http/1.1", "http/1.0"} // net/http would omit HTTP/1.0.
 	h.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams}
 	return h
 }

@@ -66,7 +66,7 @@ func TestSettingsBodies(t *testing.T) {
 		{`{"recvRateLimit":{"intervalMicros":1,"burst":1,"x":1}}`, false},
 		{`{"recvRateLimit":{"intervalMicros":null,"burst":1}}`, false},
 		{`{"recvRateLimit":null,"recvRateLimit":null}`, false},
-		{`null`, true}, // as generated clients leave a body out
+		{`null`, true}, // Generated clients send null for an omitted body.
 		{`[]`, false},
 		{`"{}"`, false},
 		{`5`, false},
@@ -146,7 +146,8 @@ func TestJSONBodyTooLarge(t *testing.T) {
 	wantProblem(t, do(s, "PATCH", testQueue, fits+" "), 413, "payload_too_large")
 }
 
-// TestByteOrderMarks: UTF-8's is ignored, and UTF-16's is named in the error.
+// TestByteOrderMarks checks that a UTF-8 mark is ignored, and that the error names a UTF-16
+// mark.
 func TestByteOrderMarks(t *testing.T) {
 	c := newChannelServer(t)
 	for _, tt := range []struct{ method, path, body string }{

@@ -7,10 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// settle runs the calls that name a message by its token and nothing else.
+// settle handles the operations that change one message by its lease or handle, such as ack and
+// renew.
 func settle(c *call) *problem {
 	if c.op.command == fsm.OpRelease {
-		c.token.Sort = fsm.Lease // the handle of a leased message stands for its lease
+		// A take-back uses the handle of a leased message in place of its lease.
+		c.token.Sort = fsm.Lease
 	}
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {
 		return badRequest("The query parameter repeatable requires %s and cannot be used with %s", headerLease, headerHandle)

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
-// TestAnswersBeforeTheBody reach clients that read only once they have sent all, also
-// where the server has closed its side by then.
+// TestResponseBeforeTheBody checks that an early error reaches a client that reads only after
+// it has sent the whole body, even if the server has closed its side by then.
 func TestAnswersBeforeTheBody(t *testing.T) {
 	const unknown = "Spooler-Oddity: 1"
 	large := strings.Repeat("x", 1<<20)

@@ -80,8 +80,8 @@ func TestSpoolBodies(t *testing.T) {
 	}
 }
 
-// TestCapsAreNotForTheirSpool: whoever has a key for one spool may look at its caps
-// and not change them.
+// TestRestrictedKeyCannotChangeQuotas checks that a key for one spool may read that spool's
+// quotas but not change them.
 func TestCapsAreNotForTheirSpool(t *testing.T) {
 	keys, err := ParseKeys(strings.NewReader("one scopes=admin spools=team-a\nall scopes=admin\nread scopes=read\n"))
 	if err != nil {
@@ -112,7 +112,8 @@ func TestCapsAreNotForTheirSpool(t *testing.T) {
 	}
 }
 
-// TestSpoolForReaders: sums are for whoever may read, caps for whoever may set them.
+// TestSpoolForReaders checks that the read scope shows a spool's statistics, and that only the
+// admin scope shows its quotas.
 func TestSpoolForReaders(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.AnyKey, c.Keys = false, parseTestKeys(t) })
 	for key, caps := range map[string]bool{"read-key": false, "admin-key": true} {

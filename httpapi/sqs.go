@@ -19,8 +19,8 @@ import (
 
 // SQSConfig configures the Amazon SQS API. See [Server.SQSHandler].
 type SQSConfig struct {
-	URL          string // the scheme and host of queue URLs; "": those of each request
-	NoRetryDedup bool   // store every attempt of a send that an SDK retries
+	URL          string // the scheme and host of queue URLs, or "" to use those of each request
+	NoRetryDedup bool   // stores every attempt of a send that an SDK retries
 	// LocalHost, if set, restricts the host names that a browser could use with AnyKey. It
 	// protects a development server from DNS rebinding.
 	LocalHost func(host string) bool
@@ -103,7 +103,7 @@ func (c *call) runSQS() *problem {
 	if p := c.readBody(); p != nil {
 		return p
 	}
-	body := unsafe.Slice(unsafe.StringData(c.payload), len(c.payload)) // only read
+	body := unsafe.Slice(unsafe.StringData(c.payload), len(c.payload)) // The slice is never written to.
 	if p := c.verifySQSCaller(&signature, body); p != nil {
 		return p
 	}

@@ -244,7 +244,7 @@ func TestSQSIsUnavailableUntilTheClusterIsUpgraded(t *testing.T) {
 
 func TestSQSSizeLimits(t *testing.T) {
 	r := newSQSRig(t, func(c *Config) { c.MaxPayloadBytes = 2000 })
-	message := func(size int) string { // the attribute counts as 1+6+3 bytes
+	message := func(size int) string { // The attribute counts as 1+6+3 bytes.
 		return toQueue + `,"MessageAttributes":{"b":{"DataType":"Binary","BinaryValue":"AAAA"}},"MessageBody":"` + strings.Repeat(`\u0041`, size-10) + `"`
 	}
 	r.ok("SendMessage", message(2000))
@@ -344,7 +344,7 @@ func TestSQSLongPolls(t *testing.T) {
 func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, asked, allowedAt := newSQSRig(t), 0, time.Now().Add(3*time.Second)
-		r.broker.rules = fsm.RateLimitedWaits - 1 // the waiter keeps the time itself
+		r.broker.rules = fsm.RateLimitedWaits - 1 // The waiter then sleeps until the next token.
 		r.ok("SendMessage", oneMessage)
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome {
 			if asked++; time.Now().Before(allowedAt) {
@@ -426,7 +426,8 @@ func TestSQSIsLoggedCountedAndTraced(t *testing.T) {
 	}
 }
 
-// Spans wait in a queue while their collector is slow, outside of the memory budget.
+// TestSQSSpansDoNotKeepRequestBodies matters because spans wait in a queue, outside the memory
+// budget, while their collector is slow.
 func TestSQSSpansDoNotKeepRequestBodies(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	r := newSQSRig(t, func(c *Config) {
@@ -438,7 +439,7 @@ func TestSQSSpansDoNotKeepRequestBodies(t *testing.T) {
 		return &fsm.Outcome{}
 	}
 	r.ok("SendMessage", toQueue+`,"MessageBody":"`+strings.Repeat("x", 1000)+`"`)
-	for range 3 { // pools keep their contents for two cycles
+	for range 3 { // A sync.Pool keeps its contents for two collections.
 		runtime.GC()
 	}
 	if payload.Value() != nil {
@@ -458,7 +459,7 @@ func FuzzSQS(f *testing.F) {
 		f.Add(uint8(i), "Action="+action.Name+"&QueueUrl=q.fifo&QueueName=%00&MessageBody=x&MessageGroupId=g&MessageDeduplicationId=d&ReceiptHandle=%01&Attribute.1.Name=%02")
 	}
 	f.Fuzz(func(t *testing.T, action uint8, body string) {
-		synctest.Test(t, func(t *testing.T) { // for long polls
+		synctest.Test(t, func(t *testing.T) { // Long polls need virtual time.
 			r := newSQSRig(t)
 			r.ok("SendMessage", oneMessage)
 			request, unmarshal := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)), xml.Unmarshal

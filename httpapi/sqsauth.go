@@ -18,7 +18,8 @@ var (
 		"Use an AWS SDK or curl, with the server's IP address or localhost.")
 )
 
-// sqsSignature is a signature that remains to be verified. Without a secret, there is none.
+// sqsSignature is a signature that has yet to be verified. If secret is nil, the request needs
+// no signature.
 type sqsSignature struct {
 	sigv4.Claim
 	secret *sigv4.Secret
@@ -85,7 +86,7 @@ func (c *call) authorizeSQS() *problem {
 	caller.Name, caller.Spools = k.Label, k.Spools
 	need := c.op.scope
 	if need == ScopeRead && k.Scopes&(ScopeSend|ScopeReceive) != 0 {
-		need = 0 // producers and workers look their queues up before they start
+		need = 0 // Producers and workers look up their queues before they start.
 	}
 	return c.permit(k, need)
 }

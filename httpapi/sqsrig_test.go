@@ -16,7 +16,7 @@ import (
 // sqsBroker is a real state machine whose outcomes and local state a test can replace.
 type sqsBroker struct {
 	currentBroker
-	intercept func(*fsm.Command) *fsm.Outcome // nil, or a nil outcome: the command is applied
+	intercept func(*fsm.Command) *fsm.Outcome // if it returns an outcome, the command is not applied
 	lagging   *fsm.Image                      // if set, this node's own state
 	rules     fsm.Version                     // if set, the version that the cluster has adopted
 }

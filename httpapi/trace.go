@@ -15,11 +15,11 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// headerTraceparent is the W3C's, which propagators of OpenTelemetry write and read.
+// headerTraceparent is the W3C trace context header, which OpenTelemetry propagators use.
 const headerTraceparent = "Traceparent"
 
-// sendersTrace is the context that messages are kept with which the call sends. What is
-// malformed is none.
+// senderTrace returns the trace context to store with the messages that the request sends. It
+// ignores a malformed header.
 func (c *call) sendersTrace() fsm.TraceContext {
 	if values := c.r.Header[headerTraceparent]; len(values) == 1 {
 		return fsm.ParseTraceContext(input.Trim(values[0]))
@@ -27,14 +27,14 @@ func (c *call) sendersTrace() fsm.TraceContext {
 	return fsm.TraceContext{}
 }
 
-// setTrace tells a receiver, or whoever looks at a message, of its sender's trace.
+// setTrace returns the sender's trace context with a received or inspected message.
 func (c *call) setTrace(t fsm.TraceContext) {
 	if t != (fsm.TraceContext{}) {
 		c.set(headerTraceparent, t.String())
 	}
 }
 
-// linkTo links the call's span to the trace of a message that it delivers.
+// linkTo links the request's span to the trace of a message that it delivers.
 func (c *call) linkTo(t fsm.TraceContext) {
 	if c.span == nil || t == (fsm.TraceContext{}) {
 		return
@@ -45,11 +45,11 @@ func (c *call) linkTo(t fsm.TraceContext) {
 
 var w3c propagation.TraceContext
 
-// startSpan begins the span of the call, below the one that its traceparent names.
-// Whether it is recorded says the client, or where it says nothing the sampler.
+// startSpan starts the request's span as a child of the span in its traceparent header. The
+// client decides whether the span is recorded. Without that header, the sampler decides.
 func (c *call) startSpan() {
 	if c.s.tracer == nil || c.op.scope == 0 {
-		return // public, or no call that exists
+		return // The operation needs no scope, or does not exist.
 	}
 	_, span := c.s.tracer.Start(w3c.Extract(context.Background(), propagation.HeaderCarrier(c.r.Header)), c.op.method+" "+c.op.path,
 		trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(c.start))
@@ -58,7 +58,7 @@ func (c *call) startSpan() {
 	}
 }
 
-// traced is ctx below the call's span.
+// traced returns ctx with the request's span, if there is one.
 func (c *call) traced(ctx context.Context) context.Context {
 	if c.span == nil {
 		return ctx
@@ -66,7 +66,7 @@ func (c *call) traced(ctx context.Context) context.Context {
 	return trace.ContextWithSpan(ctx, c.span)
 }
 
-// endSpan has the same of the call as the access log.
+// endSpan ends the request's span, with attributes like those of the access log.
 func (c *call) endSpan() {
 	if c.span == nil {
 		return
@@ -94,7 +94,7 @@ func (c *call) endSpan() {
 	c.span.End()
 }
 
-// describeMessaging says what the call did with messages, by the conventions for messaging.
+// describeMessaging adds the attributes of OpenTelemetry's messaging conventions to the span.
 func (c *call) describeMessaging() {
 	var sort attribute.KeyValue
 	name := c.op.name

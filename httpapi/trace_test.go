@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
-// tracedBroker keeps the traces that calls come with.
+// tracedBroker records the trace in the context of each command.
 type tracedBroker struct {
 	*localBroker
 	traces []string
@@ -40,8 +40,8 @@ func (b *tracedBroker) Receive(ctx context.Context, spool, queue string) (fsm.Re
 	return b.localBroker.Receive(ctx, spool, queue)
 }
 
-// TestTraces: a trace reaches the Broker and the access log where its client has it
-// recorded, and there is a span for each such call.
+// TestTraces checks that a sampled request has a span, and that its trace reaches the Broker
+// and the access log.
 func TestTraces(t *testing.T) {
 	const (
 		id   = "4bf92f3577b34da6a3ce929d0e0e4736"
@@ -78,7 +78,8 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// TestSendersTraces: whatever way a message comes and goes, its sender's trace context is with it.
+// TestSenderTraces checks that a message keeps its sender's trace context with every way of
+// sending and receiving.
 func TestSendersTraces(t *testing.T) {
 	trace := func(n int) string { return fmt.Sprintf("00-4bf92f3577b34da6a3ce929d0e0e4736-%016x-01", n) }
 	spans := tracetest.NewSpanRecorder()
@@ -86,7 +87,7 @@ func TestSendersTraces(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
 	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
 	wantStatus(t, do(s, "POST", testQueue+"/send", "a", "Traceparent", trace(1)), 201)
-	wantStatus(t, do(s, "POST", testQueue+"/send", "b", "Traceparent", strings.ToUpper(trace(0xa))), 201) // which is malformed
+	wantStatus(t, do(s, "POST", testQueue+"/send", "b", "Traceparent", strings.ToUpper(trace(0xa))), 201) // Uppercase digits are invalid.
 	w := do(s, "POST", testQueue+"/recv", "")
 	if got := w.Header().Get("Traceparent"); got != trace(1) || w.Body.String() != "a" {
 		t.Errorf("received was %q with the trace %q", w.Body, got)
@@ -130,7 +131,7 @@ func TestSendersTraces(t *testing.T) {
 	})
 }
 
-// TestMessagingAttributes: spans say what they do with messages by OpenTelemetry's conventions.
+// TestMessagingAttributes checks that spans follow OpenTelemetry's messaging conventions.
 func TestMessagingAttributes(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))

@@ -13,30 +13,30 @@ import (
 )
 
 const (
-	// parkAfter is how long a receive waits before it is parked. On a busy queue most
-	// have their message by then.
+	// parkAfter is how long a long poll waits before it is parked. On a busy queue, most get a
+	// message sooner.
 	parkAfter = 100 * time.Millisecond
-	// refusedPause is how long a waiting receive leaves a cluster alone that has just
-	// refused it, without a leader or without room for writes.
+	// retryPause is how long a long poll waits before it retries a receive that was not
+	// applied, for example because the cluster has no leader or is overloaded.
 	refusedPause = 20 * time.Millisecond
 )
 
-// waiter is a receive that found nothing and has time left.
+// waiter is a long poll that has found no message and still has time to wait.
 type waiter struct {
 	c       *call
 	ask     func() (fsm.Result, error)
 	deliver func(*fsm.Result) error
 	until   time.Time
-	over    context.Context // ends when the server goes; without conn also when the client does
+	over    context.Context // ends at shutdown, and also at a disconnect if conn is nil
 	conn    *plain.Conn
-	long    <-chan time.Time // when to park; nil: never
+	long    <-chan time.Time // fires when the request should be parked; nil for never
 
-	nextAt time.Time // when to ask although nobody has rung
-	leave  func()    // ends the wait at the Broker, or the turn
+	nextAt time.Time // when to try again even without a wake
+	leave  func()    // ends the registration with the Broker
 	rung   chan struct{}
 
 	mu        sync.Mutex
-	listening bool // to conn, which whoever rings has to interrupt
+	listening bool // whether listen is reading from conn, so that wake must interrupt it
 }
 
 var (
@@ -64,7 +64,7 @@ func (c *call) prefers(name string) bool {
 	return false
 }
 
-// wait has a receive that found nothing wait for something.
+// wait turns a receive that found no message into a long poll.
 func (c *call) wait(until time.Time, retryAfterMs int64, ask func() (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
 	w := &waiter{c: c, ask: ask, deliver: deliver, until: until, over: c.r.Context(), conn: plain.Of(c.r), rung: make(chan struct{}, 1)}
 	if w.conn != nil {
@@ -74,8 +74,9 @@ func (c *call) wait(until time.Time, retryAfterMs int64, ask func() (fsm.Result,
 	return w.run(w.sleep)
 }
 
-// run asks each time that sleep ends, until there is something to answer. sleep says
-// why where that is not to be.
+// run tries the receive again each time that sleep returns nil, until it has a response. An
+// error from sleep means that the request was parked, the server is shutting down or the client
+// has disconnected.
 func (w *waiter) run(sleep func() error) *problem {
 	for {
 		switch sleep() {
@@ -106,7 +107,8 @@ func (w *waiter) run(sleep func() error) *problem {
 			w.nextAt, w.leave = time.Now().Add(refusedPause), func() {}
 			continue
 		}
-		if err == nil && result.Code == fsm.CodeOK { // the message may have come after the key went
+		// The API key may have been revoked while the receive was in progress.
+		if err == nil && result.Code == fsm.CodeOK {
 			if p := w.c.authorizeAgain(); p != nil {
 				w.c.undo(&result)
 				return p
@@ -116,8 +118,8 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await joins those who wait at the Broker. If the leader may not wait for rate limits, the
-// waiter sleeps until the next token instead.
+// await registers the waiter with the Broker. If the leader may be too old to wait for rate
+// limits, the waiter sleeps until the next token instead.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
@@ -129,7 +131,7 @@ func (w *waiter) await(retryAfterMs int64) {
 	}
 }
 
-// ring ends the sleep.
+// wake ends the current sleep, or the next one.
 func (w *waiter) ring() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -142,7 +144,7 @@ func (w *waiter) ring() {
 	}
 }
 
-// sleep is for a call that is with net/http.
+// sleep waits for a wake or for nextAt. It parks the request when parkTimer fires.
 func (w *waiter) sleep() error {
 	timer := time.NewTimer(time.Until(w.nextAt))
 	defer timer.Stop()
@@ -164,8 +166,9 @@ func (w *waiter) sleep() error {
 	}
 }
 
-// listen is sleep for a parked call. What the client sends ahead is read, so that its end
-// is noticed behind it, but for what is too long to keep.
+// listen replaces sleep for a parked request. It reads from the connection to detect a
+// disconnect, and buffers any pipelined bytes. Once that buffer is full, it falls back to
+// sleep.
 func (w *waiter) listen() error {
 	if w.conn.IsFull() {
 		return w.sleep()

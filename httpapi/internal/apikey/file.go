@@ -74,15 +74,15 @@ func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) 
 	return warning, nil
 }
 
-// keyLine is what a line says.
+// keyLine is one parsed line of a key file.
 type keyLine struct {
-	text    string // that stands for the key
+	text    string // the first word, which is the key or its digest
 	digest  Digest
-	key     *Key  // nil: the line says nothing
-	mistake error // that the first release did not see
+	key     *Key  // nil if the line defines no key
+	mistake error // an error that the first release did not report
 }
 
-// warning says why the line may not be meant as it reads, "" where nothing speaks for that.
+// warning returns the reason why an accepted line may be a mistake, or "" if there is none.
 func (l *keyLine) warning() string {
 	switch {
 	case l.mistake != nil && l.key == nil:
@@ -95,24 +95,24 @@ func (l *keyLine) warning() string {
 	return ""
 }
 
-// glued matches an option behind something else than a space.
+// glued matches an option that follows punctuation instead of a space.
 var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|name)=)`)
 
-// separator matches a line that parts others.
+// separator matches a line of punctuation, such as a row of dashes.
 var separator = regexp.MustCompile(`^[-=*_|:,;]+$`)
 
-// notAKey matches what editors, spreadsheets and other formats leave in the place of a key.
-// Whose key looks like that can still write its digest.
+// notAKey matches text that editors, spreadsheets and other file formats leave in place of a
+// key. A real key that matches can still be written as its digest.
 var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	separator.String(),
-	"^[][\"'`{}()<>]",                    // quotes, and what JSON, markup and sections begin with
-	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // an item of a list, columns
+	"^[][\"'`{}()<>]",                    // a quote, or the start of JSON, markup or a section
+	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // a list item, or columns
 	glued.String(),
-	`^[a-z_]*key=[^=]`,     // a variable
-	`.sha256:[0-9a-f]{64}`, // two lines in one
+	`^[a-z_]*key=[^=]`,     // a variable assignment
+	`.sha256:[0-9a-f]{64}`, // two joined lines
 }, "|"))
 
-// option matches what belongs behind a key.
+// option matches an option, which must follow a key.
 var option = regexp.MustCompile(`(?i)^(blocked$|(scopes|spools|name)=)`)
 
 func parseKeyLine(line string) (l keyLine, err error) {
@@ -137,7 +137,8 @@ func parseKeyLine(line string) (l keyLine, err error) {
 		}
 	}
 	l.digest = DigestOf(l.text)
-	if _, ok := ParseDigest(l.text); ok { // taken as a key it would be one that everybody knows who may list keys
+	// A digest must not be used as a key, because any client that may list keys can read it.
+	if _, ok := ParseDigest(l.text); ok {
 		l.mistake = fmt.Errorf("64 hexadecimal digits could be either a key or its digest, which is not secret: write %s before a digest; if it really is the key, write %[1]s%x instead", hashPrefix, l.digest)
 	}
 	if n := len(hashPrefix); len(l.text) >= n && strings.EqualFold(l.text[:n], hashPrefix) {

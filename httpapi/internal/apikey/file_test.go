@@ -71,10 +71,10 @@ func TestInvalidFiles(t *testing.T) {
 	}
 }
 
-// someDigest is of the key "ops".
+// someDigest is the digest of the key "ops".
 const someDigest = "a92c36e66a25ee99ff862faa8e87987be6c7cd13c3ee661c400a45b0f1e3b132"
 
-// TestValidFiles has what users choose as keys, and how editors save them.
+// TestValidFiles tries keys that users might choose, saved as various editors would.
 func TestValidFiles(t *testing.T) {
 	for file, key := range map[string]string{
 		strings.Repeat("k", 256):                   "",
@@ -103,7 +103,8 @@ func TestValidFiles(t *testing.T) {
 	}
 }
 
-// TestReload: after a mistake the keys are as they were, and what was a key stays one.
+// TestReload checks that an error leaves the keys unchanged, and that a line that was accepted
+// as a key stays one.
 func TestReload(t *testing.T) {
 	const long, digits, other = "a-key-nobody-guesses\n", someDigest + "\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" + "\n"
 	keys := new(File)

@@ -115,9 +115,9 @@ func TestLookupsAreLimited(t *testing.T) {
 	}
 }
 
-// TestDocumentFields: nodes of the first release pass over other fields, and write the
-// key back without them. A new one is for clusters that have adopted its version, which
-// the command says that writes it: see Since of [fsm.Command].
+// TestDocumentFields guards against new fields. Nodes of the first release ignore an unknown
+// field, and drop it when they rewrite the document. A command that writes a new field must
+// therefore set [fsm.Command.Since].
 func TestDocumentFields(t *testing.T) {
 	var fields []string
 	for i := range reflect.TypeFor[Document]().NumField() {

@@ -11,18 +11,18 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// binaryEncoding is the encoding for programs: a version, what the items are, how
-// many, and each item after its length. docs/reference/http-batches.md specifies it.
+// binaryEncoding is the encoding for programs. A batch has a version, the kind of its items and
+// their count, followed by each item with a length prefix.
 type binaryEncoding struct {
-	traced   bool // deliveries tell of their senders' traces, which earlier clients don't know
-	metadata bool // deliveries have all their metadata, which includes traces
+	traced   bool // Deliveries include trace contexts, which earlier clients cannot parse.
+	metadata bool // Deliveries include all metadata, and so also trace contexts.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }
 
 const batchVersion = 1
 
-// What the items of a batch are.
+// These are the kinds of items in a batch.
 const (
 	kindSends       = 1
 	kindSettlements = 2
@@ -33,7 +33,7 @@ const (
 	kindMetadata    = 7 // deliveries with metadata
 )
 
-// Parts of an item to send.
+// These flags mark the optional fields of a send.
 const (
 	sendDelay = 1 << iota
 	sendKey
@@ -45,7 +45,7 @@ const (
 	allSendFlags = 1<<iota - 1
 )
 
-// Parts of a settlement with options.
+// These flags mark the optional fields of a settlement of kindOptions.
 const (
 	settleDelay = 1 << iota
 	settleReason
@@ -54,7 +54,7 @@ const (
 	allSettleFlags = 1<<iota - 1
 )
 
-// Parts of a delivery with metadata.
+// These flags mark the optional fields of a delivery of kindMetadata.
 const (
 	deliveryTrace = 1 << iota
 	deliveryAttributes
@@ -63,7 +63,7 @@ const (
 	deliveryMovedFrom
 )
 
-// Parts of an answer.
+// These flags mark the optional fields of a result.
 const (
 	resultID = 1 << iota
 	resultHandle
@@ -71,8 +71,8 @@ const (
 	resultFailure
 )
 
-// scanner reads a text front to back, without copying it. After the first
-// failure it is at its end and bad.
+// scanner reads binary data without copying it. After the first failure, it has no data left
+// and returns zero values.
 type scanner struct {
 	text   string
 	failed bool
@@ -90,7 +90,8 @@ func (s *scanner) byte() byte {
 	return c
 }
 
-// uvarint takes the shortest encoding only, so that equal batches have equal bytes.
+// uvarint accepts only the shortest encoding of a number, so that equal batches have equal
+// bytes.
 func (s *scanner) uvarint() (v uint64) {
 	for i := range min(len(s.text), binary.MaxVarintLen64) {
 		c := s.text[i]
@@ -124,7 +125,7 @@ var (
 	errItemFlags     = input.Errorf("The item has a flag that this server does not support")
 )
 
-// scanItems gives every item of a batch to yield.
+// scanItems calls start with the number of items in a batch, and then yield for each item.
 func scanItems(body string, kind byte, start func(items int), yield func(i int, item scanner)) error {
 	s := scanner{text: body}
 	if version := s.byte(); !s.failed && version != batchVersion {
@@ -137,7 +138,7 @@ func scanItems(body string, kind byte, start func(items int), yield func(i int, 
 	if !s.failed && (n < 1 || n > MaxItems) {
 		return errItemCount
 	}
-	// An item has a length at least, so that a count is no more than the body bears.
+	// Each item has at least a length byte, so a larger count must be false.
 	if s.failed || n > uint64(len(s.text)) {
 		return errBatchTruncated
 	}
@@ -164,7 +165,8 @@ func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
 	return items, err
 }
 
-// readBinary returns the item's first problem, but reads on as far as the group.
+// readBinary returns the item's first error. It continues after an error, because the caller
+// needs the group of an invalid item.
 func (item *Send) readBinary(s scanner) (err error) {
 	flags := s.byte()
 	if flags&^allSendFlags != 0 {

@@ -20,7 +20,7 @@ func (jsonEncoding) MediaType() string { return JSONType }
 
 var payloadEncoding = base64.StdEncoding.Strict()
 
-// jsonItems returns the elements of items as they are written.
+// jsonItems returns the raw JSON of each item in a body.
 func jsonItems(body string) ([]string, error) {
 	body = input.TrimByteOrderMark(body)
 	if err := input.CheckJSON(body); err != nil {
@@ -71,7 +71,7 @@ func (jsonEncoding) DecodeSends(body string) ([]Send, error) {
 	return items, nil
 }
 
-// CheckSend returns the error of one send item in JSON, which may be malformed.
+// CheckSend validates one send item in JSON. The text may be malformed.
 func CheckSend(item []byte) error {
 	if !json.Valid(item) {
 		return errors.New("the item is not valid JSON")
@@ -120,7 +120,7 @@ func (item *Send) readJSON(text string) error {
 			item.Group, _ = jsonscan.Text(value)
 			return input.CheckGroup(itemGroup, item.Group)
 		case "traceparent":
-			text, _ := jsonscan.Text(value) // what is malformed is none
+			text, _ := jsonscan.Text(value) // A malformed trace context is ignored.
 			item.Trace = fsm.ParseTraceContext(text)
 		default:
 			if item.Keyed {
@@ -153,7 +153,7 @@ func jsonBase64(value string) (string, bool) {
 	}
 	payload := make([]byte, payloadEncoding.DecodedLen(len(text)))
 	n, err := payloadEncoding.Decode(payload, []byte(text))
-	// The decoder skips line breaks, of which nobody can tell whether they belong.
+	// The decoder skips line breaks, so the length is checked to reject them.
 	if err != nil || payloadEncoding.EncodedLen(n) != len(text) {
 		return "", false
 	}
@@ -178,7 +178,7 @@ func (item *Settlement) readJSON(text string) error {
 	err := input.Object("item", text, settleFields, func(field int, value string) error {
 		switch settleFields[field] {
 		case "lease":
-			item.Lease, _ = jsonscan.Text(value) // what is no string is no lease
+			item.Lease, _ = jsonscan.Text(value) // Any other type becomes an invalid lease.
 		case "op":
 			name, _ := jsonscan.Text(value)
 			for _, o := range settleOps {
@@ -187,7 +187,7 @@ func (item *Settlement) readJSON(text string) error {
 				}
 			}
 		case "reason":
-			var reason string // encoding/json repairs malformed text
+			var reason string // encoding/json repairs malformed text.
 			if value[0] != '"' || json.Unmarshal([]byte(value), &reason) != nil {
 				return input.Errorf("The field reason of the item must be a string")
 			}

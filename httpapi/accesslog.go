@@ -15,7 +15,7 @@ const statusClientGone = 499
 
 // logAccess writes one line about a finished request. It includes text from the client only if
 // that text was validated as a name.
-func (s *Server) logAccess(c *call, d time.Duration) {
+func (s *Server) logAccess(c *request, d time.Duration) {
 	if !s.accessLog {
 		return
 	}

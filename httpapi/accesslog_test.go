@@ -87,18 +87,18 @@ func TestAccessLogLines(t *testing.T) {
 	s := newTestServer(t, b, withLog(&log), func(c *Config) { c.AnyKey, c.Keys = false, parseTestKeys(t) })
 	all := header{"Authorization", "Bearer all-key"}
 	ids := []string{}
-	call := func(method, target, body string, h ...string) {
+	request := func(method, target, body string, h ...string) {
 		w := do(s, method, target, body, h...)
 		ids = append(ids, w.Header().Get("X-Request-Id"))
 	}
-	call("PUT", testQueue, "{}", all...)
-	call("POST", testQueue+"/send", "12345", all...)
-	call("POST", testQueue+"/recv?waitSeconds=0", "", "Authorization", "Bearer recv-key")
-	call("POST", testQueue+"/recv?waitSeconds=0", "", all...)
-	call("POST", spoolURL+"/queues/nope/send", "123", all...)
-	call("GET", testQueue, "", "Authorization", "Bearer old-key")
-	call("GET", "/nope", "", all...)
-	call("GET", "/healthz", "", "Authorization", "")
+	request("PUT", testQueue, "{}", all...)
+	request("POST", testQueue+"/send", "12345", all...)
+	request("POST", testQueue+"/recv?waitSeconds=0", "", "Authorization", "Bearer recv-key")
+	request("POST", testQueue+"/recv?waitSeconds=0", "", all...)
+	request("POST", spoolURL+"/queues/nope/send", "123", all...)
+	request("GET", testQueue, "", "Authorization", "Bearer old-key")
+	request("GET", "/nope", "", all...)
+	request("GET", "/healthz", "", "Authorization", "")
 	want := []map[string]any{
 		{"method": "PUT", "operation": "queue_create", "status": 201.0, "outcome": "ok", "bytesIn": 2.0, "spool": "default", "queue": "orders", "key": "everything"},
 		{"method": "POST", "operation": "send", "status": 201.0, "outcome": "ok", "bytesIn": 5.0, "bytesOut": 0.0, "spool": "default", "queue": "orders", "key": "everything", "messageId": "1-1"},

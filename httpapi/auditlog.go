@@ -12,7 +12,7 @@ import (
 
 // audited reports whether the request is an administrative change, a backup, the start or stop
 // of a job, or a change to a message by its handle.
-func (c *call) audited() bool {
+func (c *request) audited() bool {
 	switch op := c.op; {
 	case c.sqs != nil && c.sqs.Action != nil && strings.HasPrefix(c.sqs.Action.Native, "job_"):
 		return true
@@ -27,7 +27,7 @@ func (c *call) audited() bool {
 
 // logAudit records who requested an audited operation, from where, and with what outcome. It
 // omits malformed requests, and those without a known API key, which anyone could send in bulk.
-func (s *Server) logAudit(c *call) {
+func (s *Server) logAudit(c *request) {
 	if !c.audited() || c.key == nil || c.result() == "bad_request" || c.status == http.StatusBadRequest && c.sqs == nil {
 		return
 	}

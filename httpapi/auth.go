@@ -13,8 +13,8 @@ import (
 var anyKey = &apikey.Key{Scopes: AllScopes}
 
 // authorize checks that the request has a valid API key with the required scopes.
-func (c *call) authorize(need Scope) *problem {
-	if p := c.refuseOwnCall(); p != nil {
+func (c *request) authorize(need Scope) *problem {
+	if p := c.rejectOwnChannel(); p != nil {
 		return p
 	}
 	text, ok := bearer(c.r.Header["Authorization"])
@@ -30,7 +30,7 @@ func (c *call) authorize(need Scope) *problem {
 
 // permit records the request's API key, and checks that it is not blocked and has the required
 // scopes.
-func (c *call) permit(k *apikey.Key, need Scope) *problem {
+func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	c.key = k
 	c.s.keys.RecordUse(k, c.start)
 	if k.Blocked {
@@ -43,16 +43,16 @@ func (c *call) permit(k *apikey.Key, need Scope) *problem {
 }
 
 // rejectOwnChannel rejects a request that a channel of this cluster sent.
-func (c *call) refuseOwnCall() *problem {
+func (c *request) rejectOwnChannel() *problem {
 	if mark := c.r.Header[host.MarkHeader]; len(mark) > 0 && c.s.channels != nil && c.s.channels.OwnCall(mark[0]) {
-		return problemOwnCall
+		return problemOwnChannel
 	}
 	return nil
 }
 
 // authorizeAgain repeats the checks for a request that has waited, because its API key may have
 // been revoked or restricted in the meantime.
-func (c *call) authorizeAgain() *problem {
+func (c *request) authorizeAgain() *problem {
 	var p *problem
 	if c.sqs != nil {
 		p = c.authorizeSQS()
@@ -77,9 +77,9 @@ func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
 // authorizeSpool checks that the API key may use the spool in the path. A request that names no
 // spool requires a key for all spools. So does creating, changing or deleting a spool, because
 // a restricted key must not lift its own quotas.
-func (c *call) authorizeSpool() *problem {
-	caps := c.op.spools && c.op.method != http.MethodGet
-	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !caps) {
+func (c *request) authorizeSpool() *problem {
+	changesSpool := c.op.spools && c.op.method != http.MethodGet
+	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !changesSpool) {
 		return nil
 	}
 	return problemForeignSpool

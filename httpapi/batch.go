@@ -68,13 +68,13 @@ func (b *batchPlan) record(item int, result batch.Result, outcome string) {
 }
 
 // doAll proposes commands together.
-func (c *call) doAll(commands []fsm.Command) []fsm.Outcome {
-	return c.s.broker.DoAll(c.limited(), commands)
+func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
+	return c.s.broker.DoAll(c.commandContext(), commands)
 }
 
 // runBatch proposes the plan's commands and writes the response. It calls succeeded to build the
 // result of each command that was not rejected.
-func (c *call) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
+func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := problemOfOutcome(o, c.queue); p != nil {
@@ -103,7 +103,7 @@ func (c *call) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*f
 			c.s.metrics.dedupHits.Add(float64(count.items))
 		}
 	}
-	_ = c.answerEncoded(encoding, encoding.EncodeResults(b.results))
+	_ = c.respondBatch(encoding, encoding.EncodeResults(b.results))
 }
 
 func problemOfOutcome(o *fsm.Outcome, queue string) *problem {
@@ -113,6 +113,6 @@ func problemOfOutcome(o *fsm.Outcome, queue string) *problem {
 	return problemOfResult(&o.Result, queue)
 }
 
-func (c *call) answerEncoded(encoding batch.Encoding, body []byte) error {
-	return c.answerBody(http.StatusOK, encoding.MediaType(), input.AsString(body))
+func (c *request) respondBatch(encoding batch.Encoding, body []byte) error {
+	return c.respondBody(http.StatusOK, encoding.MediaType(), input.AsString(body))
 }

@@ -207,9 +207,9 @@ func TestBatchOfBadItems(t *testing.T) {
 }
 
 // TestMalformedBatchFailsAsAWhole sends bodies that cannot be split into items.
-func TestBatchAsAWhole(t *testing.T) {
+func TestMalformedBatchFailsAsAWhole(t *testing.T) {
 	many := make([]sentItem, batch.MaxItems+1)
-	for _, call := range []struct {
+	for _, request := range []struct {
 		what, target string
 		h            header
 		body         string
@@ -241,14 +241,14 @@ func TestBatchAsAWhole(t *testing.T) {
 		{"a header of a single ack", batchSettleURL, header{headerLease, "k"}, jsonSettles([]settledItem{{op: "ack"}}), 400, "unknown_header"},
 	} {
 		b := &outcomesBroker{}
-		w := do(newTestServer(t, b), "POST", call.target, call.body, call.h...)
-		if w.Code != call.status {
-			t.Errorf("%s: %d, want %d: %s", call.what, w.Code, call.status, w.Body)
+		w := do(newTestServer(t, b), "POST", request.target, request.body, request.h...)
+		if w.Code != request.status {
+			t.Errorf("%s: %d, want %d: %s", request.what, w.Code, request.status, w.Body)
 			continue
 		}
-		wantProblem(t, w, call.status, call.kind)
+		wantProblem(t, w, request.status, request.kind)
 		if b.calls != 0 {
-			t.Errorf("%s: the broker was asked", call.what)
+			t.Errorf("%s: the broker was asked", request.what)
 		}
 	}
 }
@@ -269,7 +269,7 @@ func TestBatchWithoutTheSecret(t *testing.T) {
 
 // TestUndeliveredBatchIsReleased checks that all leases are released if the response cannot be
 // written or the client has disconnected.
-func TestBatchThatNobodyTakes(t *testing.T) {
+func TestUndeliveredBatchIsReleased(t *testing.T) {
 	granted := fsm.Result{Deliveries: []fsm.Delivery{
 		{ID: fsm.MessageID{Queue: 4, Message: 5}, Moves: 6},
 		{ID: fsm.MessageID{Queue: 4, Message: 7}, Moves: 8, Payload: "lost"},

@@ -40,7 +40,7 @@ type body struct {
 
 func (*body) Close() error { return nil }
 
-func benchmarkCall(b *testing.B, target, payload string, accessLog bool, h header) {
+func benchmarkRequest(b *testing.B, target, payload string, accessLog bool, h header) {
 	broker := &quickBroker{message: fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 123456}, Moves: 1, LeaseExpiresAtMs: 1_767_323_045_678, Payload: strings.Repeat("x", 256)}}
 	s := newTestServer(b, broker, func(c *Config) {
 		c.AnyKey, c.Keys = false, parseTestKeys(b)
@@ -66,21 +66,21 @@ func benchmarkCall(b *testing.B, target, payload string, accessLog bool, h heade
 }
 
 func BenchmarkSend(b *testing.B) {
-	benchmarkCall(b, testQueue+"/send", strings.Repeat("x", 256), false, nil)
+	benchmarkRequest(b, testQueue+"/send", strings.Repeat("x", 256), false, nil)
 }
 
 func BenchmarkSendKeyed(b *testing.B) {
-	benchmarkCall(b, testQueue+"/send", strings.Repeat("x", 256), false, header{headerDedupString, "order-4711"})
+	benchmarkRequest(b, testQueue+"/send", strings.Repeat("x", 256), false, header{headerDedupString, "order-4711"})
 }
 
 func BenchmarkSendLogged(b *testing.B) {
-	benchmarkCall(b, testQueue+"/send", strings.Repeat("x", 256), true, nil)
+	benchmarkRequest(b, testQueue+"/send", strings.Repeat("x", 256), true, nil)
 }
 
 func BenchmarkReceive(b *testing.B) {
-	benchmarkCall(b, testQueue+"/recv?waitSeconds=0", "", false, nil)
+	benchmarkRequest(b, testQueue+"/recv?waitSeconds=0", "", false, nil)
 }
 
 func BenchmarkAck(b *testing.B) {
-	benchmarkCall(b, spoolURL+"/ack", "", false, header{headerLease, sealed(fsm.Lease)})
+	benchmarkRequest(b, spoolURL+"/ack", "", false, header{headerLease, sealed(fsm.Lease)})
 }

@@ -30,7 +30,7 @@ var problemShortBody = badRequest("The request body is incomplete")
 
 // bodyLimit returns the length limit of the request's body, and the word for that body in error
 // messages.
-func (c *call) bodyLimit() (most int64, what string) {
+func (c *request) bodyLimit() (limit int64, what string) {
 	switch c.op.body {
 	case bodyJSON:
 		return maxJSONBytes, "body"
@@ -49,7 +49,7 @@ func (c *call) bodyLimit() (most int64, what string) {
 }
 
 // readBody reads the whole body, with or without a Content-Length.
-func (c *call) readBody() *problem {
+func (c *request) readBody() *problem {
 	length := c.r.ContentLength
 	if length == 0 {
 		if declared := c.r.Header.Get(echo.HeaderContentLength); strings.Trim(declared, "0") != "" {
@@ -58,16 +58,16 @@ func (c *call) readBody() *problem {
 		}
 		return nil
 	}
-	most, what := c.bodyLimit()
-	if length > most {
-		return problemLongBody(most, what)
+	limit, what := c.bodyLimit()
+	if length > limit {
+		return problemLongBody(limit, what)
 	}
 	expected := length
 	if length < 0 {
-		expected = most
+		expected = limit
 	}
 	// A smaller body fits in the connection's own buffer and needs no reservation.
-	if expected > plain.MaxBytes && !c.bodyHeld.take(expected) {
+	if expected > plain.MaxBytes && !c.bodyMemory.take(expected) {
 		return problemNoBodyMemory
 	}
 	// The deadline applies only to the body. net/http clears it at the end of the body, when it
@@ -78,15 +78,15 @@ func (c *call) readBody() *problem {
 	if length > 0 {
 		buf, err = readExactly(c.r.Body, int(length))
 	} else {
-		buf, err = io.ReadAll(io.LimitReader(c.r.Body, most+1))
+		buf, err = io.ReadAll(io.LimitReader(c.r.Body, limit+1))
 	}
 	c.bytesIn = int64(len(buf))
 	if length < 0 {
-		c.bodyHeld.set(c.bytesIn)
+		c.bodyMemory.set(c.bytesIn)
 	}
 	switch {
-	case c.bytesIn > most:
-		return problemLongBody(most, what)
+	case c.bytesIn > limit:
+		return problemLongBody(limit, what)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return problemSlowBody
 	case err != nil:
@@ -98,11 +98,11 @@ func (c *call) readBody() *problem {
 }
 
 // problemLongBody returns the response to a body that exceeds its limit.
-func problemLongBody(most int64, what string) *problem {
-	if most == 0 {
+func problemLongBody(limit int64, what string) *problem {
+	if limit == 0 {
 		return badRequest("This request must not have a body")
 	}
-	return problemTooLarge(what, most)
+	return problemTooLarge(what, limit)
 }
 
 // readExactly reads n bytes. Up to firstReadBytes, it makes one allocation of the exact size.

@@ -24,7 +24,7 @@ type kafkaJSON struct {
 
 func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 	out := &kafkaJSON{
-		TopicLag: known(s.TopicLag), UnreadPartitions: s.UnreadPartitions, MissingTopics: s.MissingTopics, BrokersAway: s.BrokersAway,
+		TopicLag: knownLag(s.TopicLag), UnreadPartitions: s.UnreadPartitions, MissingTopics: s.MissingTopics, BrokersAway: s.BrokersAway,
 		DeadLettersTotal: s.DeadLetters, DeadLetterFailuresTotal: s.DeadLetterFailures, RebalancesTotal: s.Rebalances, LostUpdatesTotal: s.LostUpdates,
 		DeletedRecordsTotal: s.DeletedRecords, ForbiddenTopics: s.ForbiddenTopics, LastError: s.LastError,
 	}
@@ -35,7 +35,7 @@ func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 }
 
 // knownLag returns nil for a negative lag, which means that the lag is unknown.
-func known(lag int64) *int64 {
+func knownLag(lag int64) *int64 {
 	if lag < 0 {
 		return nil
 	}

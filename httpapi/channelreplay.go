@@ -21,7 +21,7 @@ type replayJSON struct {
 	Stopped   string `json:"stopped,omitempty"`
 }
 
-func replayChannel(c *call) *problem {
+func replayChannel(c *request) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), replayTime)
 	defer cancel()
 	control := http.NewResponseController(c.w)
@@ -35,10 +35,10 @@ func replayChannel(c *call) *problem {
 	if err != nil {
 		return problemOfDelivery(err)
 	}
-	out := replayJSON{Processed: r.Processed, Repeats: r.Repeats, Failed: r.Failed, Remaining: known(r.Remaining)}
+	out := replayJSON{Processed: r.Processed, Repeats: r.Repeats, Failed: r.Failed, Remaining: knownLag(r.Remaining)}
 	if r.Stopped != nil {
 		out.Stopped = r.Stopped.Error()
 	}
-	c.answerJSON(http.StatusOK, out)
+	c.respondJSON(http.StatusOK, out)
 	return nil
 }

@@ -81,13 +81,13 @@ type claimsJSON struct {
 }
 
 // readDocumentName checks the name of a channel or a connector in the path.
-func (c *call) readDocumentName() *problem {
+func (c *request) readDocumentName() *problem {
 	if c.s.channels == nil {
 		return problemPathNotFound
 	}
 	for _, name := range c.ec.ParamValues() {
 		var p *problem
-		if c.document, p = c.readName(documentWords[c.op.about], name); p != nil {
+		if c.document, p = c.readName(documentWords[c.op.documentKind], name); p != nil {
 			return p
 		}
 	}
@@ -96,13 +96,13 @@ func (c *call) readDocumentName() *problem {
 
 // checkDocument validates a configuration and returns it as compact JSON, with the version that
 // nodes need for it.
-func (c *call) checkDocument() (text string, since fsm.Version, p *problem) {
+func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
 		return "", 0, problemOfInput(input.NotJSON(body))
 	}
 	var err error
-	if c.op.about == fsm.ConnectorDocument {
+	if c.op.documentKind == fsm.ConnectorDocument {
 		_, err = channel.ParseConnector([]byte(body))
 	} else {
 		var config *channel.Config
@@ -125,16 +125,16 @@ func (c *call) checkDocument() (text string, since fsm.Version, p *problem) {
 	return b.String(), since, nil
 }
 
-func putDocument(c *call) *problem {
+func putDocument(c *request) *problem {
 	text, since, p := c.checkDocument()
 	if p != nil {
 		return p
 	}
-	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.about, Name: c.document, Payload: text, Since: since})
+	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text, Since: since})
 	if p != nil {
 		return p
 	}
-	if c.op.about == fsm.ChannelDocument {
+	if c.op.documentKind == fsm.ChannelDocument {
 		c.s.channels.Await(c.document, result.Version)
 	}
 	if getDocument(c) != nil {
@@ -144,35 +144,35 @@ func putDocument(c *call) *problem {
 	return nil
 }
 
-func deleteDocument(c *call) *problem {
-	if _, p := c.do(&fsm.Command{Op: fsm.OpDeleteDocument, Kind: c.op.about, Name: c.document}); p != nil {
+func deleteDocument(c *request) *problem {
+	if _, p := c.do(&fsm.Command{Op: fsm.OpDeleteDocument, Kind: c.op.documentKind, Name: c.document}); p != nil {
 		return p
 	}
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }
 
-func getDocument(c *call) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: c.op.about, Name: c.document})
+func getDocument(c *request) *problem {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: c.op.documentKind, Name: c.document})
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, c.documentOf(&answer.Documents[0]))
+	c.respondJSON(http.StatusOK, c.documentOf(&answer.Documents[0]))
 	return nil
 }
 
-func listDocuments(c *call) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.about, Limit: c.query.limit, After: c.query.afterName})
+func listDocuments(c *request) *problem {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.documentKind, Limit: c.query.limit, After: c.query.afterName})
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, pageOf(answer.Documents, answer.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }))
+	c.respondJSON(http.StatusOK, pageOf(answer.Documents, answer.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }))
 	return nil
 }
 
-func (c *call) documentOf(d *fsm.DocumentInfo) documentJSON {
+func (c *request) documentOf(d *fsm.DocumentInfo) documentJSON {
 	out := documentJSON{Name: d.Name, Version: d.Version, ChangedAt: format.Time(d.ChangedAtMs), Config: json.RawMessage(d.Document)}
-	if c.op.about == fsm.ChannelDocument {
+	if c.op.documentKind == fsm.ChannelDocument {
 		out.State = host.StateLoading
 		if s, ok := c.s.channels.Status(d.Name); ok {
 			out.State, out.Reason = s.State, s.Reason
@@ -181,10 +181,10 @@ func (c *call) documentOf(d *fsm.DocumentInfo) documentJSON {
 	return out
 }
 
-func channelStatus(c *call) *problem {
+func channelStatus(c *request) *problem {
 	s, ok := c.s.channels.Status(c.document)
 	if !ok {
-		return problemOfDocument(fsm.CodeDocumentNotFound, c.op.about, 0)
+		return problemOfDocument(fsm.CodeDocumentNotFound, c.op.documentKind, 0)
 	}
 	out := channelStatusJSON{Name: c.document, State: s.State, Reason: s.Reason, Detail: s.Detail, Warning: s.Warning, Since: format.Time(s.Since.UnixMilli()), Store: s.Store}
 	if s.Store == channel.BackendRaft {
@@ -192,9 +192,9 @@ func channelStatus(c *call) *problem {
 		out.Claims = &claimsJSON{s.Claims.Open, s.Claims.Settled, t.Claimed, t.Settled, t.Released, t.Lapsed}
 	}
 	if s.Kafka != nil {
-		out.KafkaLag, out.Kafka = known(s.Kafka.Lag), kafkaOf(s.Kafka)
+		out.KafkaLag, out.Kafka = knownLag(s.Kafka.Lag), kafkaOf(s.Kafka)
 	}
-	c.answerJSON(http.StatusOK, out)
+	c.respondJSON(http.StatusOK, out)
 	return nil
 }
 
@@ -206,7 +206,7 @@ var origins = http.NewCrossOriginProtection()
 // deliver passes the request to a channel, which calls back for the checks that other
 // operations make before they run. The delivery continues if the client disconnects, because
 // its steps may already have had effects.
-func deliver(c *call) *problem {
+func deliver(c *request) *problem {
 	authenticate := func() error {
 		if p := c.authorize(c.op.scope); p != nil {
 			return p
@@ -225,10 +225,10 @@ func deliver(c *call) *problem {
 			return problemCrossOrigin
 		}
 		// A delivery with a signature skips authorize, which would otherwise make this check.
-		return orNil(c.refuseOwnCall())
+		return orNil(c.rejectOwnChannel())
 	}
-	d.Read = func(most int) error {
-		c.maxBodyBytes = int64(most)
+	d.Read = func(maxBytes int) error {
+		c.maxBodyBytes = int64(maxBytes)
 		p := c.readHeaders()
 		// A webhook's query is ignored, because providers and their users add parameters to the
 		// URL.
@@ -251,7 +251,7 @@ func deliver(c *call) *problem {
 	var repeat *channel.Refusal
 	if errors.As(err, &repeat) && repeat.Status == http.StatusOK {
 		c.outcome = outcomeDuplicate
-		_ = c.answerBody(http.StatusOK, typePayload, repeat.Message+"\n")
+		_ = c.respondBody(http.StatusOK, typePayload, repeat.Message+"\n")
 		return nil
 	}
 	if repeat != nil && (repeat.Kind == channel.KindBadKey || repeat.Kind == channel.KindKeyReused || repeat.Status == http.StatusConflict) {
@@ -260,21 +260,21 @@ func deliver(c *call) *problem {
 	if err != nil {
 		return problemOfDelivery(err)
 	}
-	c.answerDelivery(&d.Answer, string(body))
+	c.respondDelivery(&d.Answer, string(body))
 	return nil
 }
 
 // respondDelivery forwards the parts of a step's response that the channel is configured to
 // return.
-func (c *call) answerDelivery(a *channel.Answer, body string) {
+func (c *request) respondDelivery(a *channel.Answer, body string) {
 	for name, values := range a.Header {
 		c.w.Header()[name] = values
 	}
 	switch a.Status {
 	case http.StatusNoContent, http.StatusResetContent:
-		c.answer(a.Status)
+		c.respond(a.Status)
 	default:
-		_ = c.answerBody(cmp.Or(a.Status, http.StatusOK), cmp.Or(a.Header.Get(echo.HeaderContentType), typePayload), body)
+		_ = c.respondBody(cmp.Or(a.Status, http.StatusOK), cmp.Or(a.Header.Get(echo.HeaderContentType), typePayload), body)
 	}
 }
 

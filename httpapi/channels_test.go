@@ -191,7 +191,7 @@ func TestWebhooks(t *testing.T) {
 
 // TestStepResponsesAreForwarded checks that a delivery returns a step's response if the channel
 // is configured to do so.
-func TestAnswersOfSteps(t *testing.T) {
+func TestStepResponsesAreForwarded(t *testing.T) {
 	t.Parallel()
 	c := newChannelServer(t)
 	status := http.StatusCreated

@@ -103,7 +103,7 @@ func validNode(name string) bool {
 }
 
 // readNode checks the name of a node in the path.
-func (c *call) readNode() *problem {
+func (c *request) readNode() *problem {
 	if c.s.cluster == nil {
 		return problemPathNotFound
 	}
@@ -115,32 +115,32 @@ func (c *call) readNode() *problem {
 	return nil
 }
 
-func clusterOverview(c *call) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+func clusterOverview(c *request) *problem {
+	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
-	c.answerJSON(http.StatusOK, c.s.cluster.Overview(ctx))
+	c.respondJSON(http.StatusOK, c.s.cluster.Overview(ctx))
 	return nil
 }
 
 // removeNode continues if the client disconnects, as transferLeadership does.
-func removeNode(c *call) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+func removeNode(c *request) *problem {
+	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
 	if err := c.s.cluster.Remove(ctx, c.node, c.query.instance); err != nil {
 		return problemOfClusterError(err)
 	}
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }
 
-func transferLead(c *call) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+func transferLeadership(c *request) *problem {
+	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
 	leader, err := c.s.cluster.Transfer(ctx, c.query.to)
 	if err != nil {
 		return problemOfClusterError(err)
 	}
-	c.answerJSON(http.StatusOK, transferJSON{leader})
+	c.respondJSON(http.StatusOK, transferJSON{leader})
 	return nil
 }
 
@@ -148,19 +148,19 @@ func transferLead(c *call) *problem {
 // backup as a whole has no time limit.
 const backupPieceTimeout = 30 * time.Second
 
-func backup(c *call) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+func backup(c *request) *problem {
+	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
 	state, err := c.s.cluster.Backup(ctx)
 	if err != nil {
 		return unreadable(err)
 	}
 	c.set(echo.HeaderContentType, typePayload)
-	c.answer(http.StatusOK)
+	c.respond(http.StatusOK)
 	if c.r.Method == http.MethodHead {
 		return nil
 	}
-	w := &patientWriter{c, http.NewResponseController(c.w)}
+	w := &backupWriter{c, http.NewResponseController(c.w)}
 	if c.bytesOut, err = state.WriteTo(w); err != nil {
 		c.outcome = outcomeClientGone
 		// Break the connection, so that the response does not end like a complete backup.
@@ -170,12 +170,12 @@ func backup(c *call) *problem {
 }
 
 // backupWriter checks the API key and renews the write deadline before each write.
-type patientWriter struct {
-	c       *call
+type backupWriter struct {
+	c       *request
 	control *http.ResponseController
 }
 
-func (w *patientWriter) Write(b []byte) (int, error) {
+func (w *backupWriter) Write(b []byte) (int, error) {
 	if w.c.authorizeAgain() != nil {
 		return 0, errRevoked
 	}

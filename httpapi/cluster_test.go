@@ -50,7 +50,7 @@ func newClusterServer(t *testing.T, f *fakeCluster) *Server {
 	return newTestServer(t, &fakeBroker{state: fsm.CodeSpoolSuspended}, func(c *Config) { c.Cluster = f })
 }
 
-func TestClusterCalls(t *testing.T) {
+func TestClusterRequests(t *testing.T) {
 	tests := []struct {
 		method, target string
 		status         int
@@ -93,7 +93,7 @@ func TestClusterCalls(t *testing.T) {
 	wantProblem(t, do(alone, "GET", "/v1/cluster", ""), 404, "")
 }
 
-func TestClusterOverviewIsAnsweredWhole(t *testing.T) {
+func TestClusterOverviewHasEveryField(t *testing.T) {
 	w := do(newClusterServer(t, &fakeCluster{}), "GET", "/v1/cluster", "")
 	wantStatus(t, w, 200)
 	got := fields(t, w)
@@ -116,9 +116,9 @@ func TestClusterOverviewIsAnsweredWhole(t *testing.T) {
 func TestClusterNeedsAdmin(t *testing.T) {
 	f := &fakeCluster{}
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.AnyKey, c.Keys, c.Cluster = false, parseTestKeys(t), f })
-	for _, call := range [][2]string{{"GET", "/v1/cluster"}, {"DELETE", "/v1/cluster/nodes/n1"}, {"POST", "/v1/cluster/transfer"}, {"GET", "/v1/cluster/backup"}} {
-		wantProblem(t, do(s, call[0], call[1], "", "Authorization", "Bearer read-key"), 403, "")
-		wantProblem(t, do(s, call[0], call[1], "", "Authorization", "Bearer nobody"), 401, "unauthenticated")
+	for _, request := range [][2]string{{"GET", "/v1/cluster"}, {"DELETE", "/v1/cluster/nodes/n1"}, {"POST", "/v1/cluster/transfer"}, {"GET", "/v1/cluster/backup"}} {
+		wantProblem(t, do(s, request[0], request[1], "", "Authorization", "Bearer read-key"), 403, "")
+		wantProblem(t, do(s, request[0], request[1], "", "Authorization", "Bearer nobody"), 401, "unauthenticated")
 	}
 	if len(f.asked) > 0 {
 		t.Errorf("the cluster was asked %v", f.asked)
@@ -138,8 +138,8 @@ func TestClusterRefusals(t *testing.T) {
 		{fsm.ErrClosed, 503, ""},
 		{fmt.Errorf("10.0.0.1: %w", fsm.ErrUnknown), 500, "operation_unconfirmed"},
 	} {
-		for _, call := range [][2]string{{"DELETE", "/v1/cluster/nodes/n1"}, {"POST", "/v1/cluster/transfer"}} {
-			w := do(newClusterServer(t, &fakeCluster{err: test.err}), call[0], call[1], "")
+		for _, request := range [][2]string{{"DELETE", "/v1/cluster/nodes/n1"}, {"POST", "/v1/cluster/transfer"}} {
+			w := do(newClusterServer(t, &fakeCluster{err: test.err}), request[0], request[1], "")
 			body := w.Body.String()
 			got := wantProblem(t, w, test.status, test.kind)
 			if strings.Contains(body, "10.0.0.1") {

@@ -55,7 +55,7 @@ func TestHTTP2(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
 	url, client := listenTLS(t, s)
-	call := func(method, path string, body io.Reader, h ...string) (int, string, http.Header) {
+	request := func(method, path string, body io.Reader, h ...string) (int, string, http.Header) {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), method, url+path, body)
 		if err != nil {
@@ -76,30 +76,30 @@ func TestHTTP2(t *testing.T) {
 		}
 		return w.StatusCode, string(text), w.Header
 	}
-	if status, text, _ := call("PUT", testQueue, strings.NewReader(`{"dedupWindowSeconds":60}`)); status != 201 {
+	if status, text, _ := request("PUT", testQueue, strings.NewReader(`{"dedupWindowSeconds":60}`)); status != 201 {
 		t.Fatalf("create: %d %s", status, text)
 	}
-	if status, text, _ := call("POST", testQueue+"/send", io.MultiReader(strings.NewReader("x"))); status != 201 {
+	if status, text, _ := request("POST", testQueue+"/send", io.MultiReader(strings.NewReader("x"))); status != 201 {
 		t.Errorf("without a length: %d %s", status, text)
 	}
-	if status, text, _ := call("POST", testQueue+"/recv", nil); status != 200 || text != "x" {
+	if status, text, _ := request("POST", testQueue+"/recv", nil); status != 200 || text != "x" {
 		t.Errorf("receive: %d %s", status, text)
 	}
-	if status, _, _ := call("POST", testQueue+"/send", nil, "Spooler-Oddity", "1"); status != 400 {
+	if status, _, _ := request("POST", testQueue+"/send", nil, "Spooler-Oddity", "1"); status != 400 {
 		t.Errorf("unknown header: %d", status)
 	}
 	large := strings.Repeat("x", DefaultMaxPayloadBytes)
 	for _, body := range []io.Reader{strings.NewReader(large + "x"), io.MultiReader(strings.NewReader(large + "x"))} {
-		if status, _, _ := call("POST", testQueue+"/send", body); status != 413 {
+		if status, _, _ := request("POST", testQueue+"/send", body); status != 413 {
 			t.Errorf("too large: %d", status)
 		}
 	}
 	for _, want := range []int{201, 200} {
-		if status, text, h := call("POST", testQueue+"/send", strings.NewReader(large), headerDedupString, "k"); status != want || h.Get(headerMessageID) != "1-2" {
+		if status, text, h := request("POST", testQueue+"/send", strings.NewReader(large), headerDedupString, "k"); status != want || h.Get(headerMessageID) != "1-2" {
 			t.Errorf("send: %d %s, want %d", status, text, want)
 		}
 	}
-	if status, text, h := call("POST", testQueue+"/recv", nil); status != 200 || text != large || h.Get(headerLease) == "" {
+	if status, text, h := request("POST", testQueue+"/recv", nil); status != 200 || text != large || h.Get(headerLease) == "" {
 		t.Errorf("receive: %d, %d bytes", status, len(text))
 	}
 
@@ -177,7 +177,7 @@ func TestBrokenUploads(t *testing.T) {
 
 // TestRejectedUploads checks that a rejected HTTP/2 body is read to its end. Some clients
 // report an error if the response ends earlier.
-func TestRefusedUploads(t *testing.T) {
+func TestRejectedUploads(t *testing.T) {
 	url, client := listenTLS(t, newTestServer(t, &fakeBroker{}))
 	large := strings.NewReader(strings.Repeat("x", 4<<20)) // more than can be in transit at once
 	sent := make(chan struct{})

@@ -16,15 +16,15 @@ type deadlines struct{ latest atomic.Pointer[deadline] }
 
 type deadline struct {
 	context.Context
-	given time.Time // when the context stops being shared
+	sharedUntil time.Time // when the context stops being shared
 }
 
 func (d *deadlines) next() context.Context {
 	now := time.Now()
-	if latest := d.latest.Load(); latest != nil && now.Before(latest.given) {
+	if latest := d.latest.Load(); latest != nil && now.Before(latest.sharedUntil) {
 		return latest
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+callTimeout))
+	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+brokerTimeout))
 	_ = cancel // The context ends at its deadline, because its last user is unknown.
 	made := &deadline{ctx, now.Add(deadlineStep)}
 	d.latest.Store(made)
@@ -33,4 +33,4 @@ func (d *deadlines) next() context.Context {
 
 // commandContext returns the context for a command. It does not end if the client disconnects,
 // so that a change that has begun reaches a known outcome.
-func (c *call) limited() context.Context { return c.traced(c.s.deadlines.next()) }
+func (c *request) commandContext() context.Context { return c.traced(c.s.deadlines.next()) }

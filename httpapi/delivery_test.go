@@ -185,7 +185,7 @@ func TestLongPollsShareAReceiveKey(t *testing.T) {
 	s := newTestServer(t, keyWaiter{currentBroker{b}})
 	newQueue(t, s, "")
 	addr, _ := listen(t, s)
-	var polls [2]<-chan answered
+	var polls [2]<-chan response
 	for i := range polls {
 		polls[i] = start(t.Context(), "POST", "http://"+addr+testQueue+"/recv?receiveKey=k", "")
 		<-b.waiting

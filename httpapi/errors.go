@@ -47,7 +47,7 @@ var (
 		message: "This API key is blocked. Nothing was changed. Ask the server's administrator for another API key."}
 	problemForeignSpool = &problem{status: 403, outcome: "forbidden",
 		message: "This API key is restricted to specific spools and does not permit this request. Nothing was changed. Use an API key with the required access."}
-	problemOwnCall = &problem{status: 403, outcome: "forbidden",
+	problemOwnChannel = &problem{status: 403, outcome: "forbidden",
 		message: "A channel may not send HTTP requests to its own cluster. Nothing was changed. Use an enqueue or channel_call step, or add this server to --channel-allow on the nodes."}
 	problemSuspended = &problem{status: 402, kind: "account_suspended",
 		message: "The spool is suspended. Nothing was changed, and its messages are kept. Ask the server's administrator to resume the spool."}
@@ -192,9 +192,9 @@ var problemKeyNotFound = &problem{status: 404, kind: "key_not_found",
 var problemNoSQSKeys = &problem{status: 404, kind: "sqs_keys_disabled",
 	message: "This node has no master keys, so it cannot issue AWS credentials. Start the nodes with --sqs-keys, or use the API key as AWS_SESSION_TOKEN."}
 
-func problemKeyLimit(most uint64) *problem {
-	return &problem{status: 403, kind: "key_limit", details: map[string]any{"max": most},
-		message: fmt.Sprintf("The cluster has reached its limit of %d API keys, so this one was not created. Revoke one that is no longer used.", most)}
+func problemKeyLimit(limit uint64) *problem {
+	return &problem{status: 403, kind: "key_limit", details: map[string]any{"max": limit},
+		message: fmt.Sprintf("The cluster has reached its limit of %d API keys, so this one was not created. Revoke one that is no longer used.", limit)}
 }
 
 // problemOfKeys returns the response to an error of the key store, or nil for nil.
@@ -227,11 +227,11 @@ func problemQueueNotFound(queue string) *problem {
 
 // problemQueueReplaced returns a 412 with the uid of the current queue. The queue is nil if the
 // leader runs an earlier version that does not report it.
-func problemQueueReplaced(there *fsm.QueueInfo) *problem {
+func problemQueueReplaced(current *fsm.QueueInfo) *problem {
 	p := &problem{status: 412, kind: "queue_replaced",
 		message: "The queue that the uid or asOf refers to was deleted, and a new queue now has its name. Nothing was changed."}
-	if there != nil {
-		p.details = map[string]any{"uid": there.UID}
+	if current != nil {
+		p.details = map[string]any{"uid": current.UID}
 	}
 	return p
 }
@@ -273,15 +273,15 @@ func problemRateLimited(retryAfterMs int64) *problem {
 }
 
 // quotaNames are the names of a spool's quotas in responses.
-var capNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
+var quotaNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
 
-func problemSpoolFull(limit fsm.CapKind, most uint64) *problem {
+func problemSpoolFull(quota fsm.CapKind, limit uint64) *problem {
 	name := ""
-	if int(limit) < len(capNames) {
-		name = capNames[limit]
+	if int(quota) < len(quotaNames) {
+		name = quotaNames[quota]
 	}
-	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": most},
-		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", most, name)}
+	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": limit},
+		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", limit, name)}
 }
 
 // problemNodeFull returns the response for a node that has too little memory or disk space.

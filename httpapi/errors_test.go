@@ -28,7 +28,7 @@ func TestProblemsOfResults(t *testing.T) {
 	const spool = "/v1/spools/default"
 	tests := []struct {
 		name    string
-		call    func(*Server) (string, string, []string)
+		request func(*Server) (string, string, []string)
 		result  fsm.Result
 		err     error
 		status  int
@@ -36,49 +36,49 @@ func TestProblemsOfResults(t *testing.T) {
 		details map[string]any
 		retry   string
 	}{
-		{name: "invalid token", call: post(spool+"/ack", lease), result: fsm.Result{Code: fsm.CodeInvalidToken}, status: 400, kind: "invalid_token"},
-		{name: "dedup disabled", call: send(headerDedupString, "k"), result: fsm.Result{Code: fsm.CodeDedupDisabled}, status: 400, kind: "dedup_disabled"},
-		{name: "out of bounds", call: send(), result: fsm.Result{Code: fsm.CodeInvalidCommand}, status: 400},
-		{name: "suspended since", call: send(), result: fsm.Result{Code: fsm.CodeSpoolSuspended}, status: 402, kind: "account_suspended"},
-		{name: "retention", call: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeRetentionLimit, Max: 3600}, status: 403, kind: "retention_limit", details: map[string]any{"maxSeconds": 3600.0}},
-		{name: "queue limit", call: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeQueueLimit, Max: 7}, status: 403, kind: "queue_limit", details: map[string]any{"max": 7.0}},
-		{name: "no queue", call: send(), result: fsm.Result{Code: fsm.CodeQueueNotFound}, status: 404, kind: "queue_not_found", details: map[string]any{"queue": "orders"}},
-		{name: "no target", call: post(spool+"/ack-and-send", append([]string{headerQueue, "bills"}, lease...)), result: fsm.Result{Code: fsm.CodeQueueNotFound}, status: 404, kind: "queue_not_found", details: map[string]any{"queue": "bills"}},
-		{name: "no spool", call: send(), result: fsm.Result{Code: fsm.CodeSpoolNotFound}, status: 404, kind: "spool_not_found"},
-		{name: "queue exists", call: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeQueueExists}, status: 409, kind: "queue_exists"},
-		{name: "queue deleting", call: send(), result: fsm.Result{Code: fsm.CodeQueueDeleting}, status: 409, kind: "queue_deleting"},
-		{name: "queue replaced", call: method("DELETE", testQueue+"?mode=force&uid=1"), result: fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &fsm.QueueInfo{UID: "2"}}, status: 412, kind: "queue_replaced", details: map[string]any{"uid": "2"}},
-		{name: "not failed", call: post(spool+"/recover", handle), result: fsm.Result{Code: fsm.CodeNotFailed}, status: 409, kind: "not_failed"},
-		{name: "in flight", call: send(headerDedupString, "k"), result: fsm.Result{Code: fsm.CodeDedupInFlight}, status: 409, kind: "dedup_in_flight"},
-		{name: "claimed", call: post(spool+"/ack-and-send", append([]string{headerQueue, "bills"}, lease...)), result: fsm.Result{Code: fsm.CodeDedupClaimed, ID: fsm.MessageID{Queue: 3, Message: 9}}, status: 409, kind: "dedup_claimed", details: map[string]any{"id": "3-9"}},
-		{name: "stale lease", call: post(spool+"/nack", lease), result: fsm.Result{Code: fsm.CodeStaleToken}, status: 410, kind: "stale_token"},
-		{name: "stale handle", call: post(spool+"/discard", handle), result: fsm.Result{Code: fsm.CodeStaleToken}, status: 410, kind: "stale_token"},
-		{name: "rate limited", call: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: 2001}, status: 429, kind: "rate_limited", retry: "3"},
-		{name: "rate limited, nearly over", call: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited}, status: 429, kind: "rate_limited", retry: "1"},
-		{name: "full of messages", call: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 5}, status: 507, kind: "spool_full", details: map[string]any{"limit": "messages", "max": 5.0}},
-		{name: "full of bytes", call: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDataBytes, Max: 6}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dataBytes", "max": 6.0}},
-		{name: "a node is full", call: send(), result: (&fsm.FullNode{Name: "n2", On: fsm.OnMemory}).Refusal(), status: 507, kind: "node_full", details: map[string]any{"node": "n2", "limit": "memory"}},
-		{name: "full of keys", call: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDedupKeys, Max: 7}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dedupKeys", "max": 7.0}},
-		{name: "not initialised", call: send(), result: fsm.Result{Code: fsm.CodeNotInitialised}, status: 503, retry: "1"},
-		{name: "code of a later version", call: send(), result: fsm.Result{Code: 200}, status: 500, kind: "operation_unconfirmed"},
+		{name: "invalid token", request: post(spool+"/ack", lease), result: fsm.Result{Code: fsm.CodeInvalidToken}, status: 400, kind: "invalid_token"},
+		{name: "dedup disabled", request: send(headerDedupString, "k"), result: fsm.Result{Code: fsm.CodeDedupDisabled}, status: 400, kind: "dedup_disabled"},
+		{name: "out of bounds", request: send(), result: fsm.Result{Code: fsm.CodeInvalidCommand}, status: 400},
+		{name: "suspended since", request: send(), result: fsm.Result{Code: fsm.CodeSpoolSuspended}, status: 402, kind: "account_suspended"},
+		{name: "retention", request: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeRetentionLimit, Max: 3600}, status: 403, kind: "retention_limit", details: map[string]any{"maxSeconds": 3600.0}},
+		{name: "queue limit", request: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeQueueLimit, Max: 7}, status: 403, kind: "queue_limit", details: map[string]any{"max": 7.0}},
+		{name: "no queue", request: send(), result: fsm.Result{Code: fsm.CodeQueueNotFound}, status: 404, kind: "queue_not_found", details: map[string]any{"queue": "orders"}},
+		{name: "no target", request: post(spool+"/ack-and-send", append([]string{headerQueue, "bills"}, lease...)), result: fsm.Result{Code: fsm.CodeQueueNotFound}, status: 404, kind: "queue_not_found", details: map[string]any{"queue": "bills"}},
+		{name: "no spool", request: send(), result: fsm.Result{Code: fsm.CodeSpoolNotFound}, status: 404, kind: "spool_not_found"},
+		{name: "queue exists", request: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeQueueExists}, status: 409, kind: "queue_exists"},
+		{name: "queue deleting", request: send(), result: fsm.Result{Code: fsm.CodeQueueDeleting}, status: 409, kind: "queue_deleting"},
+		{name: "queue replaced", request: method("DELETE", testQueue+"?mode=force&uid=1"), result: fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &fsm.QueueInfo{UID: "2"}}, status: 412, kind: "queue_replaced", details: map[string]any{"uid": "2"}},
+		{name: "not failed", request: post(spool+"/recover", handle), result: fsm.Result{Code: fsm.CodeNotFailed}, status: 409, kind: "not_failed"},
+		{name: "in flight", request: send(headerDedupString, "k"), result: fsm.Result{Code: fsm.CodeDedupInFlight}, status: 409, kind: "dedup_in_flight"},
+		{name: "claimed", request: post(spool+"/ack-and-send", append([]string{headerQueue, "bills"}, lease...)), result: fsm.Result{Code: fsm.CodeDedupClaimed, ID: fsm.MessageID{Queue: 3, Message: 9}}, status: 409, kind: "dedup_claimed", details: map[string]any{"id": "3-9"}},
+		{name: "stale lease", request: post(spool+"/nack", lease), result: fsm.Result{Code: fsm.CodeStaleToken}, status: 410, kind: "stale_token"},
+		{name: "stale handle", request: post(spool+"/discard", handle), result: fsm.Result{Code: fsm.CodeStaleToken}, status: 410, kind: "stale_token"},
+		{name: "rate limited", request: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: 2001}, status: 429, kind: "rate_limited", retry: "3"},
+		{name: "rate limited, nearly over", request: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited}, status: 429, kind: "rate_limited", retry: "1"},
+		{name: "full of messages", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 5}, status: 507, kind: "spool_full", details: map[string]any{"limit": "messages", "max": 5.0}},
+		{name: "full of bytes", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDataBytes, Max: 6}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dataBytes", "max": 6.0}},
+		{name: "a node is full", request: send(), result: (&fsm.FullNode{Name: "n2", On: fsm.OnMemory}).Refusal(), status: 507, kind: "node_full", details: map[string]any{"node": "n2", "limit": "memory"}},
+		{name: "full of keys", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDedupKeys, Max: 7}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dedupKeys", "max": 7.0}},
+		{name: "not initialised", request: send(), result: fsm.Result{Code: fsm.CodeNotInitialised}, status: 503, retry: "1"},
+		{name: "code of a later version", request: send(), result: fsm.Result{Code: 200}, status: 500, kind: "operation_unconfirmed"},
 
-		{name: "send not applied", call: send(), err: fsm.ErrNotApplied, status: 503, retry: "1"},
-		{name: "send closed", call: send(), err: fmt.Errorf("wrapped: %w", fsm.ErrClosed), status: 503, retry: "1"},
-		{name: "send unknown", call: send(), err: fmt.Errorf("wrapped: %w", fsm.ErrUnknown), status: 500, kind: "operation_unconfirmed"},
-		{name: "send other", call: send(), err: context.DeadlineExceeded, status: 500, kind: "operation_unconfirmed"},
-		{name: "an earlier version is there", call: method("DELETE", testSpool), err: &fsm.BehindError{Nodes: []string{"n2", "n3"}}, status: 503, kind: "upgrade_pending", retry: "60"},
-		{name: "an earlier version leads", call: method("GET", testSpool), err: &fsm.BehindError{Nodes: []string{"n2"}}, status: 503, kind: "upgrade_pending", retry: "60"},
-		{name: "a version is about to be adopted", call: send(), err: &fsm.BehindError{}, status: 503, retry: "1"},
-		{name: "receive not applied", call: method("POST", testQueue+"/recv"), err: fsm.ErrNotApplied, status: 503, retry: "1"},
-		{name: "receive unknown", call: method("POST", testQueue+"/recv"), err: fsm.ErrUnknown, status: 500, kind: "operation_unconfirmed"},
-		{name: "read not applied", call: method("GET", testQueue), err: fsm.ErrNotApplied, status: 503, retry: "1"},
-		{name: "read unknown", call: method("GET", testQueue), err: fsm.ErrUnknown, status: 503, retry: "1"},
-		{name: "inspect unknown", call: post(spool+"/inspect", handle), err: fsm.ErrUnknown, status: 503, retry: "1"},
+		{name: "send not applied", request: send(), err: fsm.ErrNotApplied, status: 503, retry: "1"},
+		{name: "send closed", request: send(), err: fmt.Errorf("wrapped: %w", fsm.ErrClosed), status: 503, retry: "1"},
+		{name: "send unknown", request: send(), err: fmt.Errorf("wrapped: %w", fsm.ErrUnknown), status: 500, kind: "operation_unconfirmed"},
+		{name: "send other", request: send(), err: context.DeadlineExceeded, status: 500, kind: "operation_unconfirmed"},
+		{name: "an earlier version is there", request: method("DELETE", testSpool), err: &fsm.BehindError{Nodes: []string{"n2", "n3"}}, status: 503, kind: "upgrade_pending", retry: "60"},
+		{name: "an earlier version leads", request: method("GET", testSpool), err: &fsm.BehindError{Nodes: []string{"n2"}}, status: 503, kind: "upgrade_pending", retry: "60"},
+		{name: "a version is about to be adopted", request: send(), err: &fsm.BehindError{}, status: 503, retry: "1"},
+		{name: "receive not applied", request: method("POST", testQueue+"/recv"), err: fsm.ErrNotApplied, status: 503, retry: "1"},
+		{name: "receive unknown", request: method("POST", testQueue+"/recv"), err: fsm.ErrUnknown, status: 500, kind: "operation_unconfirmed"},
+		{name: "read not applied", request: method("GET", testQueue), err: fsm.ErrNotApplied, status: 503, retry: "1"},
+		{name: "read unknown", request: method("GET", testQueue), err: fsm.ErrUnknown, status: 503, retry: "1"},
+		{name: "inspect unknown", request: post(spool+"/inspect", handle), err: fsm.ErrUnknown, status: 503, retry: "1"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			s := newTestServer(t, &fakeBroker{result: test.result, err: test.err})
-			method, target, h := test.call(s)
+			method, target, h := test.request(s)
 			w := do(s, method, target, "", h...)
 			retry := w.Header().Get("Retry-After")
 			got := wantProblem(t, w, test.status, test.kind)
@@ -100,7 +100,7 @@ func TestProblemsOfResults(t *testing.T) {
 }
 
 // TestRejectedReads checks the responses to queries that the state machine rejects.
-func TestReadRefusals(t *testing.T) {
+func TestRejectedReads(t *testing.T) {
 	const spool = "/v1/spools/default"
 	tests := []struct {
 		method, target string

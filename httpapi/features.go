@@ -11,7 +11,7 @@ type featuresJSON struct {
 }
 
 // listFeatures reports what every node supports, according to this node's own state.
-func listFeatures(c *call) *problem {
+func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
@@ -22,6 +22,6 @@ func listFeatures(c *call) *problem {
 	if c.s.delivery.Rules() >= fsm.ExpiryOptions {
 		out.Features = append(out.Features, "expiry")
 	}
-	c.answerJSON(http.StatusOK, out)
+	c.respondJSON(http.StatusOK, out)
 	return nil
 }

@@ -22,15 +22,15 @@ const stateGone = "gone"
 const queuesPerSearch = 1_000
 
 // findMessages finds a message by its id, or searches all queues for a deduplication key.
-func findMessages(c *call) *problem {
+func findMessages(c *request) *problem {
 	if (c.query.id != fsm.MessageID{}) == c.send.Keyed {
 		return badRequest("The request must have exactly one of the query parameter id, the header %s and the header %s", headerDedupString, headerDedupHash)
 	}
-	if c.query.handle && !c.needSealer() {
+	if c.query.handle && !c.loadSealer() {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs { // earlier ones hold the native id
+	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs { // Under earlier rules, the UUID holds the native id.
 		q.Kind = fsm.QueryFindStable
 	}
 	if c.send.Keyed {
@@ -44,11 +44,11 @@ func findMessages(c *call) *problem {
 		}
 		found, q.After = append(found, answer.Found...), answer.Next
 	}
-	c.answerJSON(http.StatusOK, pageOf(found, false, c.foundOf, nil))
+	c.respondJSON(http.StatusOK, pageOf(found, false, c.foundOf, nil))
 	return nil
 }
 
-func (c *call) foundOf(f *fsm.Found) foundJSON {
+func (c *request) foundOf(f *fsm.Found) foundJSON {
 	out := foundJSON{Queue: f.Queue, messageJSON: c.messageOf(&f.MessageInfo), DedupUntil: format.OptionalTime(f.KeyFreeAtMs)}
 	if f.State == fsm.AnyState {
 		out.State, out.Handle = stateGone, ""

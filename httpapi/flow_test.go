@@ -165,7 +165,7 @@ func TestLeaseFlow(t *testing.T) {
 	post("/ack", 204, headerLease, m.lease)
 }
 
-func TestRecoverOfWhatHasNotFailed(t *testing.T) {
+func TestOnlyFailedMessagesAreRecovered(t *testing.T) {
 	s := newTestServer(t, newLocalBroker())
 	newQueue(t, s, "")
 	handle := do(s, "POST", testQueue+"/send?handle=true", "x").Header().Get(headerHandle)
@@ -203,7 +203,7 @@ func TestAckAndSendFlow(t *testing.T) {
 	post(headerQueue, "bills", headerDedupString, "fresh")(410, "stale_token")
 }
 
-func TestQueueLife(t *testing.T) {
+func TestQueueLifecycle(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
 	w := do(s, "PUT", testQueue, `{"recvRateLimit":{"intervalMicros":1000000,"burst":2},"retentionSeconds":3600}`)
@@ -399,7 +399,7 @@ func TestStatsAndMessages(t *testing.T) {
 	wantProblem(t, do(s, "GET", "/v1/spools/nope/stats", ""), 404, "spool_not_found")
 }
 
-func TestCapsOfASpool(t *testing.T) {
+func TestSpoolQuotas(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
 	b.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 1, MaxQueues: 1, MaxRetentionSeconds: 3600}})

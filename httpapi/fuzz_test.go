@@ -92,7 +92,7 @@ func FuzzJSONText(f *testing.F) {
 
 // FuzzRequests sends arbitrary requests to every route. With a working broker, none may get a
 // 5xx.
-func FuzzCalls(f *testing.F) {
+func FuzzRequests(f *testing.F) {
 	for i := range operations {
 		f.Add(byte(i), "default", "orders", "", "Spooler-Foo", "1", []byte("body"), false)
 		f.Add(byte(i), "default", "orders", "limit=1&match=o&queue=orders&mode=force&handle=true&state=failed", headerLease, sealed(fsm.Lease), []byte{}, false)

@@ -53,7 +53,7 @@ func serve(s http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	if _, api := s.(*Server); api && w.Header().Get("Cache-Control") != "no-store" {
 		panic("the answer may be kept")
 	}
-	if err := holdAgainstDocument(r, w); err != nil {
+	if err := checkAgainstDocument(r, w); err != nil {
 		panic(err)
 	}
 	return w

@@ -73,9 +73,9 @@ func headerBit(name string) headerSet {
 }
 
 // readHeaders validates and stores the request's Spooler headers.
-func (c *call) readHeaders() *problem {
+func (c *request) readHeaders() *problem {
 	takes := c.op.headers
-	if p := c.refuseUnknownHeaders(takes); p != nil || takes == 0 {
+	if p := c.rejectUnknownHeaders(takes); p != nil || takes == 0 {
 		return p
 	}
 	if takes&(takesLease|takesHandle) != 0 {
@@ -114,7 +114,7 @@ func (c *call) readHeaders() *problem {
 // isSpoolerHeader reports whether a header is meant as one of the API's. That includes known
 // names written with underscores, as some programs and proxies do. Ignoring those would
 // silently drop a deduplication key.
-func isOurs(name string) bool {
+func isSpoolerHeader(name string) bool {
 	end := len(headerPrefix) - 1
 	if len(name) <= end || !strings.EqualFold(name[:end], headerPrefix[:end]) {
 		return false
@@ -124,10 +124,10 @@ func isOurs(name string) bool {
 
 // rejectUnknownHeaders rejects Spooler headers that the operation does not accept. It names the
 // alphabetically first one, so that the response does not depend on map order.
-func (c *call) refuseUnknownHeaders(takes headerSet) *problem {
+func (c *request) rejectUnknownHeaders(takes headerSet) *problem {
 	unknown := ""
 	for name := range c.r.Header {
-		if !isOurs(name) {
+		if !isSpoolerHeader(name) {
 			continue
 		}
 		if headerBit(name)&takes == 0 && (unknown == "" || name < unknown) {
@@ -142,7 +142,7 @@ func (c *call) refuseUnknownHeaders(takes headerSet) *problem {
 
 // readTokens verifies and decodes the lease or the handle. An operation that accepts both
 // requires exactly one of them.
-func (c *call) readTokens(takes headerSet) *problem {
+func (c *request) readTokens(takes headerSet) *problem {
 	leases, handles := c.r.Header[headerLease], c.r.Header[headerHandle]
 	if len(leases) > 0 && len(handles) > 0 {
 		return badRequest("The request has both %s and %s, but only one is allowed", headerLease, headerHandle)
@@ -154,7 +154,7 @@ func (c *call) readTokens(takes headerSet) *problem {
 	if len(values) != 1 {
 		return problemInvalidToken
 	}
-	if !c.needSealer() {
+	if !c.loadSealer() {
 		return problemNoState
 	}
 	var err error
@@ -164,7 +164,7 @@ func (c *call) readTokens(takes headerSet) *problem {
 	return nil
 }
 
-func (c *call) readTarget() *problem {
+func (c *request) readTarget() *problem {
 	text, given, p := c.header(headerQueue)
 	switch {
 	case p != nil:
@@ -178,7 +178,7 @@ func (c *call) readTarget() *problem {
 	return nil
 }
 
-func (c *call) readDelay() *problem {
+func (c *request) readDelay() *problem {
 	text, given, p := c.header(headerDelay)
 	if p != nil || !given {
 		return p
@@ -187,7 +187,7 @@ func (c *call) readDelay() *problem {
 	return problemOfInput(input.Number("header "+headerDelay, text, 0, fsm.MaxDelaySeconds, &c.send.DelaySeconds))
 }
 
-func (c *call) readDedup() *problem {
+func (c *request) readDedup() *problem {
 	text, textGiven, p := c.header(headerDedupString)
 	if p != nil {
 		return p
@@ -207,7 +207,7 @@ func (c *call) readDedup() *problem {
 }
 
 // header returns the value of a header that may be given once.
-func (c *call) header(name string) (value string, given bool, p *problem) {
+func (c *request) header(name string) (value string, given bool, p *problem) {
 	switch values := c.r.Header[name]; len(values) {
 	case 0:
 		return "", false, nil

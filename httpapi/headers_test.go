@@ -56,7 +56,7 @@ func TestDedupString(t *testing.T) {
 
 // TestSpacesAroundAKeyAreIgnored covers HTTP/2 headers and batch items, from which the
 // transport does not strip spaces.
-func TestSpacesAroundAKeyAreNoPartOfIt(t *testing.T) {
+func TestSpacesAroundAKeyAreIgnored(t *testing.T) {
 	b := &fakeBroker{}
 	want := fsm.FingerprintOf("a b")
 	wantStatus(t, do(newTestServer(t, b), "POST", testQueue+"/send", "x", headerDedupString, " a b\t "), 201)

@@ -28,37 +28,37 @@ type readyJSON struct {
 }
 
 // health reports that the process is running. It says nothing about the cluster.
-func health(c *call) *problem {
-	c.answerJSON(http.StatusOK, healthJSON{Status: "ok", Version: c.s.version})
+func health(c *request) *problem {
+	c.respondJSON(http.StatusOK, healthJSON{Status: "ok", Version: c.s.version})
 	return nil
 }
 
 // ready reports whether this node should receive traffic.
-func ready(c *call) *problem {
+func ready(c *request) *problem {
 	reason := ""
 	if c.s.draining.Err() != nil {
 		reason = "this node is shutting down"
 	} else if err := c.s.broker.Ready(); err != nil {
 		reason = err.Error()
 	}
-	answer := readyJSON{Ready: reason == "", Reason: reason}
+	response := readyJSON{Ready: reason == "", Reason: reason}
 	if c.s.cluster != nil {
-		answer.Missing = c.s.cluster.Missing()
+		response.Missing = c.s.cluster.Missing()
 	}
 	if c.s.channels != nil {
-		answer.Quarantined, answer.Degraded = c.s.channels.Quarantined(), c.s.channels.Degraded()
+		response.Quarantined, response.Degraded = c.s.channels.Quarantined(), c.s.channels.Degraded()
 	}
-	if answer.Ready {
-		c.answerJSON(http.StatusOK, answer)
+	if response.Ready {
+		c.respondJSON(http.StatusOK, response)
 		return nil
 	}
 	c.outcome = outcomeNotReady
 	c.set(echo.HeaderRetryAfter, "1")
-	c.answerJSON(http.StatusServiceUnavailable, answer)
+	c.respondJSON(http.StatusServiceUnavailable, response)
 	return nil
 }
 
-func openAPI(c *call) *problem {
-	_ = c.answerBody(http.StatusOK, "application/yaml", openAPIDocument)
+func openAPI(c *request) *problem {
+	_ = c.respondBody(http.StatusOK, "application/yaml", openAPIDocument)
 	return nil
 }

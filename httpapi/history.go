@@ -35,11 +35,11 @@ type pastStatsJSON struct {
 	WaitingSeconds   []uint64 `json:"waitingSeconds"`   // 0 if no message was deliverable
 }
 
-func readHistory(c *call) *problem {
+func readHistory(c *request) *problem {
 	if len(c.query.queues) > history.MaxQueues {
 		return badRequest("The query parameter queue may be given at most %d times in a history request", history.MaxQueues)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
 	a, err := c.s.broker.History(ctx, history.Query{Period: c.query.period, Spool: c.spool, Queues: c.query.queues})
 	if err != nil {
@@ -52,7 +52,7 @@ func readHistory(c *call) *problem {
 	out.Queues = pageOf(a.Queues, false, func(q *history.QueuePast) queueHistoryJSON {
 		return queueHistoryJSON{q.Name, q.UID, pastStatsOf(a.TimesMs, q.Levels)}
 	}, nil)
-	c.answerJSON(http.StatusOK, out)
+	c.respondJSON(http.StatusOK, out)
 	return nil
 }
 

@@ -43,14 +43,14 @@ func jobOf(j *fsm.Job) jobJSON {
 	}
 }
 
-var jobMembers = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention"}
+var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention"}
 
 // readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
-	err := input.Body(body, jobMembers, func(member int, value string) error {
+	err := input.Body(body, jobFields, func(field int, value string) error {
 		text, _ := jsonscan.Text(value)
 		ok := true
-		switch jobMembers[member] {
+		switch jobFields[field] {
 		case "action":
 			to.Action, ok = parseAction(text)
 		case "state":
@@ -69,12 +69,12 @@ func readJob(body string, to *fsm.Command) *problem {
 			return input.Bool("field restartRetention", value, &to.RestartRetention)
 		}
 		if !ok {
-			return input.Errorf("The field %s must be %s", jobMembers[member], [...]string{
+			return input.Errorf("The field %s must be %s", jobFields[field], [...]string{
 				"discard, recover or move",
 				"failed, visible or delayed, or be omitted to select all messages",
 				"the name of another queue",
 				"the asOf value from the queue's statistics, or be omitted to use the current time",
-			}[member])
+			}[field])
 		}
 		return nil
 	})
@@ -179,7 +179,7 @@ func expected(s *fsm.Stats, c *fsm.Command) uint64 {
 	return s.Total
 }
 
-func putJob(c *call) *problem {
+func putJob(c *request) *problem {
 	command := &fsm.Command{Op: fsm.OpOpenJob, Spool: c.spool, Queue: c.queue, Name: c.document, JobOrder: &fsm.JobOrder{}}
 	if p := readJob(c.payload, command); p != nil {
 		return p
@@ -208,11 +208,11 @@ func putJob(c *call) *problem {
 	if result.Code == fsm.CodeDuplicate {
 		status = http.StatusOK
 	}
-	c.answerJSON(status, jobOf(job))
+	c.respondJSON(status, jobOf(job))
 	return nil
 }
 
-func (c *call) findJob() (*fsm.Job, *problem) {
+func (c *request) findJob() (*fsm.Job, *problem) {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue, Name: c.document})
 	if p != nil {
 		return nil, p
@@ -220,28 +220,28 @@ func (c *call) findJob() (*fsm.Job, *problem) {
 	return &answer.Jobs[0], nil
 }
 
-func getJob(c *call) *problem {
+func getJob(c *request) *problem {
 	job, p := c.findJob()
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, jobOf(job))
+	c.respondJSON(http.StatusOK, jobOf(job))
 	return nil
 }
 
-func listJobs(c *call) *problem {
+func listJobs(c *request) *problem {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue})
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, pageOf(answer.Jobs, false, jobOf, nil))
+	c.respondJSON(http.StatusOK, pageOf(answer.Jobs, false, jobOf, nil))
 	return nil
 }
 
-func stopJob(c *call) *problem {
+func stopJob(c *request) *problem {
 	if _, p := c.do(&fsm.Command{Op: fsm.OpStopJob, Spool: c.spool, Queue: c.queue, Name: c.document}); p != nil {
 		return p
 	}
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }

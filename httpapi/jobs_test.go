@@ -84,7 +84,7 @@ func TestJobFlow(t *testing.T) {
 	}
 }
 
-func TestMovedMessagesTellTheirFailure(t *testing.T) {
+func TestMovedMessagesReportTheirFailure(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
 	newQueue(t, s, "")

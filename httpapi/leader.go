@@ -15,7 +15,7 @@ type LeaderBroker interface {
 // All responses share these values, so the header costs no allocation.
 var leaderValue, followerValue = []string{"true"}, []string{"false"}
 
-func (c *call) announceLeader() {
+func (c *request) announceLeader() {
 	if c.s.leader == nil {
 		return
 	}

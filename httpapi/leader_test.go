@@ -33,7 +33,7 @@ func TestTheLeaderCanBeHidden(t *testing.T) {
 }
 
 func TestLeaderHeaderAllocatesNothing(t *testing.T) {
-	c := &call{s: newTestServer(t, &leadingBroker{}), w: &nullWriter{h: http.Header{}}}
+	c := &request{s: newTestServer(t, &leadingBroker{}), w: &nullWriter{h: http.Header{}}}
 	if n := testing.AllocsPerRun(1000, c.announceLeader); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -11,7 +11,7 @@ import (
 
 // TestSendSurvivesHalfClose checks that a client may close its side of the connection while its
 // send is in progress. The listener starts no background read for a request that does not wait.
-func TestCallsAreNotWatched(t *testing.T) {
+func TestSendSurvivesHalfClose(t *testing.T) {
 	proposed, left := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {
 		close(proposed)

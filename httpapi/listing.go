@@ -95,21 +95,21 @@ func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) strin
 
 func queueName(q *fsm.QueueStats) string { return q.Name }
 
-func listQueues(c *call) *problem {
+func listQueues(c *request) *problem {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryQueues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, pageOf(answer.Queues, answer.More, queueOf, queueName))
+	c.respondJSON(http.StatusOK, pageOf(answer.Queues, answer.More, queueOf, queueName))
 	return nil
 }
 
-func readStats(c *call) *problem {
+func readStats(c *request) *problem {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryStats, Names: c.query.queues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
 	if p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, spoolStatsJSON{
+	c.respondJSON(http.StatusOK, spoolStatsJSON{
 		QueueCount: uint64(answer.QueueCount),
 		Stats:      statsOf(&answer.Sum),
 		Queues:     pageOf(answer.Queues, answer.More, queueOf, queueName),
@@ -117,9 +117,9 @@ func readStats(c *call) *problem {
 	return nil
 }
 
-func listMessages(c *call) *problem {
+func listMessages(c *request) *problem {
 	after := c.query.afterID
-	if c.query.handle && !c.needSealer() {
+	if c.query.handle && !c.loadSealer() {
 		return unreadable(fsm.ErrNoState)
 	}
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryMessages, Queue: c.queue, State: c.query.state, Limit: c.query.limit, AfterMessage: after.Message})
@@ -130,11 +130,11 @@ func listMessages(c *call) *problem {
 		return badRequest("The query parameter after is the id of a message of another queue")
 	}
 	last := func(m *fsm.MessageInfo) string { return format.ID(m.ID) }
-	c.answerJSON(http.StatusOK, pageOf(answer.Messages, answer.More, c.messageOf, last))
+	c.respondJSON(http.StatusOK, pageOf(answer.Messages, answer.More, c.messageOf, last))
 	return nil
 }
 
-func (c *call) messageOf(m *fsm.MessageInfo) messageJSON {
+func (c *request) messageOf(m *fsm.MessageInfo) messageJSON {
 	out := messageJSON{
 		ID:             format.ID(m.ID),
 		State:          stateNames[m.State],

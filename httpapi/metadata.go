@@ -25,7 +25,7 @@ const (
 )
 
 // readEnvelope reads the group and attributes of a send.
-func (c *call) readEnvelope() *problem {
+func (c *request) readEnvelope() *problem {
 	group, given, p := c.header(headerGroup)
 	if p != nil {
 		return p
@@ -89,7 +89,7 @@ func encodeReason(reason string) string {
 
 // setMetadata sets the headers that describe a received or inspected message. All values are
 // printable ASCII.
-func (c *call) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin) {
+func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin) {
 	if e.Len() == 0 && reason == "" && origin == nil {
 		return
 	}

@@ -94,7 +94,7 @@ func (m *requestMetrics) add(op *operation) {
 }
 
 // observe counts a finished request.
-func (m *requestMetrics) observe(c *call, d time.Duration) {
+func (m *requestMetrics) observe(c *request, d time.Duration) {
 	common := m.common[c.op]
 	common.latency.Observe(d.Seconds())
 	if outcome := c.result(); outcome == outcomeOK {
@@ -105,7 +105,7 @@ func (m *requestMetrics) observe(c *call, d time.Duration) {
 }
 
 // result returns the outcome of a finished request.
-func (c *call) result() string {
+func (c *request) result() string {
 	if c.problem != nil && c.outcome != outcomeClientGone {
 		return c.problem.label()
 	}

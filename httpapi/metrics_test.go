@@ -77,13 +77,15 @@ func TestUnknownOutcomesBeginAtZero(t *testing.T) {
 	}
 }
 
-func TestThePageOfMetricsIsShared(t *testing.T) {
+// TestMetricsPageIsShared checks that many requests cost little more than one, because the page
+// needs no API key. No request may get a page that is older than itself.
+func TestMetricsPageIsShared(t *testing.T) {
 	made := 0
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "made", Help: "Pages."}, func() float64 { made++; return float64(made) }))
 	page := newMetricsPage(registry, "identity")
 	asked := time.Now()
-	get := func() *recordedAnswer {
+	get := func() *recordedResponse {
 		answer, err := page.since(t.Context(), asked)
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +97,7 @@ func TestThePageOfMetricsIsShared(t *testing.T) {
 		t.Errorf("two calls of one moment get two pages: %s", second.body.String())
 	}
 	asked = time.Now()
-	if later := get(); !strings.Contains(later.body.String(), "\nmade 2\n") || page.begun.Sub(begun) < metricsEvery {
+	if later := get(); !strings.Contains(later.body.String(), "\nmade 2\n") || page.begun.Sub(begun) < metricsInterval {
 		t.Errorf("a later call, %v after the first page: %s", page.begun.Sub(begun), later.body.String())
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -15,7 +15,7 @@ import (
 const (
 	// metricsInterval is the minimum time between two renderings of the page. The endpoint
 	// needs no API key, and a page with many queues costs memory and time.
-	metricsEvery = time.Second
+	metricsInterval = time.Second
 	// metricsTimeout limits how long a client may take to read a page, and so how many pages
 	// stay in memory.
 	metricsTimeout = 20 * time.Second
@@ -27,14 +27,14 @@ type metricsPage struct {
 	handler  http.Handler
 	encoding string
 	// lock guards the fields below. It holds a value while it is free.
-	turn  chan struct{}
+	lock  chan struct{}
 	begun time.Time
-	page  *recordedAnswer
+	page  *recordedResponse
 }
 
 func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
-	p := &metricsPage{handler: promhttp.HandlerFor(from, promhttp.HandlerOpts{}), encoding: encoding, turn: make(chan struct{}, 1)}
-	p.turn <- struct{}{}
+	p := &metricsPage{handler: promhttp.HandlerFor(from, promhttp.HandlerOpts{}), encoding: encoding, lock: make(chan struct{}, 1)}
+	p.lock <- struct{}{}
 	return p
 }
 
@@ -50,18 +50,18 @@ func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
 }
 
 // since returns a page that was started after the given time. It fails only if ctx ends.
-func (p *metricsPage) since(ctx context.Context, asked time.Time) (*recordedAnswer, error) {
+func (p *metricsPage) since(ctx context.Context, after time.Time) (*recordedResponse, error) {
 	select {
-	case <-p.turn:
+	case <-p.lock:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { p.turn <- struct{}{} }()
-	if p.begun.After(asked) {
+	defer func() { p.lock <- struct{}{} }()
+	if p.begun.After(after) {
 		return p.page, nil
 	}
 	select {
-	case <-time.After(time.Until(p.begun.Add(metricsEvery))):
+	case <-time.After(time.Until(p.begun.Add(metricsInterval))):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -70,36 +70,36 @@ func (p *metricsPage) since(ctx context.Context, asked time.Time) (*recordedAnsw
 		return nil, err
 	}
 	r.Header.Set("Accept-Encoding", p.encoding)
-	p.begun, p.page = time.Now(), &recordedAnswer{header: http.Header{}, status: http.StatusOK}
+	p.begun, p.page = time.Now(), &recordedResponse{header: http.Header{}, status: http.StatusOK}
 	p.handler.ServeHTTP(p.page, r)
 	return p.page, nil
 }
 
-// recordedAnswer implements [http.ResponseWriter].
-type recordedAnswer struct {
+// recordedResponse implements [http.ResponseWriter].
+type recordedResponse struct {
 	header http.Header
 	status int
 	body   strings.Builder
 }
 
-func (a *recordedAnswer) Header() http.Header         { return a.header }
-func (a *recordedAnswer) WriteHeader(status int)      { a.status = status }
-func (a *recordedAnswer) Write(b []byte) (int, error) { return a.body.Write(b) }
+func (a *recordedResponse) Header() http.Header         { return a.header }
+func (a *recordedResponse) WriteHeader(status int)      { a.status = status }
+func (a *recordedResponse) Write(b []byte) (int, error) { return a.body.Write(b) }
 
-func answerMetrics(c *call) *problem {
+func serveMetrics(c *request) *problem {
 	page := c.s.metricsPlain
 	if strings.Contains(c.r.Header.Get("Accept-Encoding"), "gzip") {
 		page = c.s.metricsCompressed
 	}
-	answer, err := page.since(c.r.Context(), c.start)
+	response, err := page.since(c.r.Context(), c.start)
 	if err != nil {
 		c.outcome = outcomeClientGone
 		return nil
 	}
-	if encoding := answer.header.Get("Content-Encoding"); encoding != "" {
+	if encoding := response.header.Get("Content-Encoding"); encoding != "" {
 		c.set("Content-Encoding", encoding)
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(metricsTimeout)) // A test recorder does not support deadlines.
-	_ = c.answerBody(answer.status, answer.header.Get("Content-Type"), answer.body.String())
+	_ = c.respondBody(response.status, response.header.Get("Content-Type"), response.body.String())
 	return nil
 }

@@ -136,7 +136,7 @@ func (c *comparison) operation(at string, was, now object) {
 }
 
 // content compares bodies and response headers.
-func (c *comparison) content(at string, was, now object, answer bool) {
+func (c *comparison) content(at string, was, now object, response bool) {
 	if was["required"] != now["required"] {
 		c.breaks("%s: whether the body is required has changed", at)
 	}
@@ -146,7 +146,7 @@ func (c *comparison) content(at string, was, now object, answer bool) {
 			c.breaks("%s: there is no %s", at, mediaType)
 			continue
 		}
-		c.schema(at, member(body.(object), "schema"), member(later, "schema"), answer)
+		c.schema(at, member(body.(object), "schema"), member(later, "schema"), response)
 	}
 	for name := range member(was, "headers") {
 		if member(now, "headers")[name] == nil {
@@ -157,11 +157,11 @@ func (c *comparison) content(at string, was, now object, answer bool) {
 
 // schema compares two schemas. A request schema must still accept everything that it did, and a
 // response schema must allow nothing new.
-func (c *comparison) schema(at string, was, now object, answer bool) {
+func (c *comparison) schema(at string, was, now object, response bool) {
 	was, now = resolved(c.was, was), resolved(c.now, now)
 	// The set of allowed values must not shrink in a request or grow in a response.
 	narrow, wide := now, was
-	if answer {
+	if response {
 		narrow, wide = was, now
 	}
 	if !reflect.DeepEqual(was["type"], now["type"]) || was["format"] != now["format"] {
@@ -198,12 +198,12 @@ func (c *comparison) schema(at string, was, now object, answer bool) {
 	}
 	for name, property := range member(was, "properties") {
 		if later := member(member(now, "properties"), name); later != nil {
-			c.schema(at+"."+name, property.(object), later, answer)
-		} else if !answer {
+			c.schema(at+"."+name, property.(object), later, response)
+		} else if !response {
 			c.breaks("%s.%s: it is not taken any more", at, name)
 		}
 	}
 	if items := member(was, "items"); items != nil {
-		c.schema(at+"[]", items, member(now, "items"), answer)
+		c.schema(at+"[]", items, member(now, "items"), response)
 	}
 }

@@ -7,4 +7,4 @@ import (
 	"net/http/httptest"
 )
 
-func holdAgainstDocument(*http.Request, *httptest.ResponseRecorder) error { return nil }
+func checkAgainstDocument(*http.Request, *httptest.ResponseRecorder) error { return nil }

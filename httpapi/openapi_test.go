@@ -69,7 +69,7 @@ func operationOf(r *http.Request) *operation {
 	return nil
 }
 
-func holdAgainstDocument(r *http.Request, w *httptest.ResponseRecorder) error {
+func checkAgainstDocument(r *http.Request, w *httptest.ResponseRecorder) error {
 	return loadContract().check(r, w)
 }
 
@@ -224,7 +224,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		}
 	}
 	for _, status := range []string{"400", "401", "402", "403", "404", "500", "503"} {
-		if status == "402" && (op.cluster || op.spools || op.guarded || op.about != 0) {
+		if status == "402" && (op.cluster || op.spools || op.ownChecks || op.documentKind != 0) {
 			continue // These operations use no spool that could be suspended.
 		}
 		if described.Responses.Codes.GetOrZero(status) == nil {

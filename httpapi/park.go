@@ -4,14 +4,14 @@ package httpapi
 // false if the connection cannot be parked.
 func (w *waiter) park() bool {
 	c := w.c
-	answer := w.conn.Park(c.w, c.r)
-	if answer == nil {
+	response := w.conn.Park(c.w, c.r)
+	if response == nil {
 		return false
 	}
-	c.w, c.ec = answer, nil
-	c.rest = func() {
-		answer.Finish(c.start.Add(writeTimeout), w.ring, func() {
-			c.through(func() *problem { return w.run(w.listen) })
+	c.w, c.ec = response, nil
+	c.resume = func() {
+		response.Finish(c.start.Add(writeTimeout), w.wake, func() {
+			c.runAndEnd(func() *problem { return w.run(w.listen) })
 		})
 	}
 	return true

@@ -51,7 +51,7 @@ const receiveRequest = "POST " + testQueue + "/recv HTTP/1.1\r\nHost: x\r\nAutho
 
 // TestParkedRequestsKeepTheirConnection alternates long polls and other requests on one
 // connection.
-func TestParkedCallsKeepTheirConnection(t *testing.T) {
+func TestParkedRequestsKeepTheirConnection(t *testing.T) {
 	var log syncBuffer
 	p := newParkable(t, withLog(&log), func(c *Config) { c.MaxConnections = 1 })
 	c := dial(t, p.addr)
@@ -85,7 +85,7 @@ func TestParkedCallsKeepTheirConnection(t *testing.T) {
 // TestPipelinedRequestsDuringLongPoll checks that a request that arrives during a long poll is
 // served after it. The request may arrive before or after parking, on the fast path or through
 // net/http.
-func TestRequestsSentAhead(t *testing.T) {
+func TestPipelinedRequestsDuringLongPoll(t *testing.T) {
 	for i := range 4 {
 		before, end := i%2 == 0, "\r\n"
 		if i/2 == 0 {
@@ -119,7 +119,7 @@ func TestRequestsSentAhead(t *testing.T) {
 
 // TestParkedRequestClosesIfAsked checks that the connection is closed if the client asked for
 // that.
-func TestParkedCallClosesWhereAsked(t *testing.T) {
+func TestParkedRequestClosesIfAsked(t *testing.T) {
 	p := newParkable(t)
 	for _, request := range []string{receiveRequest + "Connection: close\r\n\r\n", strings.Replace(receiveRequest, "HTTP/1.1", "HTTP/1.0", 1) + "\r\n"} {
 		c := dial(t, p.addr)
@@ -137,7 +137,7 @@ func TestParkedCallClosesWhereAsked(t *testing.T) {
 
 // TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests, and closes
 // connections that are idle after one.
-func TestShutdownEndsParkedCalls(t *testing.T) {
+func TestShutdownEndsParkedRequests(t *testing.T) {
 	p := newParkable(t)
 	idle, waiting := dial(t, p.addr), dial(t, p.addr)
 	idle.write(receiveRequest + "\r\n")
@@ -162,7 +162,7 @@ func TestShutdownEndsParkedCalls(t *testing.T) {
 }
 
 // TestParkedRequestPanics checks that a panic in a parked request still produces a response.
-func TestParkedCallPanics(t *testing.T) {
+func TestParkedRequestPanics(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
 	c.write(receiveRequest + "\r\n")
@@ -178,7 +178,7 @@ func TestParkedCallPanics(t *testing.T) {
 
 // TestParkedRequestsLeakNothing checks that parked requests are freed after their clients
 // disconnect.
-func TestParkedCallsLeaveNothing(t *testing.T) {
+func TestParkedRequestsLeakNothing(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
 	c.write(receiveRequest + "\r\n")
@@ -195,7 +195,7 @@ func TestParkedCallsLeaveNothing(t *testing.T) {
 }
 
 // TestDisconnectAfterPipelinedRequest checks that the client gets no lease.
-func TestClientGoesAfterItsNextRequest(t *testing.T) {
+func TestDisconnectAfterPipelinedRequest(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
 	c.write(receiveRequest + "\r\n" + head())
@@ -210,7 +210,7 @@ func TestClientGoesAfterItsNextRequest(t *testing.T) {
 }
 
 // TestDisconnectAfterStrayBytes checks that unexpected bytes do not hide a disconnect.
-func TestClientGoesAfterStrayBytes(t *testing.T) {
+func TestDisconnectAfterStrayBytes(t *testing.T) {
 	for _, stray := range []string{"x", "\r\n", strings.Repeat("x", 1000)} {
 		p := newParkable(t)
 		c := dial(t, p.addr)

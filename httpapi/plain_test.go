@@ -22,12 +22,12 @@ const notPlain = "Pragma: none\r\n"
 
 // TestFastPathMatchesNetHTTP sends the same requests through the fast path and through
 // net/http.
-func TestBothWaysAnswerAlike(t *testing.T) {
+func TestFastPathMatchesNetHTTP(t *testing.T) {
 	const (
 		queue  = "POST " + testQueue
 		length = "Content-Length: 5\r\n"
 	)
-	calls := []struct {
+	requests := []struct {
 		start, fields, body string
 		status              int
 	}{
@@ -60,27 +60,27 @@ func TestBothWaysAnswerAlike(t *testing.T) {
 			}
 		})
 		c := dial(t, addr)
-		for _, call := range calls {
-			c.write(call.start + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n" + more + call.fields + "\r\n" + call.body)
+		for _, request := range requests {
+			c.write(request.start + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n" + more + request.fields + "\r\n" + request.body)
 			w, body := c.read()
-			if w.StatusCode != call.status || w.Close {
-				t.Errorf("%s %q: %d %s", call.start, call.fields, w.StatusCode, body)
+			if w.StatusCode != request.status || w.Close {
+				t.Errorf("%s %q: %d %s", request.start, request.fields, w.StatusCode, body)
 			}
 			if date, err := http.ParseTime(w.Header.Get("Date")); err != nil || time.Since(date).Abs() > time.Minute {
-				t.Errorf("%s was answered on %v", call.start, w.Header["Date"])
+				t.Errorf("%s was answered on %v", request.start, w.Header["Date"])
 			}
 			for _, name := range []string{"Date", headerRequestID, headerLeaseExpiresAt, headerLease, headerHandle} {
 				if w.Header[name] != nil {
 					w.Header[name] = []string{"there"}
 				}
 			}
-			ways[way] = append(ways[way], fmt.Sprintf("%s %s %d %v %s", call.start, w.Proto, w.ContentLength, w.Header, body))
+			ways[way] = append(ways[way], fmt.Sprintf("%s %s %d %v %s", request.start, w.Proto, w.ContentLength, w.Header, body))
 		}
 		if n := passed.Load(); n != int64(way) {
 			t.Errorf("net/http got %d connections, want %d", n, way)
 		}
 	}
-	for i := range calls {
+	for i := range requests {
 		if ways[0][i] != ways[1][i] {
 			t.Errorf("plain:    %s\nnet/http: %s", ways[0][i], ways[1][i])
 		}
@@ -89,7 +89,7 @@ func TestBothWaysAnswerAlike(t *testing.T) {
 
 // TestSwitchFromFastPath checks that a connection keeps working with any mix of requests,
 // however they are split.
-func TestFromPlainToOther(t *testing.T) {
+func TestSwitchFromFastPath(t *testing.T) {
 	plain := head("Content-Length: 5") + "12345"
 	other := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
 	large := head("Content-Length: 10000") + strings.Repeat("x", 10000)
@@ -163,7 +163,7 @@ func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 
 // TestShutdownFinishesPlainRequests checks that a shutdown finishes the requests on the fast
 // path and closes idle connections.
-func TestShutdownAnswersPlainRequests(t *testing.T) {
+func TestShutdownFinishesPlainRequests(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
 	addr, server := listen(t, s)
@@ -208,7 +208,7 @@ func TestShutdownIsBounded(t *testing.T) {
 }
 
 // TestIdleTimeoutSparesRequests checks that a request may take longer than the idle timeout.
-func TestIdleTimeIsNoneOfTheCall(t *testing.T) {
+func TestIdleTimeoutSparesRequests(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
 	s.clients.Idle = 100 * time.Millisecond
@@ -233,7 +233,7 @@ func TestIdleTimeIsNoneOfTheCall(t *testing.T) {
 
 // TestBrokenResponseClosesConnection checks that nothing follows a response that was written
 // only in part.
-func TestBrokenAnswerIsTheLast(t *testing.T) {
+func TestBrokenResponseClosesConnection(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	addr, _ := listen(t, s, func(h *http.Server) {
 		h.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -252,7 +252,7 @@ func TestBrokenAnswerIsTheLast(t *testing.T) {
 
 // TestFastPathWithAnotherHandler checks that a handler in front of the API may write nothing,
 // hijack the connection or panic.
-func TestPlainAnswerOfAnotherHandler(t *testing.T) {
+func TestFastPathWithAnotherHandler(t *testing.T) {
 	var log syncBuffer
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Logger = slog.New(slog.NewJSONHandler(&log, nil)) })
 	addr, _ := listen(t, s, func(h *http.Server) {

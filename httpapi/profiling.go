@@ -17,7 +17,7 @@ var opProfile = operation{name: "profile", scope: ScopeAdmin, run: profile}
 
 // profile passes the request to [Config.Profiler]. A profile covers the whole process, so it
 // requires an admin key that is not restricted to some spools.
-func profile(c *call) *problem {
+func profile(c *request) *problem {
 	if p := c.authorize(ScopeAdmin); p != nil {
 		return p
 	}

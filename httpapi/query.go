@@ -107,7 +107,7 @@ type queryValues struct {
 
 // readQuery validates and stores the query parameters. It rejects an unknown or repeated
 // parameter, because the client expects an effect that it would not get.
-func (c *call) readQuery() *problem {
+func (c *request) readQuery() *problem {
 	c.query.waitSeconds, c.query.limit = defaultWaitSeconds, defaultLimit
 	if c.r.URL.RawQuery == "" {
 		return nil
@@ -132,7 +132,7 @@ func (c *call) readQuery() *problem {
 	return nil
 }
 
-func (c *call) readParam(name, value string) *problem {
+func (c *request) readParam(name, value string) *problem {
 	for p := range paramCount {
 		if paramNames[p] != name || c.op.query&p.bit() == 0 {
 			continue
@@ -141,8 +141,8 @@ func (c *call) readParam(name, value string) *problem {
 			return badRequest("The query parameter %s is given more than once", name)
 		}
 		c.query.given |= p.bit()
-		if fault := c.query.keep(p, value); fault != "" {
-			return badRequest("The query parameter %s %s", name, fault)
+		if mistake := c.query.set(p, value); mistake != "" {
+			return badRequest("The query parameter %s %s", name, mistake)
 		}
 		return nil
 	}
@@ -153,24 +153,24 @@ func (c *call) readParam(name, value string) *problem {
 }
 
 // set stores the value of p, or returns what is wrong with it.
-func (q *queryValues) keep(p param, value string) (fault string) {
+func (q *queryValues) set(p param, value string) (mistake string) {
 	switch p {
 	case paramWait:
-		return keepNumber(value, 0, maxWaitSeconds, &q.waitSeconds)
+		return setNumber(value, 0, maxWaitSeconds, &q.waitSeconds)
 	case paramMax:
-		return keepNumber(value, 1, batch.MaxItems, &q.max)
+		return setNumber(value, 1, batch.MaxItems, &q.max)
 	case paramLimit:
-		return keepNumber(value, 1, maxLimit, &q.limit)
+		return setNumber(value, 1, maxLimit, &q.limit)
 	case paramLease:
-		return keepNumber(value, 1, fsm.MaxLeaseTimeoutSeconds, &q.leaseSeconds)
+		return setNumber(value, 1, fsm.MaxLeaseTimeoutSeconds, &q.leaseSeconds)
 	case paramPerGroup:
-		return keepNumber(value, 1, batch.MaxItems, &q.perGroup)
+		return setNumber(value, 1, batch.MaxItems, &q.perGroup)
 	case paramHandle:
-		return keepBool(value, &q.handle)
+		return setBool(value, &q.handle)
 	case paramRepeatable:
-		return keepBool(value, &q.repeatable)
+		return setBool(value, &q.repeatable)
 	case paramRestartRetention:
-		return keepBool(value, &q.restartRetention)
+		return setBool(value, &q.restartRetention)
 	case paramReceiveKey:
 		if q.receiveKey = strings.Trim(value, " "); !input.ValidKey(q.receiveKey) {
 			return "must be 1 to " + strconv.Itoa(input.MaxKeyBytes) + " printable ASCII characters"
@@ -192,21 +192,21 @@ func (q *queryValues) keep(p param, value string) (fault string) {
 		}
 		q.uid = value
 	default:
-		return q.keepFilter(p, value)
+		return q.setFilter(p, value)
 	}
 	return ""
 }
 
-func keepNumber(value string, least, most uint64, to *int) (fault string) {
-	n, ok := input.ParseNumber(value, least, most)
+func setNumber(value string, low, high uint64, to *int) (mistake string) {
+	n, ok := input.ParseNumber(value, low, high)
 	if !ok {
-		return fmt.Sprintf("must be a whole number from %d to %d", least, most)
+		return fmt.Sprintf("must be a whole number from %d to %d", low, high)
 	}
 	*to = int(n)
 	return ""
 }
 
-func keepBool(value string, to *bool) (fault string) {
+func setBool(value string, to *bool) (mistake string) {
 	if value != "true" && value != "false" {
 		return "must be true or false"
 	}
@@ -214,7 +214,7 @@ func keepBool(value string, to *bool) (fault string) {
 	return ""
 }
 
-func matchFault(match string) string {
+func checkMatch(match string) string {
 	if len(match) > maxMatchBytes {
 		return "must be an RE2 expression of at most " + strconv.Itoa(maxMatchBytes) + " bytes"
 	}
@@ -228,11 +228,11 @@ func matchFault(match string) string {
 	return ""
 }
 
-func (q *queryValues) keepFilter(p param, value string) (fault string) {
+func (q *queryValues) setFilter(p param, value string) (mistake string) {
 	switch p {
 	case paramMatch:
 		q.match = value
-		return matchFault(value)
+		return checkMatch(value)
 	case paramAfterName:
 		if value != "" && !fsm.ValidName(value) {
 			return "must be a name, such as the next field of the previous page"

@@ -129,7 +129,7 @@ func TestQueryRules(t *testing.T) {
 	}
 }
 
-func TestQueriesAsAsked(t *testing.T) {
+func TestQueriesReachTheBroker(t *testing.T) {
 	tests := []struct {
 		target string
 		want   fsm.Query

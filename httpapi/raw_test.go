@@ -283,7 +283,7 @@ func (l deadlineListener) Accept() (net.Conn, error) {
 
 // TestBodyDeadlineIsCleared checks that the body's read deadline does not apply while the
 // command runs.
-func TestBodyDeadlineIsTakenAway(t *testing.T) {
+func TestBodyDeadlineIsCleared(t *testing.T) {
 	var last atomic.Pointer[time.Time]
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {
 		if d := last.Load(); d == nil || !d.IsZero() {

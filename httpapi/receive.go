@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
-func receive(c *call) *problem {
+func receive(c *request) *problem {
 	return c.receiveWith(c.s.maxPayloadBytes, func(ctx context.Context) (fsm.Result, error) {
 		if c.query.given&receiveOptions != 0 {
 			return c.s.delivery.ReceiveWith(ctx, c.receiveCommand(fsm.OpReceive))
@@ -24,7 +24,7 @@ func receive(c *call) *problem {
 }
 
 // receiveCommand returns a receive with the request's options.
-func (c *call) receiveCommand(op fsm.Op) fsm.Command {
+func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 	return fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
@@ -33,18 +33,18 @@ func (c *call) receiveCommand(op fsm.Op) fsm.Command {
 
 // scopedReceiveKey binds a receive key to the request's API key, so that another client cannot
 // obtain the leases by using the same receive key.
-func (c *call) scopedReceiveKey() fsm.Fingerprint {
+func (c *request) scopedReceiveKey() fsm.Fingerprint {
 	apiKey, _ := bearer(c.r.Header["Authorization"])
 	digest := apikey.DigestOf(apiKey)
 	return fsm.FingerprintOf(string(digest[:]) + c.query.receiveKey)
 }
 
-func (c *call) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
+func (c *request) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
 
 // receiveWith runs a receive whose payloads total at most maxBytes. If there is no message, it
 // waits for as long as the request allows.
-func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
-	if !c.needSealer() {
+func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+	if !c.loadSealer() {
 		return problemNoState
 	}
 	if c.s.draining.Err() != nil {
@@ -54,25 +54,25 @@ func (c *call) receiveWith(most int64, ask func(context.Context) (fsm.Result, er
 		c.receiveKey = c.scopedReceiveKey()
 	}
 	begun := time.Now()
-	askInTime := func() (fsm.Result, error) {
-		return c.askWithin(most, func() (fsm.Result, error) { return ask(c.limited()) })
+	attempt := func() (fsm.Result, error) {
+		return c.receiveWithinBudget(maxBytes, func() (fsm.Result, error) { return tryReceive(c.commandContext()) })
 	}
-	result, err := askInTime()
+	result, err := attempt()
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
-		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, askInTime, deliver)
+		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, attempt, deliver)
 	}
-	return c.conclude(&result, err, deliver)
+	return c.finishReceive(&result, err, deliver)
 }
 
 // finishReceive writes the response to a receive. It delivers the granted messages, or releases
 // them if the client has disconnected.
-func (c *call) conclude(r *fsm.Result, err error, deliver func(*fsm.Result) error) *problem {
+func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Result) error) *problem {
 	switch {
 	case err != nil:
 		return problemOfError(err)
 	case r.Code == fsm.CodeEmpty:
 		c.outcome = outcomeEmpty
-		c.answerEmpty()
+		c.respondEmpty()
 		return nil
 	case c.sqs != nil && r.Code != fsm.CodeOK:
 		return problemOfSQS(sqs.ErrorOf(r, nil))
@@ -85,27 +85,27 @@ func (c *call) conclude(r *fsm.Result, err error, deliver func(*fsm.Result) erro
 	switch {
 	// With a receive key, a 204 would wrongly say that the key is still unused.
 	case closed && conn == nil && !c.hasReceiveKey():
-		c.answerEmpty()
+		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
 		return nil
 	}
 	c.outcome = outcomeClientGone
-	c.undo(r)
+	c.releaseLeases(r)
 	return nil
 }
 
 // respondEmpty writes the response to a receive that got no message.
-func (c *call) answerEmpty() {
+func (c *request) respondEmpty() {
 	if c.sqs != nil {
-		_ = c.answerSQS()
+		_ = c.respondSQS()
 	} else {
-		c.answer(http.StatusNoContent)
+		c.respond(http.StatusNoContent)
 	}
 }
 
 // deliver writes a granted message and flushes it. An error means that the client cannot have
 // received the message.
-func (c *call) deliver(r *fsm.Result) error {
+func (c *request) deliver(r *fsm.Result) error {
 	c.setMessageID(r.ID)
 	c.set(headerLease, c.sealer.Seal(tokenOf(fsm.Lease, r)))
 	c.setLeaseEnd(r)
@@ -115,7 +115,7 @@ func (c *call) deliver(r *fsm.Result) error {
 	c.linkTo(r.Trace)
 	c.setMetadata(r.Envelope, r.Reason, r.Origin)
 	c.setRetryBackoff(r)
-	if err := c.answerBody(http.StatusOK, typePayload, r.Payload); err != nil {
+	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {
 		return err
 	}
 	return c.flush()
@@ -123,7 +123,7 @@ func (c *call) deliver(r *fsm.Result) error {
 
 // setLeaseEnd sets the headers for a new lease's deadline, unless the lease never expires. It
 // also sends the remaining time, because the client's clock may differ.
-func (c *call) setLeaseEnd(r *fsm.Result) {
+func (c *request) setLeaseEnd(r *fsm.Result) {
 	if r.LeaseExpiresAtMs != 0 {
 		c.set(headerLeaseExpiresAt, format.Time(r.LeaseExpiresAtMs))
 		c.setLeaseRemaining(r, r.LeaseExpiresAtMs)
@@ -132,20 +132,20 @@ func (c *call) setLeaseEnd(r *fsm.Result) {
 
 // setLeaseRemaining sets the header with the time until endMs. It counts from the result's log
 // time if this node's log time is still earlier.
-func (c *call) setLeaseRemaining(r *fsm.Result, endMs int64) {
+func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	nowMs := max(c.s.broker.NowMs(), r.AtMs)
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
 }
 
 // setRetryBackoff tells a consumer that the queue delays retries, so it need not do so itself.
-func (c *call) setRetryBackoff(r *fsm.Result) {
+func (c *request) setRetryBackoff(r *fsm.Result) {
 	if r.Backoff {
 		c.set(headerRetryBackoff, "true")
 	}
 }
 
 // flush writes the buffered response to the connection.
-func (c *call) flush() error {
+func (c *request) flush() error {
 	err := http.NewResponseController(c.w).Flush()
 	if errors.Is(err, http.ErrNotSupported) {
 		return nil
@@ -155,7 +155,7 @@ func (c *call) flush() error {
 
 // releaseLeases releases leases that could not be delivered. If that fails, they expire
 // normally. A grant with a receive key is kept, because the client's retry may already hold it.
-func (c *call) undo(r *fsm.Result) {
+func (c *request) releaseLeases(r *fsm.Result) {
 	if c.hasReceiveKey() {
 		return
 	}
@@ -176,7 +176,7 @@ func (c *call) undo(r *fsm.Result) {
 // clientGone reports whether the client has closed its connection. For a connection that
 // [plain.Of] knows, a half-close counts too. A shutdown also ends the request's context, but
 // the client is then still waiting for a response.
-func (c *call) clientGone() bool {
+func (c *request) clientGone() bool {
 	if conn := plain.Of(c.r); conn != nil {
 		return conn.IsGone()
 	}

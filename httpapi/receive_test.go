@@ -43,7 +43,7 @@ func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string,
 }
 
 // response is an HTTP response, or the error that prevented it.
-type answered struct {
+type response struct {
 	status int
 	header http.Header
 	body   string
@@ -51,11 +51,11 @@ type answered struct {
 }
 
 // start sends a request in the background, and returns a channel for its response.
-func start(ctx context.Context, method, url, body string, h ...string) <-chan answered {
-	out := make(chan answered, 1)
+func start(ctx context.Context, method, url, body string, h ...string) <-chan response {
+	out := make(chan response, 1)
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
-		out <- answered{err: err}
+		out <- response{err: err}
 		return out
 	}
 	r.Header.Set("Authorization", "Bearer test-key")
@@ -65,12 +65,12 @@ func start(ctx context.Context, method, url, body string, h ...string) <-chan an
 	go func() {
 		w, err := http.DefaultTransport.RoundTrip(r)
 		if err != nil {
-			out <- answered{err: err}
+			out <- response{err: err}
 			return
 		}
 		defer w.Body.Close()
 		b, err := io.ReadAll(w.Body)
-		out <- answered{w.StatusCode, w.Header, string(b), err}
+		out <- response{w.StatusCode, w.Header, string(b), err}
 	}()
 	return out
 }
@@ -105,7 +105,7 @@ func TestWaitEnds(t *testing.T) {
 
 // TestErrorsWhileWaiting checks that a long poll survives a leader change, but ends at any
 // other error.
-func TestRefusedWhileWaiting(t *testing.T) {
+func TestErrorsWhileWaiting(t *testing.T) {
 	for _, tt := range []struct {
 		last   error
 		status int
@@ -165,7 +165,7 @@ func TestManyWaiters(t *testing.T) {
 }
 
 // TestDisconnectWhileWaiting checks that the long poll leaves the broker's list of waiters.
-func TestClientGoesWhileWaiting(t *testing.T) {
+func TestDisconnectWhileWaiting(t *testing.T) {
 	waiting, left := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{
 		result:  fsm.Result{Code: fsm.CodeEmpty},
@@ -181,7 +181,7 @@ func TestClientGoesWhileWaiting(t *testing.T) {
 }
 
 // TestDisconnectBeforeTheGrant checks that a lease granted after the disconnect is released.
-func TestClientGoesBeforeTheGrant(t *testing.T) {
+func TestDisconnectBeforeTheGrant(t *testing.T) {
 	var conn *plain.Conn
 	asked, gone, released := make(chan struct{}), make(chan struct{}), make(chan fsm.Command, 1)
 	b := &fakeBroker{
@@ -268,7 +268,7 @@ func (w *brokenWriter) WriteString(s string) (int, error) {
 
 func (w *brokenWriter) FlushError() error { return errors.New("broken") }
 
-func TestAnswerThatFailsGivesTheLeaseBack(t *testing.T) {
+func TestFailedResponseReleasesTheLease(t *testing.T) {
 	for _, failWrite := range []bool{true, false} {
 		var got []fsm.Command
 		b := &fakeBroker{
@@ -293,7 +293,7 @@ func TestShutdown(t *testing.T) {
 	s := newTestServer(t, b)
 	newQueue(t, s, "")
 	addr, server := listen(t, s)
-	var waiting []<-chan answered
+	var waiting []<-chan response
 	for range 5 {
 		waiting = append(waiting, start(t.Context(), "POST", "http://"+addr+testQueue+"/recv?waitSeconds=60", ""))
 		<-b.waiting

@@ -22,21 +22,21 @@ const (
 
 // operation is one endpoint of the API. Its name is its label in metrics and the access log.
 type operation struct {
-	name    string
-	method  string // "" for the operations that handle unrouted requests
-	path    string
-	public  bool             // needs no API key and skips the checks of /v1
-	cluster bool             // concerns the cluster instead of a spool
-	spools  bool             // concerns spools themselves, even suspended ones
-	guarded bool             // run makes the checks of /v1 itself
-	about   fsm.DocumentKind // set if it concerns a channel, a connector or an API key
-	scope   Scope
-	orScope Scope // another scope that is enough by itself
-	headers headerSet
-	query   paramSet
-	body    bodyRule
-	command fsm.Op // the command of a settlement, since all share one handler
-	run     func(*call) *problem
+	name         string
+	method       string // "" for the operations that handle unrouted requests
+	path         string
+	public       bool             // needs no API key and skips the checks of /v1
+	cluster      bool             // concerns the cluster instead of a spool
+	spools       bool             // concerns spools themselves, even suspended ones
+	ownChecks    bool             // run makes the checks of /v1 itself
+	documentKind fsm.DocumentKind // set if it concerns a channel, a connector or an API key
+	scope        Scope
+	orScope      Scope // another scope that is enough by itself
+	headers      headerSet
+	query        paramSet
+	body         bodyRule
+	command      fsm.Op // the command of a settlement, since all share one handler
+	run          func(*request) *problem
 }
 
 const (
@@ -97,32 +97,32 @@ var operations = []operation{
 
 	{name: "cluster_overview", method: http.MethodGet, path: clusterPath, cluster: true, scope: ScopeAdmin, run: clusterOverview},
 	{name: "cluster_remove", method: http.MethodDelete, path: clusterPath + "/nodes/:node", cluster: true, scope: ScopeAdmin, query: paramInstance.bit(), run: removeNode},
-	{name: "cluster_transfer", method: http.MethodPost, path: clusterPath + "/transfer", cluster: true, scope: ScopeAdmin, query: paramTo.bit(), run: transferLead},
+	{name: "cluster_transfer", method: http.MethodPost, path: clusterPath + "/transfer", cluster: true, scope: ScopeAdmin, query: paramTo.bit(), run: transferLeadership},
 	{name: "cluster_backup", method: http.MethodGet, path: clusterPath + "/backup", cluster: true, scope: ScopeAdmin, run: backup},
 
-	{name: "features", method: http.MethodGet, path: "/v1/features", guarded: true, run: listFeatures},
+	{name: "features", method: http.MethodGet, path: "/v1/features", ownChecks: true, run: listFeatures},
 
-	{name: "key_get", method: http.MethodGet, path: "/v1/key", about: fsm.APIKeyDocument, guarded: true, run: showKey},
-	{name: "key_sqs", method: http.MethodGet, path: "/v1/key/sqs", about: fsm.APIKeyDocument, guarded: true, run: showSQSCredential},
-	{name: "keys_list", method: http.MethodGet, path: keysPath, about: fsm.APIKeyDocument, scope: ScopeAdmin, run: listKeys},
-	{name: "key_put", method: http.MethodPut, path: keysPath + "/:key", about: fsm.APIKeyDocument, scope: ScopeAdmin, body: bodyJSON, run: putKey},
-	{name: "key_delete", method: http.MethodDelete, path: keysPath + "/:key", about: fsm.APIKeyDocument, scope: ScopeAdmin, run: deleteKey},
+	{name: "key_get", method: http.MethodGet, path: "/v1/key", documentKind: fsm.APIKeyDocument, ownChecks: true, run: showKey},
+	{name: "key_sqs", method: http.MethodGet, path: "/v1/key/sqs", documentKind: fsm.APIKeyDocument, ownChecks: true, run: showSQSCredential},
+	{name: "keys_list", method: http.MethodGet, path: keysPath, documentKind: fsm.APIKeyDocument, scope: ScopeAdmin, run: listKeys},
+	{name: "key_put", method: http.MethodPut, path: keysPath + "/:key", documentKind: fsm.APIKeyDocument, scope: ScopeAdmin, body: bodyJSON, run: putKey},
+	{name: "key_delete", method: http.MethodDelete, path: keysPath + "/:key", documentKind: fsm.APIKeyDocument, scope: ScopeAdmin, run: deleteKey},
 
-	{name: "channel_put", method: http.MethodPut, path: channelPath + "/:channel", about: fsm.ChannelDocument, scope: ScopeAdmin, body: bodyJSON, run: putDocument},
-	{name: "channel_get", method: http.MethodGet, path: channelPath + "/:channel", about: fsm.ChannelDocument, scope: ScopeAdmin, run: getDocument},
-	{name: "channel_delete", method: http.MethodDelete, path: channelPath + "/:channel", about: fsm.ChannelDocument, scope: ScopeAdmin, run: deleteDocument},
-	{name: "channels_list", method: http.MethodGet, path: channelPath, about: fsm.ChannelDocument, scope: ScopeAdmin, query: pageParams, run: listDocuments},
-	{name: "channel_status", method: http.MethodGet, path: channelPath + "/:channel/status", about: fsm.ChannelDocument, scope: ScopeAdmin, run: channelStatus},
-	{name: "channel_replay", method: http.MethodPost, path: channelPath + "/:channel/replay", about: fsm.ChannelDocument, scope: ScopeAdmin, run: replayChannel},
-	{name: "deliver", method: http.MethodPost, path: channelPath + "/:channel/deliver", about: fsm.ChannelDocument, guarded: true, scope: ScopeSend, body: bodyPayload, run: deliver},
-	{name: "connector_put", method: http.MethodPut, path: connectorPath + "/:connector", about: fsm.ConnectorDocument, scope: ScopeAdmin, body: bodyJSON, run: putDocument},
-	{name: "connector_get", method: http.MethodGet, path: connectorPath + "/:connector", about: fsm.ConnectorDocument, scope: ScopeAdmin, run: getDocument},
-	{name: "connector_delete", method: http.MethodDelete, path: connectorPath + "/:connector", about: fsm.ConnectorDocument, scope: ScopeAdmin, run: deleteDocument},
-	{name: "connectors_list", method: http.MethodGet, path: connectorPath, about: fsm.ConnectorDocument, scope: ScopeAdmin, query: pageParams, run: listDocuments},
+	{name: "channel_put", method: http.MethodPut, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, body: bodyJSON, run: putDocument},
+	{name: "channel_get", method: http.MethodGet, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: getDocument},
+	{name: "channel_delete", method: http.MethodDelete, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: deleteDocument},
+	{name: "channels_list", method: http.MethodGet, path: channelPath, documentKind: fsm.ChannelDocument, scope: ScopeAdmin, query: pageParams, run: listDocuments},
+	{name: "channel_status", method: http.MethodGet, path: channelPath + "/:channel/status", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: channelStatus},
+	{name: "channel_replay", method: http.MethodPost, path: channelPath + "/:channel/replay", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: replayChannel},
+	{name: "deliver", method: http.MethodPost, path: channelPath + "/:channel/deliver", documentKind: fsm.ChannelDocument, ownChecks: true, scope: ScopeSend, body: bodyPayload, run: deliver},
+	{name: "connector_put", method: http.MethodPut, path: connectorPath + "/:connector", documentKind: fsm.ConnectorDocument, scope: ScopeAdmin, body: bodyJSON, run: putDocument},
+	{name: "connector_get", method: http.MethodGet, path: connectorPath + "/:connector", documentKind: fsm.ConnectorDocument, scope: ScopeAdmin, run: getDocument},
+	{name: "connector_delete", method: http.MethodDelete, path: connectorPath + "/:connector", documentKind: fsm.ConnectorDocument, scope: ScopeAdmin, run: deleteDocument},
+	{name: "connectors_list", method: http.MethodGet, path: connectorPath, documentKind: fsm.ConnectorDocument, scope: ScopeAdmin, query: pageParams, run: listDocuments},
 
 	{name: "health", method: http.MethodGet, path: "/healthz", public: true, run: health},
 	{name: "ready", method: http.MethodGet, path: "/readyz", public: true, run: ready},
-	{name: "metrics", method: http.MethodGet, path: "/metrics", public: true, run: answerMetrics},
+	{name: "metrics", method: http.MethodGet, path: "/metrics", public: true, run: serveMetrics},
 	{name: "openapi", method: http.MethodGet, path: "/openapi.yaml", public: true, run: openAPI},
 }
 
@@ -174,16 +174,16 @@ func (s *Server) register() {
 
 // options requires an API key under /v1, as every request there does. So do notFound and
 // methodNotAllowed.
-func options(c *call) *problem {
+func options(c *request) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
 	}
 	c.set(echo.HeaderAllow, c.s.allow[c.ec.Path()])
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }
 
-func notFound(c *call) *problem {
+func notFound(c *request) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
 	}
@@ -196,7 +196,7 @@ func notFound(c *call) *problem {
 	return problemPathNotFound
 }
 
-func methodNotAllowed(c *call) *problem {
+func methodNotAllowed(c *request) *problem {
 	delete(c.w.Header(), echo.HeaderAllow) // The router's own header lists the methods in a different order.
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
@@ -205,7 +205,7 @@ func methodNotAllowed(c *call) *problem {
 	return problemMethod
 }
 
-func (c *call) authorizeUnderV1() *problem {
+func (c *request) authorizeUnderV1() *problem {
 	if path := c.r.URL.Path; path == "/v1" || strings.HasPrefix(path, "/v1/") {
 		return c.authorize(0)
 	}

@@ -103,19 +103,19 @@ func TestMethods(t *testing.T) {
 func TestKeyComesFirst(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	none := header{"Authorization", ""}
-	for _, call := range [][2]string{{"GET", "/v1"}, {"GET", "/v1/nope"}, {"GET", testQueue}, {"POST", testQueue}, {"OPTIONS", testQueue}, {"HEAD", testQueue}} {
-		if w := do(s, call[0], call[1], "", none...); w.Code != 401 {
-			t.Errorf("%v: %d", call, w.Code)
+	for _, request := range [][2]string{{"GET", "/v1"}, {"GET", "/v1/nope"}, {"GET", testQueue}, {"POST", testQueue}, {"OPTIONS", testQueue}, {"HEAD", testQueue}} {
+		if w := do(s, request[0], request[1], "", none...); w.Code != 401 {
+			t.Errorf("%v: %d", request, w.Code)
 		}
 	}
-	for _, call := range [][2]string{{"GET", "/nope"}, {"GET", "/v1x"}} {
-		wantProblem(t, do(s, call[0], call[1], "", none...), 404, "")
+	for _, request := range [][2]string{{"GET", "/nope"}, {"GET", "/v1x"}} {
+		wantProblem(t, do(s, request[0], request[1], "", none...), 404, "")
 	}
 	wantProblem(t, do(s, "POST", "/healthz", "", none...), 405, "")
 	wantStatus(t, do(s, "GET", "/healthz", "", none...), 200)
 }
 
-func TestBodiesWhereNoneBelong(t *testing.T) {
+func TestUnexpectedBodies(t *testing.T) {
 	lease := header{headerLease, sealed(fsm.Lease)}
 	tests := []struct {
 		method, target string
@@ -141,7 +141,7 @@ func TestBodiesWhereNoneBelong(t *testing.T) {
 }
 
 // TestMissingBody checks an HTTP/2 request that declares a length but ends after its headers.
-func TestBodyThatIsMissing(t *testing.T) {
+func TestMissingBody(t *testing.T) {
 	b := &fakeBroker{}
 	s := newTestServer(t, b)
 	for length, status := range map[string]int{"20": 400, "0": 201} {

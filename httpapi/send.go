@@ -8,23 +8,23 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-func send(c *call) *problem {
-	return c.append(&fsm.Command{Op: fsm.OpSend})
+func send(c *request) *problem {
+	return c.store(&fsm.Command{Op: fsm.OpSend})
 }
 
-func ackAndSend(c *call) *problem {
-	return c.append(&fsm.Command{Op: fsm.OpAckAndSend, Token: c.token, Repeatable: c.query.repeatable})
+func ackAndSend(c *request) *problem {
+	return c.store(&fsm.Command{Op: fsm.OpAckAndSend, Token: c.token, Repeatable: c.query.repeatable})
 }
 
 // store proposes a command that stores the body as a message, and writes the response. A
 // duplicate gets 200 and the id of the original message.
-func (c *call) append(command *fsm.Command) *problem {
-	c.send.Payload, c.send.Trace = c.payload, c.sendersTrace()
+func (c *request) store(command *fsm.Command) *problem {
+	c.send.Payload, c.send.Trace = c.payload, c.senderTrace()
 	if p := c.checkSize(&c.send); p != nil {
 		return p
 	}
 	c.noteIgnoredKey(c.send.Keyed)
-	if c.query.handle && !c.needSealer() {
+	if c.query.handle && !c.loadSealer() {
 		return problemNoState
 	}
 	command.Spool, command.Queue = c.spool, c.queue
@@ -41,18 +41,18 @@ func (c *call) append(command *fsm.Command) *problem {
 	c.setMessageID(result.ID)
 	if result.Code == fsm.CodeDuplicate {
 		c.outcome = outcomeDuplicate
-		c.answer(http.StatusOK)
+		c.respond(http.StatusOK)
 		return nil
 	}
 	if c.query.handle {
 		c.set(headerHandle, c.sealer.Seal(tokenOf(fsm.Handle, &result)))
 	}
-	c.answer(http.StatusCreated)
+	c.respond(http.StatusCreated)
 	return nil
 }
 
 // checkSize applies the payload limit, which includes the group and attributes.
-func (c *call) checkSize(s *input.Send) *problem {
+func (c *request) checkSize(s *input.Send) *problem {
 	switch limit := c.s.maxPayloadBytes; {
 	case int64(len(s.Payload)+s.Envelope.Len()) <= limit:
 		return nil
@@ -68,7 +68,7 @@ const ignoredKeyInterval = time.Minute
 
 // noteIgnoredKey reports a send that seems to rely on Idempotency-Key. Honoring the header
 // could drop messages of existing programs, and rejecting it would break them.
-func (c *call) noteIgnoredKey(keyed bool) {
+func (c *request) noteIgnoredKey(keyed bool) {
 	if keyed || c.r.Header["Idempotency-Key"] == nil {
 		return
 	}

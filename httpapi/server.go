@@ -37,7 +37,7 @@ const (
 	idleTimeout       = 2 * time.Minute
 	// writeTimeout runs from the end of the request headers. It must therefore cover the body,
 	// the longest wait, the Broker's time and the response.
-	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + callTimeout + 30*time.Second
+	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + brokerTimeout + 30*time.Second
 	// closingTimeout is how long a shutdown waits for clients that are reading the responses of
 	// parked requests.
 	closingTimeout = 5 * time.Second
@@ -89,15 +89,15 @@ type Server struct {
 	tracer                          trace.Tracer
 	profiler                        http.Handler
 	clients                         *plain.Clients
-	bodies, answers                 *budget.Pool
+	bodies, responses               *budget.Pool
 	maxDeliveredBytes               int64 // limits the payloads of a batch response
 	version                         string
 	bodyTimeout                     time.Duration
 	parkAfter                       time.Duration
 
-	echo  *echo.Echo
-	allow map[string]string // the Allow header for each route's path
-	calls sync.Pool
+	echo     *echo.Echo
+	allow    map[string]string // the Allow header for each route's path
+	requests sync.Pool
 
 	deadlines deadlines
 
@@ -152,8 +152,8 @@ func New(config Config) (*Server, error) {
 	if s.registry == nil {
 		s.registry = prometheus.NewRegistry()
 	}
-	s.bodies, s.answers = budget.NewPool(config.Memory.Limit()/bodiesPart), budget.NewPool(config.Memory.Limit()/answersPart)
-	s.maxDeliveredBytes = config.Memory.Share(deliveredPart, maxDeliveredBytes)
+	s.bodies, s.responses = budget.NewPool(config.Memory.Limit()/bodiesDivisor), budget.NewPool(config.Memory.Limit()/responsesDivisor)
+	s.maxDeliveredBytes = config.Memory.Share(deliveredDivisor, maxDeliveredBytes)
 	var err error
 	if s.metrics, err = newRequestMetrics(s.registry); err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func New(config Config) (*Server, error) {
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // It never fails.
 	s.requestPrefix = hex.EncodeToString(id[:]) + "-"
-	s.calls.New = func() any { return new(call) }
+	s.requests.New = func() any { return new(request) }
 	if config.SQS != nil {
 		if err := s.enableSQS(config.SQS); err != nil {
 			return nil, err
@@ -174,7 +174,7 @@ func New(config Config) (*Server, error) {
 	}
 	s.draining, s.drain = context.WithCancelCause(context.Background())
 	s.clients, err = plain.NewClients(plain.Config{
-		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: callTimeout},
+		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: brokerTimeout},
 		MaxConnections: config.MaxConnections,
 		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerAttributes, headerGroup, headerReason}, sigv4.Headers...),
 		Logger:         s.logger,

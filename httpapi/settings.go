@@ -40,7 +40,7 @@ func ParseSettings(body string) (fsm.Patch, error) {
 }
 
 // readSettings reads the settings for the request's queue.
-func (c *call) readSettings() (fsm.Patch, *problem) {
+func (c *request) readSettings() (fsm.Patch, *problem) {
 	patch, err := parseSettings(c.payload)
 	if err == nil && patch.To.DeadLetterQueue == c.queue {
 		err = queueSettingError("deadLetterQueue")

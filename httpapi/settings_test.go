@@ -127,7 +127,7 @@ func TestSettingsAsProposed(t *testing.T) {
 	}
 }
 
-func TestPatchOfNothing(t *testing.T) {
+func TestEmptyPatch(t *testing.T) {
 	for _, body := range []string{"", "{}", " { } "} {
 		b := &fakeBroker{}
 		wantProblem(t, do(newTestServer(t, b), "PATCH", testQueue, body), 400, "")

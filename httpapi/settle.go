@@ -9,7 +9,7 @@ import (
 
 // settle handles the operations that change one message by its lease or handle, such as ack and
 // renew.
-func settle(c *call) *problem {
+func settle(c *request) *problem {
 	if c.op.command == fsm.OpRelease {
 		// A take-back uses the handle of a leased message in place of its lease.
 		c.token.Sort = fsm.Lease
@@ -30,11 +30,11 @@ func settle(c *call) *problem {
 	if c.op.command == fsm.OpRenew {
 		c.setLeaseEnd(&result)
 	}
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }
 
-func inspect(c *call) *problem {
+func inspect(c *request) *problem {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token})
 	if p != nil {
 		return p
@@ -52,6 +52,6 @@ func inspect(c *call) *problem {
 	c.setTime(headerLeaseExpiresAt, m.LeaseExpiresAtMs)
 	c.setTrace(answer.Trace)
 	c.setMetadata(answer.Envelope, m.Reason, m.Origin)
-	_ = c.answerBody(http.StatusOK, typePayload, answer.Payload)
+	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
 	return nil
 }

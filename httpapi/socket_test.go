@@ -13,7 +13,7 @@ import (
 
 // TestResponseBeforeTheBody checks that an early error reaches a client that reads only after
 // it has sent the whole body, even if the server has closed its side by then.
-func TestAnswersBeforeTheBody(t *testing.T) {
+func TestResponseBeforeTheBody(t *testing.T) {
 	const unknown = "Spooler-Oddity: 1"
 	large := strings.Repeat("x", 1<<20)
 	for name, test := range map[string]struct {

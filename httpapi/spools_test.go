@@ -9,7 +9,7 @@ import (
 
 const testSpool = "/v1/spools/team-a"
 
-func TestSpoolCalls(t *testing.T) {
+func TestSpoolRequests(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
 	wantProblem(t, do(s, "GET", testSpool, ""), 404, "spool_not_found")
@@ -82,7 +82,7 @@ func TestSpoolBodies(t *testing.T) {
 
 // TestRestrictedKeyCannotChangeQuotas checks that a key for one spool may read that spool's
 // quotas but not change them.
-func TestCapsAreNotForTheirSpool(t *testing.T) {
+func TestRestrictedKeyCannotChangeQuotas(t *testing.T) {
 	keys, err := ParseKeys(strings.NewReader("one scopes=admin spools=team-a\nall scopes=admin\nread scopes=read\n"))
 	if err != nil {
 		t.Fatal(err)

@@ -78,18 +78,18 @@ func (s *Server) SQSHandler() http.Handler {
 		c := s.begin(&opSQSUnknown, w, r)
 		c.sqs = &sqs.Call{Protocol: wire.ProtocolOf(r), HTTP: r}
 		c.set(wire.HeaderRequestID, c.id)
-		c.through(c.runSQS)
+		c.runAndEnd(c.runSQS)
 	})
 }
 
 // runSQS makes the checks that need no body first, so that a request without valid credentials
 // costs little.
-func (c *call) runSQS() *problem {
-	call := c.sqs
-	if call.Protocol == wire.JSON {
+func (c *request) runSQS() *problem {
+	sqsCall := c.sqs
+	if sqsCall.Protocol == wire.JSON {
 		c.identifySQS(wire.Target(c.r))
 	}
-	if p := c.refuseSpare(); p != nil {
+	if p := c.rejectSpare(); p != nil {
 		return p
 	}
 	if c.r.Method != http.MethodPost && c.r.Method != http.MethodGet {
@@ -107,15 +107,15 @@ func (c *call) runSQS() *problem {
 	if p := c.verifySQSCaller(&signature, body); p != nil {
 		return p
 	}
-	malformed := call.Request.Decode(call.Protocol, c.r, body)
-	if call.Protocol != wire.JSON {
-		c.identifySQS(call.Request.Action)
+	malformed := sqsCall.Request.Decode(sqsCall.Protocol, c.r, body)
+	if sqsCall.Protocol != wire.JSON {
+		c.identifySQS(sqsCall.Request.Action)
 	}
-	switch name := call.Request.Action; {
-	case call.Action != nil:
+	switch name := sqsCall.Request.Action; {
+	case sqsCall.Action != nil:
 	case name != "":
 		return problemOfSQS(wire.InvalidAction.Errorf("The action %s is not valid for this endpoint. Nothing was changed.", wire.Quote(name)))
-	case malformed == nil || call.Protocol == wire.JSON:
+	case malformed == nil || sqsCall.Protocol == wire.JSON:
 		return problemOfSQS(errNoSQSAction)
 	}
 	if malformed != nil {
@@ -133,33 +133,33 @@ var (
 )
 
 // identifySQS sets the operation, and starts its span.
-func (c *call) identifySQS(name string) {
+func (c *request) identifySQS(name string) {
 	if c.sqs.Action = sqs.ActionNamed(name); c.sqs.Action != nil {
 		c.op = c.s.sqs.operations[c.sqs.Action]
 		c.startSpan()
 	}
 }
 
-func (c *call) performSQS() *problem {
-	call := c.sqs
-	if call.Rules = c.s.delivery.Rules(); call.Rules < fsm.DeliveryOptions || !c.needSealer() {
+func (c *request) performSQS() *problem {
+	sqsCall := c.sqs
+	if sqsCall.Rules = c.s.delivery.Rules(); sqsCall.Rules < fsm.DeliveryOptions || !c.loadSealer() {
 		return problemOfSQS(errSQSUpgrade)
 	}
-	call.Sealer, call.Trace = c.sealer, c.sendersTrace()
-	err := c.s.sqs.adapter.Run(c.limited(), call)
-	c.recordSQS(&call.Report)
+	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
+	err := c.s.sqs.adapter.Run(c.commandContext(), sqsCall)
+	c.recordSQS(&sqsCall.Report)
 	switch {
 	case err != nil:
 		return problemOfSQS(err)
-	case call.Receive != nil:
-		return c.receiveSQS(call.Receive)
+	case sqsCall.Receive != nil:
+		return c.receiveSQS(sqsCall.Receive)
 	}
-	_ = c.answerSQS()
+	_ = c.respondSQS()
 	return nil
 }
 
 // recordSQS passes what the adapter did on to the logs and metrics.
-func (c *call) recordSQS(r *sqs.Report) {
+func (c *request) recordSQS(r *sqs.Report) {
 	c.spool, c.queue, c.messageID, c.document, c.job, c.items = r.Spool, r.Queue, r.MessageID, r.JobID, r.Job, len(r.Items)
 	for _, outcome := range r.Items {
 		c.s.metrics.items.WithLabelValues(c.op.name, outcome).Inc()
@@ -177,12 +177,12 @@ func (c *call) recordSQS(r *sqs.Report) {
 
 // receiveSQS performs a ReceiveMessage as /v1 performs a receive. SQS has no error for a rate
 // limit, so the receive waits instead.
-func (c *call) receiveSQS(planned *sqs.PlannedReceive) *problem {
+func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	command := &planned.Command
 	command.MaxBytes = uint32(c.s.maxDeliveredBytes)
 	c.receiveKey, c.query.waitSeconds = command.ReceiveKey, int(planned.Wait/time.Second)
-	most := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
-	return c.receiveWith(most, func(ctx context.Context) (fsm.Result, error) {
+	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
+	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
 		result, err := c.s.delivery.ReceiveWith(ctx, *command)
 		if result.Code == fsm.CodeRateLimited {
 			result.Code = fsm.CodeEmpty
@@ -194,7 +194,7 @@ func (c *call) receiveSQS(planned *sqs.PlannedReceive) *problem {
 		}
 		c.items = len(r.Deliveries)
 		c.sqs.WriteMessages(r.Deliveries)
-		if err := c.answerSQS(); err != nil {
+		if err := c.respondSQS(); err != nil {
 			return err
 		}
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(c.items))
@@ -203,24 +203,24 @@ func (c *call) receiveSQS(planned *sqs.PlannedReceive) *problem {
 }
 
 // setSQSMessageID adds the MessageId of an inspected message, if this node serves SQS.
-func (c *call) setSQSMessageID(a *fsm.Answer) {
+func (c *request) setSQSMessageID(a *fsm.Answer) {
 	if m := &a.Messages[0]; c.s.sqs != nil {
 		c.set(headerSQSMessageID, sqs.MessageID(cmp.Or(a.StableID, fsm.EarlierID(m.ID, m.Origin))))
 	}
 }
 
-func (c *call) answerSQS() error {
-	return c.answerBody(http.StatusOK, c.sqs.Protocol.ContentType(), input.AsString(c.sqs.Response.End(c.id)))
+func (c *request) respondSQS() error {
+	return c.respondBody(http.StatusOK, c.sqs.Protocol.ContentType(), input.AsString(c.sqs.Response.End(c.id)))
 }
 
-// refuseSQS writes a problem in the protocol of the request.
-func (c *call) refuseSQS(p *problem) {
+// rejectSQS writes a problem in the protocol of the request.
+func (c *request) rejectSQS(p *problem) {
 	e := p.sqs
 	if e == nil {
 		e = sqsErrorOf(p)
 	}
 	protocol := c.sqs.Protocol
-	_ = c.answerBody(e.Status, protocol.ContentType(), input.AsString(e.Encode(protocol, c.w.Header(), c.id)))
+	_ = c.respondBody(e.Status, protocol.ContentType(), input.AsString(e.Encode(protocol, c.w.Header(), c.id)))
 }
 
 // problemOfSQS returns nil for nil.

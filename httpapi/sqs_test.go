@@ -51,7 +51,7 @@ func TestSQSTranslatesOutcomes(t *testing.T) {
 		r, proposals := newSQSRig(t), 0
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome { proposals++; return test.outcome }
 		for _, action := range []string{"SendMessage", "ReceiveMessage", "PurgeQueue"} {
-			got := r.want(test.code, r.call(action, oneMessage, attempt("1")...))
+			got := r.want(test.code, r.request(action, oneMessage, attempt("1")...))
 			if got.status != test.status || (got.header.Get("X-Amz-Retry-After") != "") != test.retried {
 				t.Errorf("%s with %s: status %d, headers %v", action, test.code, got.status, got.header)
 			}
@@ -85,7 +85,7 @@ func TestSQSBatchOutcomes(t *testing.T) {
 		if test.keyed {
 			headers = attempt("1")
 		}
-		if got := r.want(test.code, r.call("SendMessageBatch", twoMessages, headers...)); test.code == "" && fmt.Sprint(got.Failed) != test.failed {
+		if got := r.want(test.code, r.request("SendMessageBatch", twoMessages, headers...)); test.code == "" && fmt.Sprint(got.Failed) != test.failed {
 			t.Errorf("failed %v, want %s", got.Failed, test.failed)
 		}
 	}
@@ -106,7 +106,7 @@ func TestSQSStoresNoSuccessorOfARejectedMessage(t *testing.T) {
 
 func TestSQSRejectsAWholeBatchThatLacksADeduplicationID(t *testing.T) {
 	r := newSQSRig(t)
-	r.want("InvalidParameterValue", r.call("SendMessageBatch", `"QueueUrl":"q.fifo","Entries":[
+	r.want("InvalidParameterValue", r.request("SendMessageBatch", `"QueueUrl":"q.fifo","Entries":[
 		{"Id":"a","MessageBody":"a","MessageGroupId":"g"},
 		{"Id":"b","MessageBody":"b","MessageGroupId":"g","MessageDeduplicationId":"b"}]`))
 	if n := r.stored("q:fifo"); n != 0 {
@@ -154,7 +154,7 @@ func TestSQSReadsAttributesBackAsAWSDoes(t *testing.T) {
 	if got, ok := set(`"KmsMasterKeyId":""`)["KmsDataKeyReusePeriodSeconds"]; ok {
 		t.Errorf("without a key, the period is %s", got)
 	}
-	r.want("InvalidAttributeName", r.call("SetQueueAttributes", toQueue+`,"Attributes":{"KmsMasterKeyId":"alias/a","SqsManagedSseEnabled":"true"}`))
+	r.want("InvalidAttributeName", r.request("SetQueueAttributes", toQueue+`,"Attributes":{"KmsMasterKeyId":"alias/a","SqsManagedSseEnabled":"true"}`))
 }
 
 // Consuming messages frees no keys, so the error must not suggest it.
@@ -162,7 +162,7 @@ func TestSQSExplainsAFullKeyQuota(t *testing.T) {
 	r := newSQSRig(t)
 	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDedupKeys: 1}})
 	r.ok("SendMessage", oneMessage, attempt("1")...)
-	got := r.want("RequestThrottled", r.call("SendMessage", `"QueueUrl":"q.fifo","MessageBody":"x","MessageGroupId":"g","MessageDeduplicationId":"d"`))
+	got := r.want("RequestThrottled", r.request("SendMessage", `"QueueUrl":"q.fifo","MessageBody":"x","MessageGroupId":"g","MessageDeduplicationId":"d"`))
 	if !strings.Contains(got.body, "Wait for keys to expire") {
 		t.Errorf("got %s", got.body)
 	}
@@ -178,7 +178,7 @@ func TestSQSWaitsForAnAttemptInFlight(t *testing.T) {
 				}
 				return refused(fsm.CodeDedupInFlight)
 			}
-			if r.want(want, r.call("SendMessage", oneMessage, attempt("2")...)); (r.stored("q") == 1) != (want == "") {
+			if r.want(want, r.request("SendMessage", oneMessage, attempt("2")...)); (r.stored("q") == 1) != (want == "") {
 				t.Errorf("stored %d", r.stored("q"))
 			}
 		})
@@ -194,7 +194,7 @@ func TestSQSRejectsNothingBecauseOfALaggingNode(t *testing.T) {
 		r.ok("SetQueueAttributes", `"QueueUrl":"q.fifo","Attributes":{"ContentBasedDeduplication":"true"}`)
 		r.ok("SendMessage", `"QueueUrl":"q.fifo","MessageBody":"x","MessageGroupId":"g"`)
 		r.ok("DeleteQueue", toQueue)
-		r.want(wire.QueueDoesNotExist.Code, r.call("SendMessage", oneMessage))
+		r.want(wire.QueueDoesNotExist.Code, r.request("SendMessage", oneMessage))
 		r.ok("CreateQueue", `"QueueName":"q"`)
 		r.ok("SendMessage", oneMessage)
 		r.ok("DeleteMessage", toQueue+`,"ReceiptHandle":"`+r.ok("ReceiveMessage", toQueue).Messages[0].ReceiptHandle+`"`)
@@ -227,9 +227,9 @@ func TestSQSShortensTheRetentionOnAFullNode(t *testing.T) {
 	}
 	r.ok("SetQueueAttributes", toQueue+`,"Attributes":{"MessageRetentionPeriod":"60"}`)
 	for _, grows := range []string{`"DelaySeconds":"5"`, `"VisibilityTimeout":"0"`} {
-		r.want("RequestThrottled", r.call("SetQueueAttributes", toQueue+`,"Attributes":{"MessageRetentionPeriod":"70",`+grows+`}`))
+		r.want("RequestThrottled", r.request("SetQueueAttributes", toQueue+`,"Attributes":{"MessageRetentionPeriod":"70",`+grows+`}`))
 	}
-	r.want("RequestThrottled", r.call("TagQueue", toQueue+`,"Tags":{"a":"b"}`))
+	r.want("RequestThrottled", r.request("TagQueue", toQueue+`,"Tags":{"a":"b"}`))
 	if got := r.ok("GetQueueAttributes", toQueue+`,"AttributeNames":["MessageRetentionPeriod"]`); !strings.Contains(got.body, `"60"`) {
 		t.Errorf("got %s", got.body)
 	}
@@ -238,7 +238,7 @@ func TestSQSShortensTheRetentionOnAFullNode(t *testing.T) {
 func TestSQSIsUnavailableUntilTheClusterIsUpgraded(t *testing.T) {
 	r := &sqsRig{t: t, Server: newTestServer(t, currentBroker{newLocalBrokerAt(fsm.DeliveryOptions - 1)}, func(c *Config) { c.SQS = &SQSConfig{} })}
 	for _, action := range sqs.Actions {
-		r.want("ServiceUnavailable", r.call(action.Name, oneMessage))
+		r.want("ServiceUnavailable", r.request(action.Name, oneMessage))
 	}
 }
 
@@ -248,11 +248,11 @@ func TestSQSSizeLimits(t *testing.T) {
 		return toQueue + `,"MessageAttributes":{"b":{"DataType":"Binary","BinaryValue":"AAAA"}},"MessageBody":"` + strings.Repeat(`\u0041`, size-10) + `"`
 	}
 	r.ok("SendMessage", message(2000))
-	r.want("InvalidParameterValue", r.call("SendMessage", message(2001)))
+	r.want("InvalidParameterValue", r.request("SendMessage", message(2001)))
 	r.ok("SetQueueAttributes", toQueue+`,"Attributes":{"MaximumMessageSize":1024}`)
 	r.ok("SendMessage", message(1024))
-	r.want("InvalidParameterValue", r.call("SendMessage", message(1025)))
-	r.want("InvalidParameterValue", r.call("SetQueueAttributes", toQueue+`,"Attributes":{"Policy":"{\"a\":\"`+strings.Repeat("x", fsm.MaxMetadataBytes-10)+`\"}"}`))
+	r.want("InvalidParameterValue", r.request("SendMessage", message(1025)))
+	r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+`,"Attributes":{"Policy":"{\"a\":\"`+strings.Repeat("x", fsm.MaxMetadataBytes-10)+`\"}"}`))
 
 	declared, chunked, broken := sqsRequest("SendMessage", ""), sqsRequest("SendMessage", strings.Repeat(" ", wire.MaxBodyBytes)), sqsRequest("SendMessage", oneMessage)
 	declared.ContentLength, chunked.ContentLength = wire.MaxBodyBytes+1, -1
@@ -265,7 +265,7 @@ func TestSQSSizeLimits(t *testing.T) {
 func TestSQSFitsTheDefaultRetentionToTheQuota(t *testing.T) {
 	r := newSQSRig(t)
 	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxRetentionSeconds: 600}})
-	r.want("InvalidAttributeValue", r.call("CreateQueue", `"QueueName":"new","Attributes":{"MessageRetentionPeriod":"601"}`))
+	r.want("InvalidAttributeValue", r.request("CreateQueue", `"QueueName":"new","Attributes":{"MessageRetentionPeriod":"601"}`))
 	r.ok("CreateQueue", `"QueueName":"new"`)
 	if got := r.ok("GetQueueAttributes", `"QueueUrl":"new","AttributeNames":["MessageRetentionPeriod"]`).body; got != `{"Attributes":{"MessageRetentionPeriod":"600"}}` {
 		t.Error(got)
@@ -274,7 +274,7 @@ func TestSQSFitsTheDefaultRetentionToTheQuota(t *testing.T) {
 
 func TestSQSSharesTheMemoryBudget(t *testing.T) {
 	const size = 10_000
-	for action, part := range map[string]int64{"SendMessage": bodiesPart, "ReceiveMessage": answersPart} {
+	for action, part := range map[string]int64{"SendMessage": bodiesDivisor, "ReceiveMessage": responsesDivisor} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newSQSRig(t, func(c *Config) {
 				c.MaxPayloadBytes, c.Memory = size, budget.New(2*size*part, func() int64 { return 0 })
@@ -286,7 +286,7 @@ func TestSQSSharesTheMemoryBudget(t *testing.T) {
 				members += `,"MessageBody":"` + strings.Repeat("x", size-100) + `"`
 			}
 			for range 3 {
-				go func() { codes <- r.call(action, members).code }()
+				go func() { codes <- r.request(action, members).code }()
 			}
 			first := <-codes
 			close(release)
@@ -330,7 +330,7 @@ func TestSQSLongPolls(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, done := newSQSRig(t, withKeys(t)), make(chan sqsResponse)
-				go func() { done <- r.call("ReceiveMessage", toQueue+`,"WaitTimeSeconds":20`) }()
+				go func() { done <- r.request("ReceiveMessage", toQueue+`,"WaitTimeSeconds":20`) }()
 				<-r.broker.waiting
 				test.event(r)
 				if got := r.want(test.code, <-done); len(got.Messages) != test.messages {
@@ -394,8 +394,8 @@ func TestSQSIsLoggedCountedAndTraced(t *testing.T) {
 	r.ok("SendMessageBatch", twoMessages)
 	r.ok("PurgeQueue", toQueue)
 	r.ok("ReceiveMessage", toQueue)
-	r.want("InvalidAction", r.call("private", ""))
-	r.want("InvalidAddress", r.call("SendMessage", `"QueueUrl":"/a/b/private"`))
+	r.want("InvalidAction", r.request("private", ""))
+	r.want("InvalidAddress", r.request("SendMessage", `"QueueUrl":"/a/b/private"`))
 	metrics := do(r.Server, "GET", "/metrics", "").Body.String()
 	var audited, traced []string
 	for line := range strings.Lines(log.String()) {

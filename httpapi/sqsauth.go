@@ -27,8 +27,8 @@ type sqsSignature struct {
 
 // identifySQSCaller finds the API key that a request claims to come from. A session token is
 // the API key itself, and so needs no signature.
-func (c *call) identifySQSCaller() (sqsSignature, *problem) {
-	if p := c.refuseOwnCall(); p != nil {
+func (c *request) identifySQSCaller() (sqsSignature, *problem) {
+	if p := c.rejectOwnChannel(); p != nil {
 		return sqsSignature{}, p
 	}
 	claim, err := sigv4.Parse(c.r)
@@ -56,12 +56,12 @@ func (c *call) identifySQSCaller() (sqsSignature, *problem) {
 
 // fromBrowser reports whether a web page may have caused the request. Browsers send Origin with
 // every POST, but a GET of a rebound host name has no such mark.
-func (c *call) fromBrowser() bool {
+func (c *request) fromBrowser() bool {
 	site, local := c.r.Header.Get("Sec-Fetch-Site"), c.s.sqs.localHost
 	return c.r.Header["Origin"] != nil || site != "" && site != "none" || c.r.Method == http.MethodGet && local != nil && !local(c.r.Host)
 }
 
-func (c *call) verifySQSCaller(signature *sqsSignature, body []byte) *problem {
+func (c *request) verifySQSCaller(signature *sqsSignature, body []byte) *problem {
 	if signature.secret == nil {
 		return nil
 	}
@@ -77,7 +77,7 @@ func problemOfSignature(kind *wire.Kind, err error) *problem {
 }
 
 // authorizeSQS checks the scopes of a verified caller's API key.
-func (c *call) authorizeSQS() *problem {
+func (c *request) authorizeSQS() *problem {
 	caller := &c.sqs.Caller
 	k, p := c.s.findKey(caller.Digest)
 	if p != nil {

@@ -153,14 +153,14 @@ func TestSQSFindsASpoolByItsAccount(t *testing.T) {
 
 	r.ok("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 1))
 	unknown := strings.Replace(arn, account, "123456789012", 1)
-	r.want("ResourceNotFoundException", r.call("StartMessageMoveTask", `"SourceArn":"`+unknown+`"`))
-	r.want(wire.QueueDoesNotExist.Code, r.call("GetQueueUrl", `"QueueName":"dead","QueueOwnerAWSAccountId":"123456789012"`))
+	r.want("ResourceNotFoundException", r.request("StartMessageMoveTask", `"SourceArn":"`+unknown+`"`))
+	r.want(wire.QueueDoesNotExist.Code, r.request("GetQueueUrl", `"QueueName":"dead","QueueOwnerAWSAccountId":"123456789012"`))
 	for _, foreign := range []string{arn, unknown} {
-		r.want("AccessDenied", r.call("StartMessageMoveTask", `"SourceArn":"`+foreign+`"`, as("key-of-default")...))
-		r.want("InvalidParameterValue", r.call("SetQueueAttributes", toQueue+","+policyTo(foreign, 1)))
-		r.want("InvalidParameterValue", r.call("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`","DestinationArn":"`+strings.Replace(foreign, "dead", "q", 1)+`"`))
+		r.want("AccessDenied", r.request("StartMessageMoveTask", `"SourceArn":"`+foreign+`"`, as("key-of-default")...))
+		r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+","+policyTo(foreign, 1)))
+		r.want("InvalidParameterValue", r.request("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`","DestinationArn":"`+strings.Replace(foreign, "dead", "q", 1)+`"`))
 	}
 	allowed := strings.Replace(arn, "dead", "q", 1)
 	r.ok("SetQueueAttributes", urlOf("dead")+`,"Attributes":{"RedriveAllowPolicy":"{\"redrivePermission\":\"byQueue\",\"sourceQueueArns\":[\"`+allowed+`\"]}"}`)
-	r.want("InvalidParameterValue", r.call("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 2)))
+	r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 2)))
 }

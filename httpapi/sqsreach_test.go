@@ -141,7 +141,7 @@ func (w *sqsWalk) act(step int) {
 		}
 	case n < 55 && len(w.handles) > 0:
 		action := []string{"DeleteMessage", "ChangeMessageVisibility", "ChangeMessageVisibility"}[w.IntN(3)]
-		w.call(action, fmt.Sprintf(`%s,"VisibilityTimeout":%d`, w.handles[w.IntN(len(w.handles))], w.IntN(3)))
+		w.request(action, fmt.Sprintf(`%s,"VisibilityTimeout":%d`, w.handles[w.IntN(len(w.handles))], w.IntN(3)))
 	case n < 70:
 		w.ok("SetQueueAttributes", urlOf(queue)+","+policyTo(arnOf(other), 1+w.IntN(2)))
 	case n < 76:
@@ -157,7 +157,7 @@ func (w *sqsWalk) act(step int) {
 		w.ok("SetQueueAttributes", urlOf(queue)+`,"Attributes":{"MessageRetentionPeriod":"60"}`)
 		w.broker.advance(50 * time.Second)
 	case n < 88:
-		w.call("StartMessageMoveTask", fmt.Sprintf(`"SourceArn":%q,"DestinationArn":%q`, arnOf(queue), []string{"", arnOf(other)}[w.IntN(2)]))
+		w.request("StartMessageMoveTask", fmt.Sprintf(`"SourceArn":%q,"DestinationArn":%q`, arnOf(queue), []string{"", arnOf(other)}[w.IntN(2)]))
 	case n < 94:
 		w.lead()
 	default:
@@ -301,9 +301,9 @@ func TestSQSRedrivesAChainOfDeadLettersToTheFirstQueue(t *testing.T) {
 	for _, queue := range []string{"q.fifo", "q.fifo", "retry.fifo", "retry.fifo"} {
 		r.receive(queue, 0) // every second one moves the messages
 	}
-	held := r.ok("ReceiveMessage", urlOf("dead.fifo")+`,"VisibilityTimeout":5,"AttributeNames":["All"]`).Messages[0]
-	if held.Attributes["MessageDeduplicationId"] != held.MessageID {
-		t.Errorf("a dead letter has the attributes %v", held.Attributes)
+	reservation := r.ok("ReceiveMessage", urlOf("dead.fifo")+`,"VisibilityTimeout":5,"AttributeNames":["All"]`).Messages[0]
+	if reservation.Attributes["MessageDeduplicationId"] != reservation.MessageID {
+		t.Errorf("a dead letter has the attributes %v", reservation.Attributes)
 	}
 	source := fmt.Sprintf(`"SourceArn":%q`, arnOf("dead.fifo"))
 	for _, want := range []string{"were in flight", "COMPLETED"} {
@@ -328,7 +328,7 @@ func TestSQSStartsOneOfTwoSimultaneousMoveTasks(t *testing.T) {
 			r.ok("StartMessageMoveTask", rival)
 			return nil
 		}
-		r.want("InvalidParameterValue", r.call("StartMessageMoveTask", source))
+		r.want("InvalidParameterValue", r.request("StartMessageMoveTask", source))
 	}
 }
 

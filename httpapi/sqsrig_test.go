@@ -120,7 +120,7 @@ func (r *sqsRig) serve(request *http.Request) sqsResponse {
 	return response
 }
 
-func (r *sqsRig) call(action, members string, h ...string) sqsResponse {
+func (r *sqsRig) request(action, members string, h ...string) sqsResponse {
 	r.t.Helper()
 	return r.serve(sqsRequest(action, members, h...))
 }
@@ -136,7 +136,7 @@ func (r *sqsRig) want(code string, response sqsResponse) sqsResponse {
 
 func (r *sqsRig) ok(action, members string, h ...string) sqsResponse {
 	r.t.Helper()
-	return r.want("", r.call(action, members, h...))
+	return r.want("", r.request(action, members, h...))
 }
 
 func (r *sqsRig) stored(queue string) uint64 {

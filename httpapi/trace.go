@@ -20,7 +20,7 @@ const headerTraceparent = "Traceparent"
 
 // senderTrace returns the trace context to store with the messages that the request sends. It
 // ignores a malformed header.
-func (c *call) sendersTrace() fsm.TraceContext {
+func (c *request) senderTrace() fsm.TraceContext {
 	if values := c.r.Header[headerTraceparent]; len(values) == 1 {
 		return fsm.ParseTraceContext(input.Trim(values[0]))
 	}
@@ -28,14 +28,14 @@ func (c *call) sendersTrace() fsm.TraceContext {
 }
 
 // setTrace returns the sender's trace context with a received or inspected message.
-func (c *call) setTrace(t fsm.TraceContext) {
+func (c *request) setTrace(t fsm.TraceContext) {
 	if t != (fsm.TraceContext{}) {
 		c.set(headerTraceparent, t.String())
 	}
 }
 
 // linkTo links the request's span to the trace of a message that it delivers.
-func (c *call) linkTo(t fsm.TraceContext) {
+func (c *request) linkTo(t fsm.TraceContext) {
 	if c.span == nil || t == (fsm.TraceContext{}) {
 		return
 	}
@@ -47,7 +47,7 @@ var w3c propagation.TraceContext
 
 // startSpan starts the request's span as a child of the span in its traceparent header. The
 // client decides whether the span is recorded. Without that header, the sampler decides.
-func (c *call) startSpan() {
+func (c *request) startSpan() {
 	if c.s.tracer == nil || c.op.scope == 0 {
 		return // The operation needs no scope, or does not exist.
 	}
@@ -59,7 +59,7 @@ func (c *call) startSpan() {
 }
 
 // traced returns ctx with the request's span, if there is one.
-func (c *call) traced(ctx context.Context) context.Context {
+func (c *request) traced(ctx context.Context) context.Context {
 	if c.span == nil {
 		return ctx
 	}
@@ -67,7 +67,7 @@ func (c *call) traced(ctx context.Context) context.Context {
 }
 
 // endSpan ends the request's span, with attributes like those of the access log.
-func (c *call) endSpan() {
+func (c *request) endSpan() {
 	if c.span == nil {
 		return
 	}
@@ -95,23 +95,23 @@ func (c *call) endSpan() {
 }
 
 // describeMessaging adds the attributes of OpenTelemetry's messaging conventions to the span.
-func (c *call) describeMessaging() {
-	var sort attribute.KeyValue
+func (c *request) describeMessaging() {
+	var operationType attribute.KeyValue
 	name := c.op.name
 	if c.sqs != nil {
 		name = c.sqs.Action.Native
 	}
 	switch {
 	case name == "send", name == "send_batch", name == "ack_and_send":
-		sort = semconv.MessagingOperationTypeSend
+		operationType = semconv.MessagingOperationTypeSend
 	case name == "receive", name == "receive_batch":
-		sort = semconv.MessagingOperationTypeReceive
+		operationType = semconv.MessagingOperationTypeReceive
 	case c.op.command != 0, name == "settle_batch", name == "ack", name == "renew":
-		sort = semconv.MessagingOperationTypeSettle
+		operationType = semconv.MessagingOperationTypeSettle
 	default:
 		return
 	}
-	c.span.SetAttributes(semconv.MessagingSystemNameKey.String("spoolraft"), sort, semconv.MessagingOperationName(c.op.name))
+	c.span.SetAttributes(semconv.MessagingSystemNameKey.String("spoolraft"), operationType, semconv.MessagingOperationName(c.op.name))
 	if c.queue != "" {
 		c.span.SetAttributes(semconv.MessagingDestinationName(c.queue))
 	}

@@ -52,7 +52,7 @@ func TestTraces(t *testing.T) {
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())))
 	b := &tracedBroker{localBroker: newLocalBroker()}
 	s := newTestServer(t, b, withLog(&log), func(c *Config) { c.Tracer = provider.Tracer("") })
-	for _, call := range []struct{ method, target, body, traceparent, want string }{
+	for _, request := range []struct{ method, target, body, traceparent, want string }{
 		{"PUT", testQueue, "", "", none},
 		{"POST", testQueue + "/send", "x", "00-" + id + "-00f067aa0ba902b7-00", none},
 		{"POST", testQueue + "/send", "x", "00-" + id + "-00f067aa0ba902b7-01", id},
@@ -62,25 +62,25 @@ func TestTraces(t *testing.T) {
 	} {
 		b.traces = nil
 		before, logged := len(spans.Ended()), len(log.String())
-		if w := do(s, call.method, call.target, call.body, "Traceparent", call.traceparent); w.Code >= 300 {
-			t.Fatalf("%s %s: %d %s", call.method, call.target, w.Code, w.Body)
+		if w := do(s, request.method, request.target, request.body, "Traceparent", request.traceparent); w.Code >= 300 {
+			t.Fatalf("%s %s: %d %s", request.method, request.target, w.Code, w.Body)
 		}
-		if got := strings.Join(b.traces, " "); got != call.want {
-			t.Errorf("%s %s with %q reached the Broker with the trace %q, want %q", call.method, call.target, call.traceparent, got, call.want)
+		if got := strings.Join(b.traces, " "); got != request.want {
+			t.Errorf("%s %s with %q reached the Broker with the trace %q, want %q", request.method, request.target, request.traceparent, got, request.want)
 		}
-		traced := call.want == id
+		traced := request.want == id
 		if got := len(spans.Ended()) - before; got != map[bool]int{true: 1}[traced] {
-			t.Errorf("%s %s with %q made %d spans", call.method, call.target, call.traceparent, got)
+			t.Errorf("%s %s with %q made %d spans", request.method, request.target, request.traceparent, got)
 		}
 		if line := log.String()[logged:]; strings.Contains(line, `"traceId":"`+id) != traced {
-			t.Errorf("%s %s with %q is logged as %s", call.method, call.target, call.traceparent, line)
+			t.Errorf("%s %s with %q is logged as %s", request.method, request.target, request.traceparent, line)
 		}
 	}
 }
 
 // TestSenderTraces checks that a message keeps its sender's trace context with every way of
 // sending and receiving.
-func TestSendersTraces(t *testing.T) {
+func TestSenderTraces(t *testing.T) {
 	trace := func(n int) string { return fmt.Sprintf("00-4bf92f3577b34da6a3ce929d0e0e4736-%016x-01", n) }
 	spans := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
@@ -138,7 +138,7 @@ func TestMessagingAttributes(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
 	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
 	lease := ""
-	for _, call := range []struct{ target, body, want string }{
+	for _, request := range []struct{ target, body, want string }{
 		{testQueue + "/send", "x", "destination.name=orders message.id=1-1 operation.name=send operation.type=send system.name=spoolraft"},
 		{testQueue + "/recv", "", "destination.name=orders message.id=1-1 operation.name=receive operation.type=receive system.name=spoolraft"},
 		{spoolURL + "/ack", "", "message.id=1-1 operation.name=ack operation.type=settle system.name=spoolraft"},
@@ -146,12 +146,12 @@ func TestMessagingAttributes(t *testing.T) {
 			"batch.message_count=2 destination.name=orders operation.name=send_batch operation.type=send system.name=spoolraft"},
 	} {
 		var h []string
-		if call.target == spoolURL+"/ack" {
+		if request.target == spoolURL+"/ack" {
 			h = header{"Spooler-Lease", lease}
 		}
-		w := do(s, "POST", call.target, call.body, h...)
+		w := do(s, "POST", request.target, request.body, h...)
 		if w.Code >= 300 {
-			t.Fatalf("%s: %d %s", call.target, w.Code, w.Body)
+			t.Fatalf("%s: %d %s", request.target, w.Code, w.Body)
 		}
 		lease = w.Header().Get("Spooler-Lease")
 		var got []string
@@ -162,8 +162,8 @@ func TestMessagingAttributes(t *testing.T) {
 			}
 		}
 		slices.Sort(got)
-		if got := strings.Join(got, " "); got != call.want {
-			t.Errorf("%s has\n%s, want\n%s", call.target, got, call.want)
+		if got := strings.Join(got, " "); got != request.want {
+			t.Errorf("%s has\n%s, want\n%s", request.target, got, request.want)
 		}
 	}
 }

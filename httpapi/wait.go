@@ -18,22 +18,22 @@ const (
 	parkAfter = 100 * time.Millisecond
 	// retryPause is how long a long poll waits before it retries a receive that was not
 	// applied, for example because the cluster has no leader or is overloaded.
-	refusedPause = 20 * time.Millisecond
+	retryPause = 20 * time.Millisecond
 )
 
 // waiter is a long poll that has found no message and still has time to wait.
 type waiter struct {
-	c       *call
-	ask     func() (fsm.Result, error)
-	deliver func(*fsm.Result) error
-	until   time.Time
-	over    context.Context // ends at shutdown, and also at a disconnect if conn is nil
-	conn    *plain.Conn
-	long    <-chan time.Time // fires when the request should be parked; nil for never
+	c          *request
+	tryReceive func() (fsm.Result, error)
+	deliver    func(*fsm.Result) error
+	until      time.Time
+	lifetime   context.Context // ends at shutdown, and also at a disconnect if conn is nil
+	conn       *plain.Conn
+	parkTimer  <-chan time.Time // fires when the request should be parked; nil for never
 
 	nextAt time.Time // when to try again even without a wake
 	leave  func()    // ends the registration with the Broker
-	rung   chan struct{}
+	woken  chan struct{}
 
 	mu        sync.Mutex
 	listening bool // whether listen is reading from conn, so that wake must interrupt it
@@ -49,11 +49,11 @@ var (
 const preferWaiting = "wait-for-rate-limit"
 
 // waitsAfter reports whether a receive with time left keeps waiting after this result.
-func (c *call) waitsAfter(r *fsm.Result) bool {
+func (c *request) waitsAfter(r *fsm.Result) bool {
 	return r.Code == fsm.CodeEmpty || r.Code == fsm.CodeRateLimited && c.prefers(preferWaiting)
 }
 
-func (c *call) prefers(name string) bool {
+func (c *request) prefers(name string) bool {
 	for _, line := range c.r.Header["Prefer"] {
 		for preference := range strings.SplitSeq(line, ",") {
 			if strings.EqualFold(strings.TrimSpace(preference), name) {
@@ -65,10 +65,10 @@ func (c *call) prefers(name string) bool {
 }
 
 // wait turns a receive that found no message into a long poll.
-func (c *call) wait(until time.Time, retryAfterMs int64, ask func() (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
-	w := &waiter{c: c, ask: ask, deliver: deliver, until: until, over: c.r.Context(), conn: plain.Of(c.r), rung: make(chan struct{}, 1)}
+func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+	w := &waiter{c: c, tryReceive: tryReceive, deliver: deliver, until: until, lifetime: c.r.Context(), conn: plain.Of(c.r), woken: make(chan struct{}, 1)}
 	if w.conn != nil {
-		w.over, w.long = c.s.draining, time.After(c.s.parkAfter)
+		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
 	w.await(retryAfterMs)
 	return w.run(w.sleep)
@@ -89,14 +89,14 @@ func (w *waiter) run(sleep func() error) *problem {
 		default:
 			w.leave()
 			w.c.outcome = outcomeClientGone
-			w.c.answerEmpty()
+			w.c.respondEmpty()
 			return nil
 		}
 		if p := w.c.authorizeAgain(); p != nil {
 			w.leave()
 			return p
 		}
-		result, err := w.ask()
+		result, err := w.tryReceive()
 		w.leave()
 		switch {
 		case !time.Now().Before(w.until):
@@ -104,17 +104,17 @@ func (w *waiter) run(sleep func() error) *problem {
 			w.await(result.RetryAfterMs)
 			continue
 		case errors.Is(err, fsm.ErrNotApplied):
-			w.nextAt, w.leave = time.Now().Add(refusedPause), func() {}
+			w.nextAt, w.leave = time.Now().Add(retryPause), func() {}
 			continue
 		}
 		// The API key may have been revoked while the receive was in progress.
 		if err == nil && result.Code == fsm.CodeOK {
 			if p := w.c.authorizeAgain(); p != nil {
-				w.c.undo(&result)
+				w.c.releaseLeases(&result)
 				return p
 			}
 		}
-		return w.c.conclude(&result, err, w.deliver)
+		return w.c.finishReceive(&result, err, w.deliver)
 	}
 }
 
@@ -125,18 +125,18 @@ func (w *waiter) await(retryAfterMs int64) {
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
 		w.nextAt, w.leave = time.Now().Add(min(time.Duration(retryAfterMs)*time.Millisecond, time.Until(w.until))), func() {}
 	} else if c.hasReceiveKey() {
-		w.leave = c.s.delivery.AwaitKey(c.spool, c.queue, c.receiveKey, w.ring)
+		w.leave = c.s.delivery.AwaitKey(c.spool, c.queue, c.receiveKey, w.wake)
 	} else {
-		w.leave = c.s.broker.Await(c.spool, c.queue, w.ring)
+		w.leave = c.s.broker.Await(c.spool, c.queue, w.wake)
 	}
 }
 
 // wake ends the current sleep, or the next one.
-func (w *waiter) ring() {
+func (w *waiter) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {
-	case w.rung <- struct{}{}:
+	case w.woken <- struct{}{}:
 	default:
 	}
 	if w.listening {
@@ -149,17 +149,17 @@ func (w *waiter) sleep() error {
 	timer := time.NewTimer(time.Until(w.nextAt))
 	defer timer.Stop()
 	select {
-	case <-w.rung:
+	case <-w.woken:
 		return nil
 	case <-timer.C:
 		return nil
-	case <-w.over.Done():
-		if context.Cause(w.over) == errDraining {
+	case <-w.lifetime.Done():
+		if context.Cause(w.lifetime) == errDraining {
 			return errDraining
 		}
 		return errGone
-	case <-w.long:
-		if w.long = nil; w.park() {
+	case <-w.parkTimer:
+		if w.parkTimer = nil; w.park() {
 			return errParked
 		}
 		return w.sleep()
@@ -174,7 +174,7 @@ func (w *waiter) listen() error {
 		return w.sleep()
 	}
 	w.mu.Lock()
-	if w.listening = len(w.rung) == 0; w.listening {
+	if w.listening = len(w.woken) == 0; w.listening {
 		_ = w.conn.SetReadDeadline(w.nextAt)
 	}
 	w.mu.Unlock()
@@ -192,10 +192,10 @@ func (w *waiter) listen() error {
 		}
 	}
 	select {
-	case <-w.rung:
+	case <-w.woken:
 	default:
 	}
-	if w.over.Err() != nil {
+	if w.lifetime.Err() != nil {
 		return errDraining
 	}
 	return nil

@@ -64,7 +64,7 @@ func TestManagedKeys(t *testing.T) {
 
 // TestKeyChangesDuringLongPoll checks that a long poll gets no message after its key has lost
 // the permission.
-func TestKeyChangesWhileItsCallWaits(t *testing.T) {
+func TestKeyChangesDuringLongPoll(t *testing.T) {
 	for name, test := range map[string]struct {
 		method, body string
 		status       int
@@ -130,7 +130,7 @@ func TestKeysOfFileAndCluster(t *testing.T) {
 
 // TestRevokedKeysAreEvicted checks that a new key can replace a revoked one, unless the revoked
 // key is in a key file.
-func TestRevokedKeysAreForgotten(t *testing.T) {
+func TestRevokedKeysAreEvicted(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
 	make := func(key string) *httptest.ResponseRecorder {
@@ -203,9 +203,9 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 }
 
 // undeletableSpools is a broker that fails every spool deletion.
-type lastingSpools struct{ *localBroker }
+type undeletableSpools struct{ *localBroker }
 
-func (b lastingSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+func (b undeletableSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpDeleteSpool {
 		return fsm.Result{}, fsm.ErrNotApplied
 	}
@@ -214,8 +214,8 @@ func (b lastingSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, erro
 
 // TestFailedSpoolDeletionAfterKeyChange checks that the response does not claim that nothing
 // was changed.
-func TestASpoolThatOutlastsItsKeys(t *testing.T) {
-	s := newTestServer(t, lastingSpools{newLocalBroker()}, withKeys(t))
+func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
+	s := newTestServer(t, undeletableSpools{newLocalBroker()}, withKeys(t))
 	wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 503)
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_one"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
@@ -266,7 +266,7 @@ func TestAKeyOfALaterVersion(t *testing.T) {
 }
 
 // TestAKeyCanReadItsPermissions checks that GET /v1/key needs no scope.
-func TestAKeyLearnsWhatItMayDo(t *testing.T) {
+func TestAKeyCanReadItsPermissions(t *testing.T) {
 	keys, err := ParseKeys(strings.NewReader("one scopes=receive,send spools=team-a name=shop\nall\nold blocked\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -287,7 +287,7 @@ func TestAKeyLearnsWhatItMayDo(t *testing.T) {
 	wantProblem(t, ask("nobody"), 401, "unauthenticated")
 }
 
-func TestKeyCallsRefuse(t *testing.T) {
+func TestInvalidKeyRequests(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	good := "/v1/keys/" + idOf("k")
 	for _, body := range []string{

@@ -11,25 +11,25 @@ const (
 	// The bodies and the responses of requests in progress may each use the memory limit
 	// divided by these numbers. A body is copied several times on its way through the cluster,
 	// and the bodies from all nodes must fit in the leader's queue.
-	bodiesPart  = 32
-	answersPart = 16
+	bodiesDivisor    = 32
+	responsesDivisor = 16
 	// deliveredDivisor limits the size of one response, so that several fit in the memory for
 	// responses.
-	deliveredPart = 8 * answersPart
+	deliveredDivisor = 8 * responsesDivisor
 	// memoryTimeout is how long a request waits for other requests to release memory.
-	heldPatience = 5 * time.Second
+	memoryTimeout = 5 * time.Second
 )
 
 // reservation is the memory that a request holds in a pool until it ends.
-type held struct {
+type reservation struct {
 	pool  *budget.Pool
 	bytes int64
 }
 
 // take reserves more memory. It waits until that is available, and reports false after
 // memoryTimeout.
-func (h *held) take(bytes int64) bool {
-	if !h.pool.Take(bytes, heldPatience) {
+func (h *reservation) take(bytes int64) bool {
+	if !h.pool.Take(bytes, memoryTimeout) {
 		return false
 	}
 	h.bytes += bytes
@@ -37,7 +37,7 @@ func (h *held) take(bytes int64) bool {
 }
 
 // set changes the reservation to this size, even if that exceeds the pool.
-func (h *held) set(bytes int64) {
+func (h *reservation) set(bytes int64) {
 	h.pool.Add(bytes - h.bytes)
 	h.bytes = bytes
 }
@@ -46,15 +46,15 @@ var errNoMemory error = fsm.NotAppliedError("other requests are using all the me
 
 // receiveWithinBudget reserves memory for the largest possible response and then tries a
 // receive. Afterward it reduces the reservation to the size of the result.
-func (c *call) askWithin(most int64, ask func() (fsm.Result, error)) (fsm.Result, error) {
-	if !c.answerHeld.take(most) {
+func (c *request) receiveWithinBudget(maxBytes int64, tryReceive func() (fsm.Result, error)) (fsm.Result, error) {
+	if !c.responseMemory.take(maxBytes) {
 		return fsm.Result{}, errNoMemory
 	}
-	r, err := ask()
+	r, err := tryReceive()
 	bytes := len(r.Payload) + r.Envelope.Len()
 	for i := range r.Deliveries {
 		bytes += len(r.Deliveries[i].Payload) + r.Deliveries[i].Envelope.Len()
 	}
-	c.answerHeld.set(int64(bytes))
+	c.responseMemory.set(int64(bytes))
 	return r, err
 }

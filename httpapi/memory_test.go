@@ -32,25 +32,25 @@ func (b *slowBroker) Receive(ctx context.Context, spool, queue string) (fsm.Resu
 
 // TestRequestsShareTheMemory checks that bodies and responses wait for memory, and are rejected
 // if that takes too long. Their pools are independent.
-func TestCallsShareTheMemory(t *testing.T) {
-	const size, fit, calls = 10_000, 3, 5
+func TestRequestsShareTheMemory(t *testing.T) {
+	const size, fit, requests = 10_000, 3, 5
 	for _, test := range []struct {
-		call, body string
-		part       int64
+		request, body string
+		part          int64
 	}{
-		{"/send", strings.Repeat("x", size), bodiesPart},
-		{"/recv", "", answersPart},
+		{"/send", strings.Repeat("x", size), bodiesDivisor},
+		{"/recv", "", responsesDivisor},
 	} {
-		t.Run(test.call, func(t *testing.T) {
+		t.Run(test.request, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := &slowBroker{&fakeBroker{}, make(chan struct{}, 2*calls), make(chan struct{})}
+				b := &slowBroker{&fakeBroker{}, make(chan struct{}, 2*requests), make(chan struct{})}
 				s := newTestServer(t, b, func(c *Config) {
 					c.MaxPayloadBytes = size
 					c.Memory = budget.New(fit*size*test.part, func() int64 { return 0 })
 				})
-				statuses := make(chan int, 2*calls)
-				for range calls {
-					go func() { statuses <- do(s, http.MethodPost, testQueue+test.call, test.body).Code }()
+				statuses := make(chan int, 2*requests)
+				for range requests {
+					go func() { statuses <- do(s, http.MethodPost, testQueue+test.request, test.body).Code }()
 				}
 				synctest.Wait()
 				if len(b.begun) != fit {
@@ -66,7 +66,7 @@ func TestCallsShareTheMemory(t *testing.T) {
 					t.Errorf("a call that found no room in time is answered %d", status)
 				}
 				close(b.let)
-				for range calls - 2 {
+				for range requests - 2 {
 					if status := <-statuses; status/100 != 2 {
 						t.Errorf("a call that there was room for is answered %d", status)
 					}

@@ -22,7 +22,7 @@ const (
 )
 
 // set sets a response header. The name must be in canonical form.
-func (c *call) set(name, value string) {
+func (c *request) set(name, value string) {
 	if c.valueCount == len(c.values) {
 		c.w.Header()[name] = []string{value}
 		return
@@ -34,32 +34,32 @@ func (c *call) set(name, value string) {
 }
 
 // setTime sets a response header to a time. It omits the header if the time is 0.
-func (c *call) setTime(name string, ms int64) {
+func (c *request) setTime(name string, ms int64) {
 	if ms != 0 {
 		c.set(name, format.Time(ms))
 	}
 }
 
-func (c *call) setMessageID(id fsm.MessageID) {
+func (c *request) setMessageID(id fsm.MessageID) {
 	c.messageID = id
 	c.set(headerMessageID, format.ID(id))
 }
 
 // respond writes a response without a body.
-func (c *call) answer(status int) {
+func (c *request) respond(status int) {
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
 }
 
 // respondBody writes a response with a body. An error means that the client cannot have
 // received all of it.
-func (c *call) answerBody(status int, contentType, body string) error {
+func (c *request) respondBody(status int, contentType, body string) error {
 	c.set(echo.HeaderContentType, contentType)
 	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
 	// Public responses, such as the metrics page, are shared between requests and are not
 	// counted.
 	if !c.op.public {
-		c.answerHeld.set(max(c.answerHeld.bytes, int64(len(body))))
+		c.responseMemory.set(max(c.responseMemory.bytes, int64(len(body))))
 	}
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
@@ -69,8 +69,8 @@ func (c *call) answerBody(status int, contentType, body string) error {
 }
 
 // respondJSON writes a response with v as its body.
-func (c *call) answerJSON(status int, v any) {
-	_ = c.answerBody(status, typeJSON, encodeJSON(v))
+func (c *request) respondJSON(status int, v any) {
+	_ = c.respondBody(status, typeJSON, encodeJSON(v))
 }
 
 // encodeJSON encodes one of this package's own types, which cannot fail.
@@ -94,7 +94,7 @@ type errorJSON struct {
 const unreadBodyTimeout = 250 * time.Millisecond
 
 // reject writes the error response for a problem.
-func (c *call) refuse(p *problem) {
+func (c *request) reject(p *problem) {
 	c.problem = p
 	if c.r.ProtoMajor == 1 && (p == problemSlowBody || p == problemShortBody) {
 		// This is only for HTTP/1, because closing an HTTP/2 connection would end its other
@@ -105,7 +105,7 @@ func (c *call) refuse(p *problem) {
 		c.dropBody()
 	}
 	if c.sqs != nil {
-		c.refuseSQS(p)
+		c.rejectSQS(p)
 		return
 	}
 	if p.status == http.StatusUnauthorized {
@@ -117,11 +117,11 @@ func (c *call) refuse(p *problem) {
 	if p.retryAfterMs > 0 {
 		c.set(headerRetryAfterMs, strconv.FormatInt(p.retryAfterMs, 10))
 	}
-	c.answerJSON(p.status, errorJSON{Kind: p.kind, Message: p.message, Details: p.details})
+	c.respondJSON(p.status, errorJSON{Kind: p.kind, Message: p.message, Details: p.details})
 }
 
 // dropBody discards the unread part of a rejected body.
-func (c *call) dropBody() {
+func (c *request) dropBody() {
 	control := http.NewResponseController(c.w)
 	switch {
 	case c.r.ProtoMajor == 1:

@@ -22,21 +22,21 @@ import (
 
 // brokerTimeout limits the time that the Broker may take for a command or a read. The wait of a
 // long poll does not count toward it.
-const callTimeout = 10 * time.Second
+const brokerTimeout = 10 * time.Second
 
 // request is the state of one HTTP request. It is pooled, so nothing may refer to it after
 // [request.end].
-type call struct {
-	s     *Server
-	op    *operation
-	ec    echo.Context
-	w     http.ResponseWriter
-	r     *http.Request
-	start time.Time
-	id    string
-	span  trace.Span // nil if the request is not traced
-	rest  func()     // continues a parked long poll
-	sqs   *sqs.Call  // nil unless the request is for the SQS API
+type request struct {
+	s      *Server
+	op     *operation
+	ec     echo.Context
+	w      http.ResponseWriter
+	r      *http.Request
+	start  time.Time
+	id     string
+	span   trace.Span // nil if the request is not traced
+	resume func()     // continues a parked long poll
+	sqs    *sqs.Call  // nil unless the request is for the SQS API
 
 	key      *apikey.Key // nil until the request's API key has been found
 	spool    string
@@ -56,7 +56,7 @@ type call struct {
 	maxBodyBytes int64  // the body limit of a channel, or 0 outside a delivery
 	bodyRead     bool   // whether the whole body has been read
 
-	bodyHeld, answerHeld held
+	bodyMemory, responseMemory reservation
 
 	wrote     bool
 	status    int
@@ -80,16 +80,16 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 	c.startSpan()
 	c.set(headerRequestID, c.id)
 	c.announceLeader()
-	c.through(c.run)
+	c.runAndEnd(c.run)
 	return nil
 }
 
 // begin returns the state for a new request. The caller must pass it through
 // [request.runAndEnd].
-func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *call {
-	c := s.calls.Get().(*call)
-	*c = call{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
-	c.bodyHeld.pool, c.answerHeld.pool = s.bodies, s.answers
+func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *request {
+	c := s.requests.Get().(*request)
+	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
+	c.bodyMemory.pool, c.responseMemory.pool = s.bodies, s.responses
 	w.Header()[echo.HeaderCacheControl] = noStore
 	s.metrics.inFlight.Inc()
 	return c
@@ -97,10 +97,10 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *c
 
 // runAndEnd calls run and writes the error response if run returns a problem. It then ends the
 // request, unless run has parked it.
-func (c *call) through(run func() *problem) {
+func (c *request) runAndEnd(run func() *problem) {
 	defer c.end()
 	if p := run(); p != nil {
-		c.refuse(p)
+		c.reject(p)
 	}
 }
 
@@ -109,12 +109,12 @@ func (c *call) through(run func() *problem) {
 var noStore = []string{"no-store"}
 
 // run makes the checks in their documented order, and then runs the operation.
-func (c *call) run() *problem {
+func (c *request) run() *problem {
 	op := c.op
-	if p := c.refuseSpare(); p != nil {
+	if p := c.rejectSpare(); p != nil {
 		return p
 	}
-	if op.public || op.guarded || op.method == "" {
+	if op.public || op.ownChecks || op.method == "" {
 		return op.run(c)
 	}
 	if p := c.authorize(op.scope); p != nil {
@@ -131,7 +131,7 @@ func (c *call) run() *problem {
 
 // rejectSpare handles a connection beyond the connection limit. It closes the connection after
 // the response, and rejects the request unless it is public.
-func (c *call) refuseSpare() *problem {
+func (c *request) rejectSpare() *problem {
 	if plain.IsSpare(c.r) {
 		c.set(echo.HeaderConnection, "close")
 		if !c.op.public {
@@ -144,7 +144,7 @@ func (c *call) refuseSpare() *problem {
 
 // checkUnscoped makes the checks of a request that any valid API key may send, even one that
 // is restricted to some spools.
-func (c *call) checkUnscoped() *problem {
+func (c *request) checkUnscoped() *problem {
 	if p := c.authorize(0); p != nil {
 		return p
 	}
@@ -152,7 +152,7 @@ func (c *call) checkUnscoped() *problem {
 }
 
 // readInput validates and stores the headers, the query and the body.
-func (c *call) readInput() *problem {
+func (c *request) readInput() *problem {
 	if p := c.readHeaders(); p != nil {
 		return p
 	}
@@ -163,15 +163,15 @@ func (c *call) readInput() *problem {
 }
 
 // readSubject validates the names in the path, and checks that the spool can be used.
-func (c *call) readSubject() *problem {
-	if c.op.cluster || c.op.about != 0 {
+func (c *request) readSubject() *problem {
+	if c.op.cluster || c.op.documentKind != 0 {
 		if p := c.authorizeSpool(); p != nil {
 			return p
 		}
 		switch {
 		case c.op.cluster:
 			return c.readNode()
-		case c.op.about == fsm.APIKeyDocument:
+		case c.op.documentKind == fsm.APIKeyDocument:
 			return c.readKeyID()
 		}
 		return c.readDocumentName()
@@ -187,16 +187,16 @@ func (c *call) readSubject() *problem {
 
 // end recovers from a panic, counts and logs the request, and returns it to the pool. For a
 // parked request, it starts the goroutine that resumes it instead.
-func (c *call) end() {
+func (c *request) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
 		if !c.wrote {
 			// The change may have been applied before the panic.
-			c.refuse(problemUnconfirmed)
+			c.reject(problemUnconfirmed)
 		}
-	} else if rest := c.rest; rest != nil {
-		c.rest = nil
-		go rest()
+	} else if resume := c.resume; resume != nil {
+		c.resume = nil
+		go resume()
 		return
 	}
 	c.s.metrics.inFlight.Dec()
@@ -205,16 +205,16 @@ func (c *call) end() {
 	c.s.logAccess(c, duration)
 	c.s.logAudit(c)
 	c.endSpan()
-	c.bodyHeld.set(0)
-	c.answerHeld.set(0)
+	c.bodyMemory.set(0)
+	c.responseMemory.set(0)
 	s := c.s
-	*c = call{}
-	s.calls.Put(c)
+	*c = request{}
+	s.requests.Put(c)
 }
 
 // logPanic logs the stack of a panic. It logs the panic's value only if that is a runtime
 // error, because any other value could contain part of a message.
-func (c *call) logPanic(v any) {
+func (c *request) logPanic(v any) {
 	cause := fmt.Sprintf("%T", v)
 	if err, ok := v.(runtime.Error); ok {
 		cause = err.Error()
@@ -223,7 +223,7 @@ func (c *call) logPanic(v any) {
 }
 
 // readPath validates the names in the path, which may be percent-encoded.
-func (c *call) readPath() *problem {
+func (c *request) readPath() *problem {
 	names := c.ec.ParamValues()
 	if len(names) == 0 {
 		return nil
@@ -243,7 +243,7 @@ func (c *call) readPath() *problem {
 
 // unescaped decodes a name from the path. It leaves a malformed escape unchanged, which makes
 // the name invalid.
-func (c *call) unescaped(text string) string {
+func (c *request) unescaped(text string) string {
 	if c.r.URL.RawPath != "" {
 		if decoded, err := url.PathUnescape(text); err == nil {
 			return decoded
@@ -252,7 +252,7 @@ func (c *call) unescaped(text string) string {
 	return text
 }
 
-func (c *call) readName(what, text string) (string, *problem) {
+func (c *request) readName(what, text string) (string, *problem) {
 	text = c.unescaped(text)
 	if !fsm.ValidName(text) {
 		return "", badRequest("The %s name in the path must have 1 to %d characters from A-Z a-z 0-9 _ : -", what, fsm.MaxNameBytes)
@@ -262,19 +262,19 @@ func (c *call) readName(what, text string) (string, *problem) {
 
 // loadSealer fetches the token sealer, and reports whether this node has one yet. A handler
 // must call it before it proposes a command whose response carries a token.
-func (c *call) needSealer() bool {
+func (c *request) loadSealer() bool {
 	var ok bool
 	c.sealer, ok = c.s.broker.Sealer()
 	return ok
 }
 
 // do proposes a command, and returns a problem if it failed or was rejected.
-func (c *call) do(command *fsm.Command) (fsm.Result, *problem) {
-	result, err := c.s.broker.Do(c.limited(), command)
+func (c *request) do(command *fsm.Command) (fsm.Result, *problem) {
+	result, err := c.s.broker.Do(c.commandContext(), command)
 	if err != nil {
 		return result, problemOfError(err)
 	}
-	if p := problemOfDocument(result.Code, c.op.about, result.Max); p != nil {
+	if p := problemOfDocument(result.Code, c.op.documentKind, result.Max); p != nil {
 		return result, p
 	}
 	if result.Code == fsm.CodeTargetNotFound {
@@ -294,13 +294,13 @@ func targetOf(command *fsm.Command) string {
 // read runs a query, on this node's own state if the request allows a stale read. A failed read
 // has changed nothing, so it always gets 503. As with a command, a disconnect normally does not
 // cancel it.
-func (c *call) read(q fsm.Query) (fsm.Answer, *problem) {
+func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	parent := context.Background()
 	if q.Match != "" {
 		// Matching can take seconds, so it stops if the client disconnects.
 		parent = c.r.Context()
 	}
-	ctx, cancel := context.WithTimeout(parent, callTimeout)
+	ctx, cancel := context.WithTimeout(parent, brokerTimeout)
 	defer cancel()
 	q.Spool = c.spool
 	read := c.s.broker.Read
@@ -314,7 +314,7 @@ func (c *call) read(q fsm.Query) (fsm.Answer, *problem) {
 	if err != nil {
 		return answer, unreadable(err)
 	}
-	if p := problemOfDocument(answer.Code, c.op.about, 0); p != nil {
+	if p := problemOfDocument(answer.Code, c.op.documentKind, 0); p != nil {
 		return answer, p
 	}
 	p := problemOfCode(answer.Code, c.queue)

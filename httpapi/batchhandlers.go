@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
-func sendBatch(c *call) *problem {
-	if c.query.handle && !c.needSealer() {
+func sendBatch(c *request) *problem {
+	if c.query.handle && !c.loadSealer() {
 		return problemNoState
 	}
 	encoding := batch.ForContentType(c.r.Header["Content-Type"])
@@ -19,7 +19,7 @@ func sendBatch(c *call) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
-	keyed, trace := false, c.sendersTrace()
+	keyed, trace := false, c.senderTrace()
 	for i := range items {
 		if item := &items[i]; item.Err == nil {
 			if p := c.checkSize(&item.Send); p != nil {
@@ -46,7 +46,7 @@ func sendBatch(c *call) *problem {
 
 // planSends builds the commands of a send-batch. The items of a group form one command, at the
 // position of the first, so that the cluster cannot reject one of them and store its successor.
-func (c *call) planSends(items []batch.Send) *batchPlan {
+func (c *request) planSends(items []batch.Send) *batchPlan {
 	b := newBatchPlan(len(items))
 	fill := func(command *fsm.Command, item *batch.Send) {
 		command.Op, command.Spool, command.Queue = fsm.OpSend, c.spool, c.queue
@@ -98,8 +98,8 @@ func groupItems(items []batch.Send) (groups map[string][]int) {
 	return groups
 }
 
-func settleBatch(c *call) *problem {
-	if !c.needSealer() {
+func settleBatch(c *request) *problem {
+	if !c.loadSealer() {
 		return problemNoState
 	}
 	encoding := batch.ForContentType(c.r.Header["Content-Type"])
@@ -132,7 +132,7 @@ func settleBatch(c *call) *problem {
 	return nil
 }
 
-func receiveBatch(c *call) *problem {
+func receiveBatch(c *request) *problem {
 	if c.query.given&paramMax.bit() == 0 {
 		return badRequest("The query parameter max, the maximum number of messages to receive, is missing")
 	}
@@ -157,7 +157,7 @@ func receiveBatch(c *call) *problem {
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs) // The deadlines differ only if a receive key is repeated.
 		}
 		c.setRetryBackoff(r)
-		if err := c.answerEncoded(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {
+		if err := c.respondBatch(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {
 			return err
 		}
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(len(deliveries)))

@@ -35,16 +35,16 @@ type ownKeyJSON struct {
 }
 
 // showKey reports the permissions of the request's own API key.
-func showKey(c *call) *problem {
+func showKey(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	c.answerJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(c.key.Scopes.String(), ","), c.key.Spools})
+	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(c.key.Scopes.String(), ","), c.key.Spools})
 	return nil
 }
 
 // readKeyID validates the key id in the path.
-func (c *call) readKeyID() *problem {
+func (c *request) readKeyID() *problem {
 	for _, text := range c.ec.ParamValues() {
 		if _, ok := apikey.ParseDigest(text); !ok || strings.ToLower(text) != text {
 			return badRequest("The key id in the path must be the SHA-256 digest of the API key, as 64 lowercase hexadecimal digits")
@@ -54,7 +54,7 @@ func (c *call) readKeyID() *problem {
 	return nil
 }
 
-func listKeys(c *call) *problem {
+func listKeys(c *request) *problem {
 	answer, p := c.read(apikey.ListQuery)
 	if p != nil {
 		return p
@@ -65,12 +65,12 @@ func listKeys(c *call) *problem {
 			out.Items = append(out.Items, keyOf(d.Name, document))
 		}
 	}
-	c.answerJSON(http.StatusOK, out)
+	c.respondJSON(http.StatusOK, out)
 	return nil
 }
 
 // putKey creates a key or changes its permissions.
-func putKey(c *call) *problem {
+func putKey(c *request) *problem {
 	document, err := apikey.ParseRequest(c.payload)
 	if err != nil {
 		return problemOfInput(err)
@@ -86,11 +86,11 @@ func putKey(c *call) *problem {
 	if created {
 		status = http.StatusCreated
 	}
-	c.answerJSON(status, keyOf(c.document, document))
+	c.respondJSON(status, keyOf(c.document, document))
 	return nil
 }
 
-func deleteKey(c *call) *problem {
+func deleteKey(c *request) *problem {
 	command, err := c.s.keys.RevokeCommand(c.document)
 	if err != nil {
 		return problemOfKeys(err)
@@ -98,13 +98,13 @@ func deleteKey(c *call) *problem {
 	if p := c.changeKey(command); p != nil {
 		return p
 	}
-	c.answer(http.StatusNoContent)
+	c.respond(http.StatusNoContent)
 	return nil
 }
 
 // changeKey proposes a command that stores a key. It evicts revoked keys while the cluster is at
 // its limit of keys.
-func (c *call) changeKey(command *fsm.Command) *problem {
+func (c *request) changeKey(command *fsm.Command) *problem {
 	result, p := c.do(command)
 	for result.Code == fsm.CodeDocumentLimit {
 		if found, err := c.s.keys.Evict(); err != nil {
@@ -126,7 +126,7 @@ type sqsCredentialJSON struct {
 }
 
 // showSQSCredential returns the AWS credentials of the request's own API key.
-func showSQSCredential(c *call) *problem {
+func showSQSCredential(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
@@ -135,6 +135,6 @@ func showSQSCredential(c *call) *problem {
 	if !ok && !c.s.anyKey { // With AnyKey, every pair is valid.
 		return problemNoSQSKeys
 	}
-	c.answerJSON(http.StatusOK, sqsCredentialJSON{id, secret})
+	c.respondJSON(http.StatusOK, sqsCredentialJSON{id, secret})
 	return nil
 }

@@ -14,16 +14,16 @@ import (
 // partSuffix ends the name of a file that is still being filled from other nodes.
 const partSuffix = ".part"
 
-// file is payloads on disk. It implements [fsm.RepairablePlace]. It may be planned but not
+// file is a file of payloads. It implements [fsm.RepairablePlace]. It may be planned but not
 // written yet, or have [partSuffix] on the disk.
 type file struct {
 	path  string
-	bytes int64  // when it is complete
+	bytes int64  // the size of the complete file
 	store *Store // nil in a tool, which repairs nothing
 
 	partial atomic.Bool             // it is not on the disk under its final name
 	suspect atomic.Bool             // a read has failed since the last attempt to repair it
-	verdict atomic.Pointer[verdict] // of the last attempt, if that left payloads unrepaired
+	verdict atomic.Pointer[verdict] // the outcome of the last repair, if that left payloads unrepaired
 
 	compacted atomic.Bool // live payloads may have been copied from it to another file
 }
@@ -35,7 +35,8 @@ func (s *Store) file(path string, bytes int64) *file {
 	return f
 }
 
-// remove removes a file, unless the store is closed: it can be another's by now.
+// remove deletes a file. It does nothing after Close, because another store may own the file by
+// then.
 func (s *Store) remove(path string) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
@@ -90,7 +91,7 @@ func (f *file) readAt(p []byte, offset int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer runtime.KeepAlive(f) // and its name with it
+	defer runtime.KeepAlive(f) // The cleanup must not delete the file during the read.
 	defer r.Close()
 	return r.ReadAt(p, offset)
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Files are those that a snapshot refers to, and keeps. It implements [snapshot.Places], and
-// is safe for concurrent use.
+// Files is the set of payload files that a snapshot refers to, and that must therefore be kept.
+// It implements [snapshot.Places], and is safe for concurrent use.
 type Files struct {
-	dir   string // "": only the files in used exist
+	dir   string // empty if only the files in used exist
 	store *Store // nil in a tool
 
 	mu    sync.Mutex
-	found map[string]*file // that an earlier process has left, by name
+	found map[string]*file // the files that an earlier process left, by name
 	used  map[string]*file
 }
 
@@ -77,14 +77,16 @@ func (f *Files) newFile(name string, bytes int64) *file {
 	return f.store.file(path, bytes)
 }
 
-// DropUnused lets go of what an earlier process has left and nobody has asked for.
+// DropUnused releases the files that an earlier process left and that the snapshot does not
+// refer to.
 func (f *Files) DropUnused() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.found = nil
 }
 
-// Left returns the files in the directory of a store that no process has open. They stay.
+// Left returns the files in the directory of a store that no process has open. It never deletes
+// them.
 func Left(dir string) (*Files, error) { return find(dir, nil) }
 
 func find(dir string, store *Store) (*Files, error) {

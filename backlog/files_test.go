@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestFilesOutliveTheirProcess as far as the newest snapshot refers to them.
+// Files survive a restart if the newest snapshot refers to them.
 func TestFilesOutliveTheirProcess(t *testing.T) {
 	m, s := stocked(t, 4*most, strings.Repeat("x", 10_000)), open(t)
 	if err := s.Relieve(m); err != nil {
@@ -47,7 +47,7 @@ func TestFilesOutliveTheirProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	next.Kept().DropUnused()
-	for deadline := time.Now().Add(30 * time.Second); count() > 1; runtime.GC() { // which files go with
+	for deadline := time.Now().Add(30 * time.Second); count() > 1; runtime.GC() { // Garbage collection removes unused files.
 		if time.Now().After(deadline) {
 			t.Fatalf("%d files are there yet", count())
 		}

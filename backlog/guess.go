@@ -20,7 +20,7 @@ const guessMask = 0xff
 // repaired since, a guess, or nil. A guess may be used only if no member has a good copy.
 func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	b = make([]byte, p.Bytes)
-	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller has seen the error before.
+	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller has already seen this error.
 		return nil, false
 	}
 	if p.Matches(b) {
@@ -69,7 +69,7 @@ func (in *Intake) guessable(visit visitText) error {
 			text := []byte(m.Payload)
 			if m.Placed != nil {
 				if _, wanted := in.guesses.search(Identity{0, m.Placed.Bytes, m.Placed.Sum}); wanted {
-					text, _ = from.Check(m.Placed) // A bad copy is no guess.
+					text, _ = from.Check(m.Placed) // A damaged copy is not used as a guess.
 				}
 			}
 			if err := visit(0, text); err != nil {

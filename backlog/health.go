@@ -92,7 +92,7 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	image := m.Image()
 	for place, extent := range image.Extents() {
 		if f, ok := place.(*file); ok && f.bytes < extent.End {
-			f.bytes = extent.End // Only a file that was found at the start can be shorter, so nobody else uses it yet.
+			f.bytes = extent.End // Only a file that was found at startup can be shorter, so no other goroutine uses it yet.
 			f.suspect.Store(true)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestAdoptCopiesWhatItCannotLink, as on another file system.
+// Adopt copies the payloads if it cannot link their file, as happens across file systems.
 func TestAdoptCopiesWhatItCannotLink(t *testing.T) {
 	payload := strings.Repeat("x", 100_000)
 	m, dir := stocked(t, 1<<20, payload), t.TempDir()

@@ -26,8 +26,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
-	locator  *fsm.Locator // for have
-	kept     *Files       // of this node's snapshot
+	locator  *fsm.Locator // finds messages in have
+	kept     *Files       // the files of this node's snapshot
 	reader   fsm.PlaceReader
 	needed   neededBlocks
 	inMemory uint64 // bytes of payloads that were left in the snapshot
@@ -40,8 +40,8 @@ type Intake struct {
 	planned        *file
 	plannedToCarry *file // These payloads have their own files, so that few are written at once.
 	writing        *file
-	to             *os.File // of writing
-	piece          []byte   // that is not written to it yet
+	to             *os.File // the open handle of writing
+	piece          []byte   // buffered data that is not written yet
 	written        []string // the paths of all files that were written
 	err            error    // the first failed write, after which nothing is written
 }
@@ -83,7 +83,7 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 		want.Placed = *m.Placed
 	} else {
 		end := len(in.piece)
-		in.piece = append(in.piece, m.Payload...) // only to spare the checksum a copy
+		in.piece = append(in.piece, m.Payload...) // Borrow the buffer, so that the checksum needs no allocation.
 		want.Bytes, want.Sum = uint32(len(m.Payload)), crc32.Checksum(in.piece[end:], castagnoli)
 		in.piece = in.piece[:end]
 	}

@@ -44,7 +44,7 @@ func colliding() (a, b string) {
 	}
 }
 
-// TestPayloadsAreCopiedFromTheLog, for every kind of send, and never for a message whose payload
+// Payloads are copied from the log for every kind of send, but never to a message whose payload
 // merely has the same checksum.
 func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	leader := leaderMachine(t)
@@ -88,7 +88,8 @@ func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	}
 }
 
-// TestReclaimKeepsWhatIsNeeded by the leader's snapshot, or by a restart after a compaction.
+// Reclaim keeps the payloads that the leader's snapshot needs, and those that a restart after a
+// compaction needs.
 func TestReclaimKeepsWhatIsNeeded(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		const consumed = 100
@@ -157,11 +158,12 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// TestNoImageSeesHalfOfAFile: reclaiming by such an image would free the other half.
+// An image never sees only some of a file's payloads. Reclaiming space with such an image would
+// free the others.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
-	var placed [2]uint64 // by the images that were asked for before the second and the third move
+	var placed [2]uint64 // the placed bytes in the images requested before the second and the third move
 	m := interruptedMachine{machine, func() {
 		if moves++; moves == 2 || moves == 3 {
 			seen := &placed[moves-2]

@@ -124,10 +124,10 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 	}))
 }
 
-// Needed reports whether the entries have a payload of the state that cannot be read from its file.
-// They must then be kept until the [Repairer], which is told of the file, has repaired it. Needed
-// reads every such payload, because damage that nobody has noticed counts too. Entries that the
-// disk cannot read are not needed.
+// Needed reports whether the entries hold a payload of the state that cannot be read from its
+// file. It then notifies the [Repairer], and the entries must be kept until the file is
+// repaired. Needed reads every payload that the entries may hold, so that it also finds
+// undetected damage. Entries that the disk cannot read are not needed.
 func (l Log) Needed(state *fsm.Image) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)

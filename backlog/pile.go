@@ -9,19 +9,20 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// fileBytes is how large a file becomes, about. One large payload can make it larger.
+// fileBytes is the target size of a file. One large payload can make a file larger.
 const fileBytes = 8 << 20
 
-// pieceBytes are written at a time, and flushed: else the log's next flush would wait for
-// all that has piled up, and the kernel's buffers would count against the container.
+// pieceBytes is how much is written and fsynced at a time. With larger pieces, the log's next
+// fsync would wait for them, and the kernel's buffers would count against the container's
+// memory limit.
 const pieceBytes = 1 << 20
 
-// pile makes files of a machine's payloads, one after the other.
+// pile writes a machine's payloads to a sequence of files.
 type pile struct {
 	store *Store
 	m     Machine
 
-	to    *os.File // nil: none is begun
+	to    *os.File // nil if no file is open
 	piece []byte
 	bytes int64
 	runs  []written
@@ -55,7 +56,8 @@ func (p *pile) add(run fsm.Run) (err error) {
 	return p.finish()
 }
 
-// create begins a file with a name that no other had: that may be removed yet.
+// create creates a file with a random name. Reusing a name is unsafe, because the removal of
+// the earlier file may still be pending.
 func (s *Store) create() (*os.File, error) {
 	if err := durable.MakeDir(s.dir); err != nil {
 		return nil, err
@@ -73,8 +75,9 @@ func (p *pile) flush() {
 	p.piece = p.piece[:0]
 }
 
-// finish has the machine use the file that was begun, or removes it. A snapshot may refer to
-// it from then on, so that its name has to be on the disk too.
+// finish completes the current file and moves the machine's payloads to it, or removes the file
+// after an error. It fsyncs the directory first, because a snapshot may refer to the file from
+// then on.
 func (p *pile) finish() error {
 	if p.to == nil {
 		return nil

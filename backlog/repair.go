@@ -36,7 +36,7 @@ const (
 	recheckIntervals = 10
 )
 
-// Outcome says what came of asking the other members for a payload.
+// Outcome is the result of requesting a payload from the other members.
 type Outcome uint8
 
 // The outcomes.
@@ -64,7 +64,7 @@ type Peers interface {
 // Counters are totals since the process started.
 type Counters struct {
 	Repaired      atomic.Int64 // damaged payloads that were overwritten with a good copy
-	FetchedBytes  atomic.Int64 // that were fetched and written
+	FetchedBytes  atomic.Int64 // bytes that were fetched and written
 	ReadErrors    atomic.Int64 // payloads that an I/O error kept from being read
 	ScrubbedBytes atomic.Int64
 	ScrubPasses   atomic.Int64
@@ -75,7 +75,7 @@ type Counters struct {
 // Set all fields, then call [Repairer.Run].
 type Repairer struct {
 	Store    *Store
-	Image    func() *fsm.Image // of the node's current state
+	Image    func() *fsm.Image // returns the node's current state
 	Peers    Peers
 	HasRoom  func() bool   // reports whether the disk can take another file
 	Interval time.Duration // between attempts
@@ -93,7 +93,7 @@ func (r *Repairer) Run(ctx context.Context) {
 		switch begun := time.Now(); r.round(ctx) {
 		case progressed:
 			continue
-		case stuck: // Asking in vain must not take much of the node's time.
+		case stuck: // Back off, so that failing requests take little of the node's time.
 			again = time.After(max(r.Interval, 3*time.Since(begun)))
 		}
 		select {

@@ -21,8 +21,8 @@ import (
 // source is another member, whose state is a machine with its payloads in memory.
 type source struct {
 	image    *fsm.Image
-	requests atomic.Int64 // that it still responds to
-	without  Outcome      // of all further payloads
+	requests atomic.Int64 // how many more requests it serves
+	without  Outcome      // the outcome for all payloads after that
 }
 
 func (s *source) Reachable() string { return "" }
@@ -135,7 +135,7 @@ func (f *follower) wantComplete() {
 	}
 }
 
-// TestAFillResumes after a crash between any two requests, and fetches nothing twice.
+// A transfer resumes after a crash between any two requests, and fetches nothing twice.
 func TestAFillResumes(t *testing.T) {
 	f, total := newFollower(t), int64(transferred*len(textOf(0)))
 	var fetched int64
@@ -155,7 +155,7 @@ func TestAFillResumes(t *testing.T) {
 	}
 }
 
-// TestAFillStopsWhenTheDiskRunsLow, even in the middle of a round.
+// A transfer stops when the disk runs low, even in the middle of a round.
 func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f := newFollower(t)
 	var checks atomic.Int64
@@ -167,7 +167,7 @@ func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f.wantComplete()
 }
 
-// TestAPowerFailureDuringAFill can leave any part of a partial file unwritten.
+// A power failure can leave any part of a partial file unwritten.
 func TestAPowerFailureDuringAFill(t *testing.T) {
 	f := newFollower(t)
 	f.repair(3, Pending)
@@ -189,7 +189,8 @@ func TestAPowerFailureDuringAFill(t *testing.T) {
 	f.wantComplete()
 }
 
-// TestAMessageThatMovesWhileAbsent is fetched under its new id, once this node has seen the move.
+// A message that moves while its payload is missing is fetched under its new id, once this node
+// has applied the move.
 func TestAMessageThatMovesWhileAbsent(t *testing.T) {
 	f, leader := newFollower(t), leaderMachine(t)
 	deadLetter := func(m *fsm.Machine) {
@@ -209,7 +210,7 @@ func TestAMessageThatMovesWhileAbsent(t *testing.T) {
 	}
 }
 
-// TestAnIOErrorIsNotDamage, even if no other member has a copy.
+// An I/O error does not count as damage, even if no other member has a copy.
 func TestAnIOErrorIsNotDamage(t *testing.T) {
 	f := newFollower(t)
 	f.wantComplete()

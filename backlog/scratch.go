@@ -6,16 +6,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// scratchBytes of payloads a tool may have in memory.
+// scratchBytes is how many bytes of payloads a tool may keep in memory.
 const scratchBytes = 256 << 20
 
-// Scratch is for a tool that makes a state which may be larger than the memory. It uses the
-// directory for temporary files. The zero value is ready.
+// Scratch lets a tool build a state that may not fit into memory, by spilling payloads to the
+// temporary directory. The zero value is ready to use.
 //
 // Deprecated: Use [Forget] or an [Importer], which need less memory and no temporary copy.
 type Scratch struct{ store *Store }
 
-// Relieve is as [Store.Relieve]. What can't go to the disk stays in memory.
+// Relieve is like [Store.Relieve]. Payloads that cannot be written stay in memory.
 func (s *Scratch) Relieve(m *fsm.Machine) {
 	if m.PayloadSizes().InMemory <= scratchBytes {
 		return
@@ -30,7 +30,7 @@ func (s *Scratch) Relieve(m *fsm.Machine) {
 	_ = s.store.Relieve(m)
 }
 
-// Close ends the use of the state.
+// Close deletes the temporary files. The state must not be used afterwards.
 func (s *Scratch) Close() {
 	if s.store != nil {
 		s.store.Close()

@@ -18,10 +18,10 @@ const (
 // Scrubber reads every payload on disk again and again, so that damage is repaired while other
 // members still have good copies. Set all fields, then call [Scrubber.Run].
 type Scrubber struct {
-	Image    func() *fsm.Image                                       // of the node's current state
+	Image    func() *fsm.Image                                       // returns the node's current state
 	Next     func(dst []fsm.Stored, from fsm.MessageID) []fsm.Stored // see [fsm.Machine.NextStored]
 	Rate     int64                                                   // bytes per second
-	Interval time.Duration                                           // between the starts of passes, at least
+	Interval time.Duration                                           // the minimum time between the starts of passes
 	Counters *Counters
 }
 

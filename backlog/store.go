@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Machine is an [fsm.Machine], which sees to the exclusion that its methods need.
+// Machine wraps an [fsm.Machine] and provides the locking that its methods need.
 type Machine interface {
 	PayloadSizes() fsm.PayloadSizes
 	Image() *fsm.Image
@@ -21,8 +21,8 @@ type Store struct {
 	dir  string
 	most uint64
 
-	mu     sync.Mutex // held by who writes
-	moving sync.Mutex // held while a machine is told of a new file's payloads
+	mu     sync.Mutex // held while payloads are spilled to disk
+	moving sync.Mutex // held while a machine's payloads are moved to a new file
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
 
@@ -34,12 +34,13 @@ type Store struct {
 	health    atomic.Pointer[Health]
 
 	removing sync.Mutex
-	closed   bool // nothing is removed any more
+	closed   bool // once set, no file is removed
 }
 
-// Open returns a store in a directory of its own, which is made with the first file: a node
-// has to start on a full disk too. It lets a machine keep so many bytes of payloads in
-// memory, or any number for 0. What is there is kept as if a snapshot referred to all of it.
+// Open returns a store for dir, which must not be used for anything else. The directory is
+// created with the first file, so that a node can start on a full disk. The second argument is
+// how many bytes of payloads a machine may keep in memory, or 0 for no limit. Existing files
+// are kept as if a snapshot referred to all of them.
 func Open(dir string, most int64) (*Store, error) {
 	if most <= 0 {
 		most = math.MaxInt64
@@ -59,7 +60,7 @@ func (s *Store) Close() {
 	s.closed = true
 }
 
-// Written is how many bytes of payloads this process has moved into files.
+// Written returns how many bytes of payloads this process has moved into files.
 func (s *Store) Written() int64 { return s.written.Load() }
 
 // Image returns an image of the machine that knows of all payloads in each file that it refers to.
@@ -70,23 +71,24 @@ func (s *Store) Image(m Machine) *fsm.Image {
 	return m.Image()
 }
 
-// Kept are the files that the newest snapshot refers to.
+// Kept returns the files that the newest snapshot refers to.
 func (s *Store) Kept() *Files { return s.kept.Load() }
 
 // Keep replaces the files that are kept, when there is a new snapshot.
 func (s *Store) Keep(f *Files) { s.kept.Store(f) }
 
-// Full reports whether a machine should be relieved.
+// Full reports whether a machine is over the memory limit, and should spill payloads to disk.
 func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most }
 
-// Swamped reports whether a machine has to be relieved before it goes on: more comes than
-// goes to the disk meanwhile, as when a node that was down catches up.
+// Swamped reports whether a machine is over the hard limit, and must spill payloads before it
+// continues. This happens if payloads arrive faster than the disk takes them, for example while
+// a node catches up.
 func (s *Store) Swamped(m Machine) bool {
 	return m.PayloadSizes().InMemory/2 > s.most && !s.failed.Load()
 }
 
-// Relieve moves the oldest payloads out of the memory of a machine that has too many there.
-// It takes as long as the disk does. After an error the machine has what was not moved.
+// Relieve spills the oldest payloads to disk if the machine has too many in memory. It blocks
+// until they are written. After an error, the payloads that were not moved stay in memory.
 func (s *Store) Relieve(m Machine) error {
 	if !s.Full(m) {
 		return nil
@@ -101,9 +103,9 @@ func (s *Store) Relieve(m Machine) error {
 func (s *Store) relieve(m Machine) error {
 	size := m.PayloadSizes().InMemory
 	if size <= s.most {
-		return nil // somebody has just done it
+		return nil // Another goroutine has just spilled.
 	}
-	left := int(size - s.most/4*3) // to move, so that it is not due again at once
+	left := int(size - s.most/4*3) // Spill down to three quarters of the limit, so that the next spill is not due at once.
 	to := s.newPile(m)
 	for run := range m.Image().Oldest() {
 		if err := to.add(run); err != nil {

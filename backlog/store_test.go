@@ -12,7 +12,7 @@ import (
 
 const most = 16 << 20
 
-// stocked returns a machine with more than so many bytes of payloads in memory.
+// stocked returns a machine with more than the given number of payload bytes in memory.
 func stocked(t *testing.T, most uint64, payload string) *fsm.Machine {
 	t.Helper()
 	m := fsm.New()
@@ -43,8 +43,8 @@ func open(t *testing.T) *Store {
 	return s
 }
 
-// TestRelieve moves enough that it is not due again at once, and no more; every payload can
-// be read, whatever its size.
+// Relieve spills just enough that the next spill is not due at once. Payloads of every size
+// stay readable.
 func TestRelieve(t *testing.T) {
 	for name, payload := range map[string]string{"small": strings.Repeat("small", 50), "large": strings.Repeat("large", fileBytes/4)} {
 		t.Run(name, func(t *testing.T) {
@@ -76,11 +76,11 @@ func TestRelieve(t *testing.T) {
 	}
 }
 
-// TestADiskThatFails leaves the payloads where they are.
+// Payloads stay in memory if the disk fails.
 func TestADiskThatFails(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 1000)), open(t)
 	before := m.PayloadSizes()
-	if err := os.WriteFile(s.dir, nil, 0o600); err != nil { // where its directory should be
+	if err := os.WriteFile(s.dir, nil, 0o600); err != nil { // A file blocks the directory's path.
 		t.Fatal(err)
 	}
 	if err := s.Relieve(m); err == nil || m.PayloadSizes() != before {
@@ -88,7 +88,7 @@ func TestADiskThatFails(t *testing.T) {
 	}
 }
 
-// TestWhatIsMovedTakesNoMemory: nothing keeps hold of it, whatever was sent since.
+// No reference keeps a spilled payload in memory, regardless of later sends.
 func TestWhatIsMovedTakesNoMemory(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 4096)), open(t)
 	live := func() uint64 {

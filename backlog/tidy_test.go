@@ -12,15 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestTidy has most messages of a backlog settled: what is left of it takes little, and is
-// whole.
+// After most messages of a backlog are settled, Tidy leaves the rest intact in little space.
 func TestTidy(t *testing.T) {
 	payload := strings.Repeat("x", 10_000)
 	m, s := stocked(t, 4*most, payload), open(t)
 	if err := s.Relieve(m); err != nil {
 		t.Fatal(err)
 	}
-	const every = 20 // a run has more
+	const every = 20 // fewer than the messages in a run
 	for i := 0; ; i++ {
 		r := m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: m.NowMs(), Commands: []fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}}})[0]
 		if r.Code == fsm.CodeEmpty {
@@ -55,15 +54,15 @@ func TestTidy(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, path := range left {
-			if info, err := os.Stat(path); err == nil { // else it has just gone
+			if info, err := os.Stat(path); err == nil { // An error means that the file was just removed.
 				bytes += info.Size()
 			}
 		}
 		return bytes
 	}
-	from = fsm.PlaceReader{} // which holds a file
+	from = fsm.PlaceReader{} // The reader holds a reference to a file.
 	deadline := time.Now().Add(30 * time.Second)
-	for ; taken() > 2*int64(placed); runtime.GC() { // which files go with
+	for ; taken() > 2*int64(placed); runtime.GC() { // Garbage collection removes unused files.
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes are taken, for %d", taken(), placed)
 		}
@@ -103,8 +102,7 @@ func interleaved(t *testing.T) (*fsm.Machine, *Store) {
 	return m, s
 }
 
-// TestCompactionWorksInSteps: a step writes no more than it may, and the next waits until the
-// originals are gone.
+// A step stays within its limit, and the next step waits until the original files are gone.
 func TestCompactionWorksInSteps(t *testing.T) {
 	m, s := interleaved(t)
 	c, step := NewCompactor(s), Step{LivePercent: 50, Bytes: 1 << 20}
@@ -132,7 +130,7 @@ func TestCompactionWorksInSteps(t *testing.T) {
 	}
 }
 
-// TestCompactionPassesOverDamage: one bad payload does not keep the other files on disk.
+// One damaged payload does not keep the other files on disk.
 func TestCompactionPassesOverDamage(t *testing.T) {
 	m, s := interleaved(t)
 	c, step := NewCompactor(s), Step{LivePercent: 50, Bytes: most}

@@ -10,12 +10,12 @@ import (
 	"os"
 )
 
-// The form of a bolt file, in which all numbers are little-endian. The first two pages
-// describe it, and the one with the higher transaction counts.
+// The layout of a Bolt file. All numbers are little-endian. The first two pages hold metadata,
+// and the one with the higher transaction id is current.
 const (
 	boltMagic       = 0xED0CDAED
 	boltVersion     = 2
-	boltHeaderBytes = 16 // of a page: id 8, kind 2, elements 2, pages that follow and belong to it 4
+	boltHeaderBytes = 16 // page header: id 8, kind 2, element count 2, overflow pages 4
 	boltMetaBytes   = 64 // magic 4, version 4, page size 4, flags 4, root 8+8, free pages 8, pages 8, transaction 8, checksum 8
 
 	boltElementBytes = 16 // in a branch: offset 4, key 4, page 8; in a leaf: flags 4, offset 4, key 4, value 4
@@ -23,12 +23,12 @@ const (
 	boltLeaf         = 2
 
 	boltIsBucket    = 1  // a flag of a leaf's element
-	boltBucketBytes = 16 // page 8, sequence 8; without a page, one follows
+	boltBucketBytes = 16 // root page 8, sequence 8; an inline page follows if the root is 0
 )
 
-// walkBolt reads a bolt file and shows each value to visit. It is for files that may be
-// damaged: bolt maps the file and follows whatever a page says, out of the file into
-// the memory of the process.
+// walkBolt reads a Bolt file and calls visit for each value. It is safe on a damaged file. Bolt
+// itself is not, because it maps the file and can follow a bad page reference into other memory
+// of the process.
 func walkBolt(path string, visit func(bucket, key, value []byte) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -81,9 +81,9 @@ func (w *boltWalk) Read(at, size uint64) ([]byte, error) {
 	return b, nil
 }
 
-// begin reads the description and returns the page of the root. Both copies have to be
-// whole, as bolt writes one at a time, and into one sector: where the newest is damaged
-// the other tells what the file held before.
+// begin reads the metadata and returns the root page. Both copies must be intact. Bolt writes
+// each within one sector, so a crash cannot tear it, and falling back to the older copy would
+// silently lose data.
 func (w *boltWalk) begin() (root uint64, err error) {
 	newest := uint64(0)
 	for _, page := range [...]uint64{0, 1} {
@@ -101,11 +101,11 @@ func (w *boltWalk) begin() (root uint64, err error) {
 			newest, root, w.pages = txid, binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[40:])
 		}
 	}
-	_, err = w.Read(w.pages*w.pageSize-1, 1) // the last page is there
+	_, err = w.Read(w.pages*w.pageSize-1, 1) // Check that the last page exists.
 	return root, err
 }
 
-// tree shows the elements of all leaves below a page.
+// tree calls visit for the elements of all leaves below a page.
 func (w *boltWalk) tree(id uint64, visit func(flags uint32, key, value []byte) error) error {
 	if id < 2 || id >= w.pages || w.seen[id] {
 		return w.damaged("it refers to page %d, which is missing or already in use", id)
@@ -131,7 +131,7 @@ func (w *boltWalk) tree(id uint64, visit func(flags uint32, key, value []byte) e
 	})
 }
 
-// elements shows what is in a leaf.
+// elements calls visit for each element of a leaf page.
 func (w *boltWalk) elements(page []byte, visit func(flags uint32, key, value []byte) error) error {
 	if len(page) < boltHeaderBytes || binary.LittleEndian.Uint16(page[8:]) != boltLeaf {
 		return w.damaged("a page has an unexpected type")
@@ -149,7 +149,7 @@ func (w *boltWalk) elements(page []byte, visit func(flags uint32, key, value []b
 	})
 }
 
-// each tells where each element of a page is described.
+// each calls f with the offset of each element header in a page.
 func (w *boltWalk) each(page []byte, f func(at int) error) error {
 	for i := range int(binary.LittleEndian.Uint16(page[10:])) {
 		at := boltHeaderBytes + i*boltElementBytes

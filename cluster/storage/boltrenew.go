@@ -11,27 +11,28 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// boltOptions are those of every bolt file here. A list of free pages that lies in
-// the file has no checksum, so there is none: bolt finds out by itself.
+// boltOptions returns the options for all Bolt files. A stored freelist has no checksum, so
+// none is stored, and Bolt rebuilds it when it opens the file.
 func boltOptions() *bbolt.Options {
 	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second, Mlock: BoltLocked}
 }
 
-// BoltLocked keeps bolt's files in memory. Tests need it whose disk is in their own process:
-// the collector waits for who reads a page of a mapped file, and the disk for the collector.
+// BoltLocked locks Bolt's files in memory. Tests that serve the file system from their own
+// process need it to avoid a deadlock: the garbage collector waits for a goroutine that faults
+// on a mapped page, and the file system waits for the collector.
 var BoltLocked = false
 
-// renewBolt copies the values of a bolt file that check allows into a new one in its
-// place, or makes an empty one. Values have checksums and bolt's pages have none: what
-// is wrong with a page alone would show itself when bolt uses it again. And a file that
-// bolt makes in its place is no bolt file if the power goes meanwhile.
+// renewBolt replaces a Bolt file with a fresh copy whose values have all passed check, or
+// creates an empty file. Values have checksums but Bolt's pages do not, so a damaged page would
+// otherwise go unnoticed until Bolt reuses it. The rename is also atomic, whereas a power
+// failure while Bolt creates a file in place leaves an invalid one.
 func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	tmp := path + ".tmp"
 	if err := os.RemoveAll(tmp); err != nil {
 		return err
 	}
 	err := copyBolt(path, tmp, check)
-	if IsNoSpace(err) && Exists(path) { // a full node has to start: somebody may want to take messages out
+	if IsNoSpace(err) && Exists(path) { // A node with a full disk must still start, so that consumers can drain it.
 		return errors.Join(os.RemoveAll(tmp), walkBolt(path, check))
 	}
 	if err != nil {
@@ -43,11 +44,11 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-const boltCopyBytes = 1 << 20 // of one transaction
+const boltCopyBytes = 1 << 20 // the maximum size of one transaction
 
 func copyBolt(from, to string, check func(bucket, key, value []byte) error) error {
 	options := boltOptions()
-	options.NoSync, options.NoGrowSync = true, true // once, at the end
+	options.NoSync, options.NoGrowSync = true, true // The file is fsynced once, at the end.
 	db, err := bbolt.Open(to, 0o600, options)
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func copyBolt(from, to string, check func(bucket, key, value []byte) error) erro
 	if err != nil {
 		return err
 	}
-	defer func() { tx.Rollback() }() // nothing after a commit
+	defer func() { tx.Rollback() }() // This does nothing after a commit.
 	size := 0
 	err = walkBolt(from, func(bucket, key, value []byte) error {
 		if err := check(bucket, key, value); err != nil {
@@ -87,5 +88,5 @@ func copyBolt(from, to string, check func(bucket, key, value []byte) error) erro
 	return db.Sync()
 }
 
-// anyValue is the check of a file whose values are checked later.
+// anyValue accepts every value. It is for files whose values are checked later.
 func anyValue(_, _, _ []byte) error { return nil }

@@ -13,8 +13,8 @@ import (
 	"syscall"
 )
 
-// DiskError says that the disk did not do what it was asked, which tells nothing
-// about what a file holds.
+// DiskError reports a failed read or write. It does not imply that the file's content is
+// damaged.
 type DiskError struct {
 	path    string
 	writing bool
@@ -39,10 +39,10 @@ func IsNoSpace(err error) bool {
 	return errors.Is(err, diskFull) || errors.Is(err, syscall.EDQUOT)
 }
 
-// unclean is EUCLEAN, the answer of a damaged file system, which only Linux has.
+// unclean is EUCLEAN, which Linux returns for a corrupt file system.
 const unclean = syscall.Errno(117)
 
-// diskErrnos are the answers of a disk, or of its mount, that does not work.
+// diskErrnos are the errors that indicate a failing disk or mount.
 var diskErrnos = []syscall.Errno{
 	syscall.EIO, syscall.ENXIO, syscall.ENODEV, syscall.EROFS, syscall.ESTALE, syscall.EACCES, syscall.EPERM,
 	diskFull, syscall.EDQUOT, syscall.ETIMEDOUT, unclean,
@@ -55,9 +55,8 @@ func fromDisk(err error) bool {
 	return errors.As(err, &errno) && slices.Contains(diskErrnos, errno)
 }
 
-// readThrough reads all files under path and returns the system's error where
-// one cannot be read. It tells a fault in mapped memory over a bad disk from one
-// over a damaged file.
+// readThrough reads all files under path and returns the first I/O error. After a fault in
+// mapped memory, it distinguishes a bad disk from a damaged file.
 func readThrough(path string) error {
 	return filepath.WalkDir(path, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -73,13 +72,12 @@ func readThrough(path string) error {
 	})
 }
 
-// diskFault is what becomes of raft over a disk that fails. Raft panics over some
-// errors of its stores, and goes on after others in ways that help nobody, so it
-// never sees one: the node is given up, and the goroutine that asked waits here
-// until the node stops, and ends.
+// diskFault keeps disk errors away from Raft, which panics on some store errors and loops on
+// others. It reports the error as fatal to the node, blocks the calling goroutine until the
+// node stops, and then ends that goroutine.
 type diskFault struct {
 	fatal func(error)
-	stop  <-chan struct{} // the node stops
+	stop  <-chan struct{} // closed when the node stops
 
 	once   sync.Once
 	Struck chan struct{} // closed once err is set
@@ -90,7 +88,7 @@ func newDiskFault(fatal func(error), stop <-chan struct{}) *diskFault {
 	return &diskFault{fatal: fatal, stop: stop, Struck: make(chan struct{})}
 }
 
-// hold does not return.
+// hold reports a fatal error and blocks until the node stops. It never returns.
 func (d *diskFault) hold(err error) {
 	d.once.Do(func() {
 		d.Err = err

@@ -4,11 +4,11 @@ package storage
 
 import "syscall"
 
-// diskFull is the answer to a write without room.
+// diskFull is the error of a write to a full disk.
 const diskFull = syscall.ENOSPC
 
-// DiskSpace is how many bytes an unprivileged process can still write there, and how
-// many the file system has.
+// DiskSpace returns the bytes available to an unprivileged process, and the total size of the
+// file system at path.
 func DiskSpace(path string) (free, size uint64, err error) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(path, &s); err != nil {

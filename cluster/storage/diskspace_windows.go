@@ -4,7 +4,8 @@ import "golang.org/x/sys/windows"
 
 const diskFull = windows.ERROR_DISK_FULL
 
-// DiskSpace is how many bytes this user can still write there, and how many there are.
+// DiskSpace returns the bytes available to this user, and the total size of the file system at
+// path.
 func DiskSpace(path string) (free, size uint64, err error) {
 	name, err := windows.UTF16PtrFromString(path)
 	if err != nil {

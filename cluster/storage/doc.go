@@ -1,8 +1,9 @@
-// Package storage is the data directory of a node: its identity, the log, its votes and the
-// snapshots, as raft wants them. It opens only what is whole, and says what is not. Without
-// a node it reads the log for people, and founds a cluster from what one or a backup has left.
+// Package storage manages a node's data directory: its identity, and the log, votes and
+// snapshots that Raft needs. It verifies the data when it opens the directory, and reports any
+// damage. It also lets tools inspect the log of a stopped node, and bootstrap a new cluster
+// from a stopped node or a backup.
 //
-// A write that was acknowledged is on the disk, and noted in a mark beside: what is missing at
-// the next start is missed. An error of the disk ends the node and never reaches raft, which
-// would not survive it.
+// Every acknowledged write is on disk and is recorded in a separate mark file, so the next
+// start detects missing entries. A disk error stops the node and never reaches Raft, which
+// cannot handle it.
 package storage

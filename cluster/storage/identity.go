@@ -18,29 +18,29 @@ const (
 	IdentityFile = "node.json"
 	lockFile     = "lock"
 
-	// A directory is of the first format until its log holds a command that the first
-	// version does not know. That version starts on no other.
+	// A directory has FirstFormat until its log holds a command that the first release does not
+	// support. That release refuses to start on any other format.
 	FirstFormat = 1
 	LastFormat  = 2
 )
 
-// Identity is what a data directory remembers about its node.
+// Identity holds the facts about a node that are stored in its data directory.
 type Identity struct {
 	Format       int         `json:"format"`
 	NodeID       string      `json:"nodeId"`
-	InstanceID   string      `json:"instanceId"` // made with the directory
+	InstanceID   string      `json:"instanceId"` // generated when the directory is created
 	ClusterID    string      `json:"clusterId,omitempty"`
-	Founders     []member.ID `json:"founders,omitempty"` // of the cluster, until it is formed here
+	Founders     []member.ID `json:"founders,omitempty"` // the initial members, until this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
-	Joining      bool        `json:"joining,omitempty"`   // asked to be taken in; no member yet
+	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
 	Strict       bool        `json:"strict,omitempty"`    // see MadeLenient
 	Private      bool        `json:"private,omitempty"`   // see [Config]
-	Started      int64       `json:"started,omitempty"`   // of the latest start
-	Starts       []int64     `json:"starts,omitempty"`    // the latest, in order
-	Removed      bool        `json:"removed,omitempty"`   // from the cluster, for good
-	Retired      Retirement  `json:"retired,omitempty"`   // why no node may run on it, but for a removal
+	Started      int64       `json:"started,omitempty"`   // the number of the latest start
+	Starts       []int64     `json:"starts,omitempty"`    // the numbers of recent starts, oldest first
+	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
+	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
 	Successor    string      `json:"successor,omitempty"` // the cluster that was recovered from this directory
-	LogVersion   fsm.Version `json:"logOp,omitempty"`     // that the log may need, in the second format
+	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the version that the log may need; second format only
 }
 
 // ErrRemoved says that the node was removed from its cluster.
@@ -83,7 +83,7 @@ func (r Retirement) Error() string {
 // Is implements the interface of [errors.Is].
 func (Retirement) Is(target error) bool { return target == ErrRemoved }
 
-// Ended is why no node may run on the directory any more, nil where one may.
+// Ended returns an error if no node may run on the directory any more.
 func (i *Identity) Ended(dir string) error {
 	switch {
 	case i.Successor != "":
@@ -126,31 +126,31 @@ func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	return id.NodeID, was, id.Save(dir)
 }
 
-// startsKept is how many starts a directory remembers. Who has not heard of a node for
-// more than these cannot tell whether it is an older copy.
+// startsKept is how many starts a directory records. A peer that has missed more starts than
+// this cannot detect that the directory is an older copy.
 const startsKept = 32
 
-// start notes that the node starts. The number grows with every start, and is
-// the time in milliseconds as far as that allows, so that it grows too where a
-// directory was put back from a copy.
+// start records a start of the node. The start number always increases. It follows the clock in
+// milliseconds when possible, so that it also increases after the directory was restored from a
+// copy.
 func (i *Identity) start(dir string, now time.Time) error {
 	before := i.Starts
-	if len(before) == 0 && i.Started > 0 { // the first version kept only one
+	if len(before) == 0 && i.Started > 0 { // The first release stored only one start.
 		before = []int64{i.Started}
 	}
 	i.Started = max(i.Started+1, now.UnixMilli())
 	i.Starts = append(slices.Clone(before[max(0, len(before)+1-startsKept):]), i.Started)
 	err := i.Save(dir)
 	if err != nil {
-		i.Starts = before // nobody may hear of one that the directory will not know
+		i.Starts = before // Peers must not learn of a start that was not saved.
 	}
 	return err
 }
 
 func (i *Identity) MemberID() member.ID { return member.IDOf(i.NodeID, i.InstanceID) }
 
-// MadeLenient reports whether dir has a node of the first release. Such a node goes on with
-// settings that are refused since, as of nodes that are made now.
+// MadeLenient reports whether the first release created dir. Such a node may keep using
+// settings that are rejected for newer directories.
 func MadeLenient(dir string) bool {
 	path := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(path)
@@ -158,7 +158,7 @@ func MadeLenient(dir string) bool {
 	return err == nil && UnsealJSON(path, data, id) == nil && !id.Strict
 }
 
-// LoadIdentity reads the identity of dir, or makes one in an empty directory.
+// LoadIdentity reads the identity of dir, or creates one if the directory is empty.
 func LoadIdentity(dir, nodeID string) (*Identity, error) {
 	id, err := readIdentity(dir)
 	switch {
@@ -199,8 +199,7 @@ func readIdentity(dir string) (*Identity, error) {
 	return id, nil
 }
 
-// Save writes the identity so that after a crash either the old or the new one
-// is there.
+// Save writes the identity atomically, so that a crash leaves either the old or the new one.
 func (i *Identity) Save(dir string) error {
 	data, err := json.MarshalIndent(i, "", "  ")
 	if err != nil {
@@ -225,7 +224,7 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// DamagedError says that a file is not as this node left it.
+// DamagedError reports that a file differs from what this node wrote.
 type DamagedError struct {
 	Path string
 	What string

@@ -15,33 +15,32 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// Inspection is the data directory of a stopped node, open to be looked at.
-// Nothing in it is changed, and nothing of it needs to be whole: what is damaged
-// is told, and the rest is read.
+// Inspection gives read-only access to the data directory of a stopped node. The directory may
+// be damaged: an Inspection records the damage and reads the rest.
 type Inspection struct {
 	NodeID, InstanceID, ClusterID string
 	Progress                      Progress // may be set before a replay
 
 	dir       string
-	lock      *os.File // nil: the directory has none
+	lock      *os.File // nil if the directory has no lock file
 	log       logReader
-	Snapshots []raft.SnapshotMeta // by index
+	Snapshots []raft.SnapshotMeta // sorted by index
 	damages   []Damage
 	later     bool           // a later version wrote to the log
-	files     *backlog.Files // that snapshots refer to
+	files     *backlog.Files // the payload files that snapshots refer to
 }
 
-// Damage is something in a data directory that is not as a node left it, or that
-// only a later version can read.
+// Damage describes data that differs from what the node wrote, or that only a later version can
+// read.
 type Damage struct {
 	Path, What string
-	Later      bool // nothing is wrong with it: a later version wrote it
+	Later      bool // the data is intact, but a later version wrote it
 	Unreadable bool // the system returned an I/O error, so the file itself may be intact
 }
 
 func (d Damage) String() string { return d.Path + ": " + d.What }
 
-// Inspect opens the data directory of a node that does not run.
+// Inspect opens the data directory of a stopped node.
 func Inspect(dir string) (*Inspection, error) {
 	i := &Inspection{dir: dir}
 	err := i.open()
@@ -84,7 +83,7 @@ func (i *Inspection) open() (err error) {
 	return nil
 }
 
-// newestSnapshot is the last entry that the newest snapshot covers.
+// newestSnapshot returns the index of the last entry that the newest snapshot covers.
 func (i *Inspection) newestSnapshot() uint64 {
 	if n := len(i.Snapshots); n > 0 {
 		return i.Snapshots[n-1].Index
@@ -92,7 +91,7 @@ func (i *Inspection) newestSnapshot() uint64 {
 	return 0
 }
 
-// checkBase: what the log does not hold any more is in a snapshot.
+// checkBase records damage if no snapshot covers the entries before the start of the log.
 func (i *Inspection) checkBase() {
 	first, _ := i.Bounds()
 	reaches := func(s raft.SnapshotMeta) bool { return s.Index+1 >= first }
@@ -113,7 +112,7 @@ func lockToRead(dir string) (*os.File, error) {
 	}
 	f, err := os.Open(filepath.Join(dir, lockFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil // a copy of what matters
+		return nil, nil // The directory may be a copy without the lock file.
 	}
 	if err != nil {
 		return nil, err
@@ -125,7 +124,7 @@ func lockToRead(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// readIdentity reports whether there is one.
+// readIdentity loads the identity, and reports whether its file exists.
 func (i *Inspection) readIdentity() bool {
 	path := filepath.Join(i.dir, IdentityFile)
 	data, err := os.ReadFile(path)
@@ -156,7 +155,7 @@ func (i *Inspection) findSnapshots() error {
 	return err
 }
 
-// damaged notes what is wrong with a file.
+// damaged classifies an error from reading a file and adds it to the list of damage.
 func (i *Inspection) damaged(path string, err error) Damage {
 	d, known := Damage{Path: path, What: err.Error()}, DamagedError{}
 	i.later = i.later || OfLaterVersion(err)
@@ -178,17 +177,16 @@ func (i *Inspection) damaged(path string, err error) Damage {
 	return d
 }
 
-// OfLaterVersion reports whether bytes are whole, and of a version that is not known
-// here.
+// OfLaterVersion reports whether err means that data is intact but needs a later version.
 func OfLaterVersion(err error) bool {
 	entry, state := fsm.LaterError{}, new(snapshot.VersionError)
 	return errors.As(err, &entry) || errors.As(err, &state)
 }
 
-// Damages is what was found damaged so far.
+// Damages returns the damage found so far.
 func (i *Inspection) Damages() []Damage { return i.damages }
 
-// Bounds are the first and the last entry of the log, 0 where there is none.
+// Bounds returns the first and the last index of the log, or zeros if there is no log.
 func (i *Inspection) Bounds() (first, last uint64) {
 	if i.log == nil {
 		return 0, 0

@@ -33,18 +33,17 @@ type LogEntry struct {
 	Kind        string
 	AppendedAt  time.Time // by the clock of the leader that made the entry
 
-	Batch   fsm.Batch    // of EntryBatch
-	Members []string     // of EntryConfiguration: "<node>/<instance> <suffrage>"
-	Results []fsm.Result // of the batch's commands, where it was replayed
-	Hash    uint64       // of the state after the entry, where Replayed
-	Damage  string       // of EntryDamaged and EntryLater: why it is not there, up to the next entry
+	Batch   fsm.Batch    // set for EntryBatch
+	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
+	Results []fsm.Result // the results of the batch's commands, if Replayed
+	Hash    uint64       // the hash of the state after the entry, if Replayed
+	Damage  string       // for EntryDamaged and EntryLater: why all up to the next yielded entry is unreadable
 
 	Replayed bool
 }
 
-// Entries yields the entries from one index to another, both included. What is
-// damaged is yielded as such and noted in Damages. The last entries of a log need
-// not have been committed.
+// Entries yields the entries in an inclusive range of indexes. A damaged entry is yielded as
+// EntryDamaged and added to Damages. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		if i.log == nil {
@@ -89,7 +88,7 @@ func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 		}
 	case raft.LogConfiguration:
 		e.Kind = EntryConfiguration
-		err = sheltered(path, func() error { // raft panics over what it cannot decode
+		err = sheltered(path, func() error { // Raft panics on data that it cannot decode.
 			for _, s := range raft.DecodeConfiguration(l.Data).Servers {
 				e.Members = append(e.Members, fmt.Sprintf("%s %s", s.ID, s.Suffrage))
 			}
@@ -101,13 +100,13 @@ func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 	return e, err
 }
 
-// Replay is Entries with what became of each command: the log is applied to the
-// newest snapshot that comes before the first entry wanted, or to an empty state
-// where the log begins with entry 1. Where nothing reaches back that far, the
-// first entries come without results, as does everything behind damage.
+// Replay is like Entries, but also yields the result of each command. It applies the log to the
+// newest snapshot before the first requested entry, or to an empty state if the log begins with
+// entry 1. If neither exists, the first entries have no results. Entries that follow damage
+// have none either.
 //
-// On the way the state is held against the snapshots: each must be what the log
-// makes of the one before. A replay to the end of the log also checks the payload files.
+// Replay also checks that each snapshot equals the state that the log produces from the
+// previous one. A replay to the end of the log checks the payload files too.
 //
 // The payloads of old messages are not kept, so a result may be unable to load them.
 func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
@@ -137,13 +136,13 @@ func forget(m *fsm.Machine) error {
 	return nil
 }
 
-// state is a machine and the index up to which it has the log applied.
+// state is a machine and the last log index that was applied to it.
 type state struct {
-	m     *fsm.Machine // nil: there is none, or damage came in between
+	m     *fsm.Machine // nil if there is no starting state, or the replay met damage
 	index uint64
 
 	relieve func(*fsm.Machine) error // takes payloads out of memory
-	err     error                    // of relieve, which ends the replay
+	err     error                    // the error from relieve, which ends the replay
 }
 
 // begin finds a state from which to replay the log.
@@ -215,7 +214,7 @@ func (i *Inspection) matches(meta raft.SnapshotMeta, hash uint64) bool {
 	return err == nil
 }
 
-// apply applies the entry where the state is the one before it.
+// apply applies the entry if it directly follows the state's index.
 func (s *state) apply(i *Inspection, e *LogEntry) {
 	switch {
 	case s.m == nil || e.Index <= s.index:

@@ -20,12 +20,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// logReader reads a log without writing a byte, which the stores themselves do
-// not: they repair and prepare what they open.
+// logReader reads a log without modifying it. The log stores cannot do that, because they
+// repair and prepare the files that they open.
 type logReader interface {
 	bounds() (first, last uint64)
-	// scan yields the entries from one index to another, or what is wrong with
-	// them: an error stands for all entries up to the next one yielded.
+	// scan yields the entries in an inclusive range of indexes. An error applies to all entries
+	// up to the next one that is yielded.
 	scan(from, to uint64, yield func(index uint64, l *raft.Log, err error) bool)
 	Close()
 }
@@ -37,7 +37,7 @@ type boltReader struct {
 	first, last uint64
 }
 
-// readBolt opens the log. One of which nothing can be read is empty, and told.
+// readBolt opens a Bolt log. If the file is damaged, it reports that and returns an empty log.
 func readBolt(path string, snapshot uint64, damaged func(string, error) Damage) (logReader, error) {
 	r := &boltReader{path: path}
 	err := walkBolt(path, anyValue)
@@ -64,7 +64,7 @@ func (r *boltReader) open(snapshot uint64) (err error) {
 	}
 	for at := min(snapshot, r.last); at > r.first; at-- {
 		if errors.Is(r.store.GetLog(at, new(raft.Log)), raft.ErrLogNotFound) {
-			r.first = at + 1 // what raft has left before a snapshot that it was sent is of no use
+			r.first = at + 1 // Entries before a gap predate an installed snapshot and are unusable.
 			break
 		}
 	}
@@ -92,8 +92,8 @@ func (r *boltReader) Close() {
 	}
 }
 
-// walReader reads a log of the WAL: sealed segments by their index, the last
-// one from its beginning.
+// walReader reads a WAL. It reads sealed segments through their index, and the last segment
+// from its beginning.
 type walReader struct {
 	dir         string
 	filer       *segment.Filer
@@ -101,8 +101,8 @@ type walReader struct {
 	first, last uint64
 }
 
-// readWAL opens the log. Without the list of its segments it goes by the names
-// of the files, which may hold entries that had been removed.
+// readWAL opens a WAL. If the segment list is unreadable, it uses the file names instead, and
+// may then return entries that had been removed.
 func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (logReader, error) {
 	r := &walReader{dir: dir, filer: segment.NewFiler(dir, fs.New())}
 	path := filepath.Join(dir, metadb.FileName)
@@ -137,7 +137,7 @@ func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (l
 	return r, nil
 }
 
-// listSegments takes every segment for one that was written to last.
+// listSegments builds a segment list from the file names, and treats every segment as unsealed.
 func (r *walReader) listSegments() (all []types.SegmentInfo) {
 	bases, err := r.filer.List()
 	if err != nil {
@@ -150,7 +150,7 @@ func (r *walReader) listSegments() (all []types.SegmentInfo) {
 	return all
 }
 
-// readSegmentList reads which segments there are and what of them counts.
+// readSegmentList reads the list of segments and the valid range of each.
 func readSegmentList(path string) (state types.PersistentState, err error) {
 	if err := mustExist(path, true); err != nil {
 		return state, err
@@ -159,11 +159,11 @@ func readSegmentList(path string) (state types.PersistentState, err error) {
 	return state, err
 }
 
-// checkMark holds the end of the log against the mark beside it.
+// checkMark reports damage if the log ends before the index in its mark file.
 func checkMark(path string, last uint64, damaged func(string, error) Damage) {
 	f, err := os.Open(filepath.Join(filepath.Dir(path), MarkFile))
 	if err != nil {
-		return // there may be none yet
+		return // The mark may not exist yet.
 	}
 	defer f.Close()
 	m := logMark{mark{f}}
@@ -223,11 +223,11 @@ func (r *walReader) scanOpen(path string, file types.SegmentReader, low, high ui
 	}
 }
 
-// scanTail reads a segment that was not sealed, as far as a node would.
+// scanTail reads an unsealed segment up to the entry at which a node would stop.
 func (r *walReader) scanTail(s types.SegmentInfo, low, high uint64, yield func(uint64, *raft.Log, error) bool) {
 	path := filepath.Join(r.dir, segment.FileName(s))
 	tail, err := segment.NewFiler(r.dir, readOnlyFS{fs.New()}).RecoverTail(s)
-	if errors.Is(err, os.ErrNotExist) { // it is made with its first entry
+	if errors.Is(err, os.ErrNotExist) { // The file is created with its first entry.
 		return
 	}
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// Progress is told how far a stage of a long operation has come.
+// Progress receives updates on each stage of a long operation.
 type Progress func(stage string, done, total int64)
 
 func (p Progress) tell(stage string, done, total int64) {

@@ -15,23 +15,24 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// lateFlush has a leader flush an entry while its followers store it, rather
-// than before they hear of it (Ongaro, "Consensus: Bridging Theory and Practice",
-// 10.2.1). Raft takes the entry for stored when the flush has only begun. Until it
-// ends, nothing that depends on the entry leaves the node: it is not applied
-// (await), no follower is told that it is committed (limit), and nothing is
-// answered to another member (settled). So to everybody else a node that loses
-// power before the end of the flush is one that never stored the entry.
+// lateFlush lets a leader fsync an entry while its followers store it, instead of before it
+// replicates the entry (Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft
+// considers the entry stored as soon as the fsync begins.
+//
+// Until the fsync completes, nothing that depends on the entry leaves the node. The entry is
+// not applied (Await), no follower learns that it is committed (Limit), and the node sends no
+// Raft response (Settled). A node that loses power during the fsync therefore looks to the
+// others like one that never stored the entry.
 type lateFlush struct {
 	fault *diskFault
 
-	current  atomic.Pointer[flush] // nil: everything written is flushed
+	current  atomic.Pointer[flush] // nil if everything written is fsynced
 	removals sync.WaitGroup
 
-	noSegment atomic.Pointer[error] // why the WAL could not begin a new one, of which it tells nobody
+	noSegment atomic.Pointer[error] // why creating a segment failed; the WAL does not report it
 }
 
-// refused notes what kept the WAL from beginning a new segment.
+// refused records an error that prevented the WAL from creating a segment.
 func (l *lateFlush) refused(err error) error {
 	if err != nil {
 		l.noSegment.Store(&err)
@@ -39,25 +40,25 @@ func (l *lateFlush) refused(err error) error {
 	return err
 }
 
-// flush is that of one write to the log.
+// flush is the deferred fsync of one write to the log.
 type flush struct {
 	first uint64        // index of the first entry written
-	done  chan struct{} // closed at the end
+	done  chan struct{} // closed when the fsync has completed
 
 	mu      sync.Mutex
 	writing bool
 	files   []types.WritableFile
 }
 
-// begin has the flushes put off that a write of entries from first on asks for.
-// There is one at a time: the log takes no write but its last for possibly torn.
+// begin defers the fsyncs of a write that starts at index first. Only one write may be unsynced
+// at a time, because recovery tolerates only a torn final write.
 func (l *lateFlush) begin(first uint64) *flush {
 	f := &flush{first: first, done: make(chan struct{}), writing: true}
 	l.current.Store(f)
 	return f
 }
 
-// Run makes up for the flushes that were put off, after the write.
+// Run performs the deferred fsyncs after the write has returned.
 func (l *lateFlush) Run(f *flush) error {
 	f.mu.Lock()
 	f.writing = false
@@ -71,23 +72,23 @@ func (l *lateFlush) Run(f *flush) error {
 	return nil
 }
 
-// end says that everything written is flushed.
+// end records that everything written is fsynced.
 func (l *lateFlush) end(f *flush) {
 	l.current.Store(nil)
 	close(f.done)
 }
 
-// Settled waits until everything written is flushed.
+// Settled waits until everything written is fsynced.
 func (l *lateFlush) Settled() { l.wait(l.current.Load()) }
 
-// Await waits until an entry is flushed.
+// Await waits until the entry at index is fsynced.
 func (l *lateFlush) Await(index uint64) {
 	if f := l.current.Load(); f != nil && index >= f.first {
 		l.wait(f)
 	}
 }
 
-// Limit is how far the log up to an index is flushed.
+// Limit returns index, or the last fsynced index if that is lower.
 func (l *lateFlush) Limit(index uint64) uint64 {
 	if f := l.current.Load(); f != nil {
 		return min(index, f.first-1)
@@ -95,7 +96,7 @@ func (l *lateFlush) Limit(index uint64) uint64 {
 	return index
 }
 
-// wait does not return where the flush fails: see diskFault.
+// wait blocks until the fsync completes. It never returns if the fsync fails; see diskFault.
 func (l *lateFlush) wait(f *flush) {
 	if !l.Ended(f) {
 		<-l.fault.stop
@@ -103,7 +104,7 @@ func (l *lateFlush) wait(f *flush) {
 	}
 }
 
-// Ended waits for the end of a flush and reports whether it went well.
+// Ended waits for a deferred fsync and reports whether it succeeded.
 func (l *lateFlush) Ended(f *flush) bool {
 	if f == nil {
 		return true
@@ -116,7 +117,7 @@ func (l *lateFlush) Ended(f *flush) bool {
 	}
 }
 
-// Close waits until no flush runs and no file is being removed.
+// Close waits until no fsync is running and no file is being removed.
 func (l *lateFlush) Close() {
 	if !l.Ended(l.current.Load()) {
 		return
@@ -132,8 +133,8 @@ func (l *lateFlush) Close() {
 	}
 }
 
-// putOff notes that a file is to be flushed after the current write. It reports
-// false where there is none.
+// putOff schedules an fsync of the file for after the current write. It reports false if no
+// write with a deferred fsync is in progress.
 func (l *lateFlush) putOff(file types.WritableFile) bool {
 	f := l.current.Load()
 	if f == nil {
@@ -147,12 +148,12 @@ func (l *lateFlush) putOff(file types.WritableFile) bool {
 	return f.writing
 }
 
-// errNotFlushed is for the WAL alone, in a node that has been given up already.
+// errNotFlushed is returned only to the WAL, after the node has already failed.
 var errNotFlushed = errors.New("the fsync of the log failed")
 
-// written waits for the flush of what has been written so far, but not of what a
-// write has yet to write that may itself be waiting for the caller. It always
-// returns: the WAL calls it with its lock held.
+// written waits for the fsync of the data written so far. It does not wait for a write that has
+// written nothing yet, because that write may be waiting for the caller. Unlike wait, it always
+// returns, because the WAL calls it while holding its lock.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {
@@ -167,7 +168,7 @@ func (l *lateFlush) written() error {
 	return nil
 }
 
-// lateFS is the file system under the WAL, in which flushes can be put off.
+// lateFS is a file system for the WAL in which fsyncs can be deferred.
 type lateFS struct {
 	types.VFS
 	late *lateFlush
@@ -176,9 +177,10 @@ type lateFS struct {
 	removing sync.Mutex
 }
 
-// Delete implements types.VFS. The WAL removes the files of a cut log while
-// nothing can be appended, which a snapshot would have every send wait for. It no
-// longer knows them by then, and removes at its next start what it does not know.
+// Delete implements types.VFS by deleting the file in the background. The WAL blocks appends
+// while it deletes truncated segments, so each snapshot would otherwise stall all sends. This
+// is safe because the segment is no longer listed, and the WAL deletes unlisted files at its
+// next start.
 func (s *lateFS) Delete(dir, name string) error {
 	s.late.removals.Go(func() {
 		s.removing.Lock()
@@ -190,8 +192,9 @@ func (s *lateFS) Delete(dir, name string) error {
 	return nil
 }
 
-// Create implements types.VFS. The WAL asks for a new segment once, and can write
-// nothing without. So where there is no room, each write asks again.
+// Create implements types.VFS. The WAL tries only once to create a segment, and cannot write
+// without one. If the disk is full, Create therefore returns a placeholder that retries on each
+// write.
 func (s *lateFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	create := func() (types.WritableFile, error) {
 		f, err := s.VFS.Create(dir, name, size)
@@ -243,9 +246,9 @@ func (f *lateFile) Sync() error {
 	return f.WritableFile.Sync()
 }
 
-// roomlessFile is one for which there was no room yet.
+// roomlessFile is a placeholder for a file that could not be created because the disk was full.
 type roomlessFile struct {
-	types.WritableFile // nil until there was
+	types.WritableFile // nil until the file has been created
 	create             func() (types.WritableFile, error)
 }
 

@@ -11,21 +11,21 @@ import (
 const (
 	maxCachedEntries = 64
 	maxCachedBytes   = 32 << 20
-	cachedPart       = 32 // of the process's memory, where that is less
+	cachedPart       = 32 // The cache also takes at most 1/cachedPart of the process's memory.
 )
 
-// Cache has the latest entries of a log at hand, for the followers and the machine.
-// Raft's own cache bounds their number alone, and an entry can have 32 MiB.
+// Cache keeps the latest log entries in memory for replication and the state machine. Raft's
+// own cache limits only their number, although one entry can be 32 MiB.
 type Cache struct {
 	monotonicLog
-	most int64 // bytes
+	most int64 // the size limit in bytes
 
 	mu      sync.RWMutex
-	entries []*raft.Log // without a gap, the oldest first
+	entries []*raft.Log // consecutive entries, oldest first
 	bytes   int64
 }
 
-// monotonicLog is a log that can say whether it takes gaps.
+// monotonicLog is a log store that reports whether it allows gaps.
 type monotonicLog interface {
 	raft.LogStore
 	raft.MonotonicLogStore
@@ -72,7 +72,7 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	}
 	for len(c.entries) > maxCachedEntries || c.bytes > c.most {
 		c.bytes -= int64(len(c.entries[0].Data))
-		c.entries[0] = nil // the array must not keep it
+		c.entries[0] = nil // Let the garbage collector free the entry.
 		c.entries = c.entries[1:]
 	}
 	return nil

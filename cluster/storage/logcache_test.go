@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 )
 
-// countedLog counts what is read from it.
+// countedLog counts its reads.
 type countedLog struct {
 	*raft.InmemStore
 	reads int
@@ -22,7 +22,7 @@ func (l *countedLog) GetLog(index uint64, log *raft.Log) error {
 	return l.InmemStore.GetLog(index, log)
 }
 
-// TestLogCache keeps the latest entries, within a number of bytes, and none that are gone.
+// The cache keeps the latest entries within its size limit, and drops deleted ones.
 func TestLogCache(t *testing.T) {
 	store := &countedLog{InmemStore: raft.NewInmemStore()}
 	c := NewCache(store, budget.New(100*cachedPart, func() int64 { return 0 }))
@@ -46,7 +46,7 @@ func TestLogCache(t *testing.T) {
 	read(1, 40, 1)
 	read(3, 40, 0)
 	read(4, 40, 0)
-	write(5, 101) // alone beyond the bound
+	write(5, 101) // This entry alone exceeds the limit.
 	read(5, 101, 1)
 	write(6, 1)
 	read(6, 1, 0)

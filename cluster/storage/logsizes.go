@@ -89,7 +89,8 @@ func (s *checkedLog) countUnread(first, last uint64) {
 	}
 }
 
-// DiskTaken returns the size of the files under path. A file that is removed meanwhile counts nothing.
+// DiskTaken returns the size of the files under path. It ignores files that are removed
+// meanwhile.
 func DiskTaken(path string) (bytes int64) {
 	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -16,7 +16,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// LogStore is what holds the log on disk: the WAL or boltdb.
+// LogStore stores the log on disk. It is either the WAL or Bolt.
 type LogStore interface {
 	raft.LogStore
 	io.Closer
@@ -24,34 +24,33 @@ type LogStore interface {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkedLog wraps the store of the log. It adds a checksum to every entry,
-// since the stores verify none when they read, notes the last index in a file
-// beside the log, since the WAL takes a damaged tail for an unfinished write, and
-// shows every write to the watchdog.
+// checkedLog wraps the log store. It adds a checksum to every entry, because the stores verify
+// nothing when they read. It records the last index in a mark file, because the WAL treats a
+// damaged tail as a torn write. It also reports every write to the watchdog.
 type checkedLog struct {
 	LogStore
-	Path                           string // named when something is damaged
+	Path                           string // used in error messages
 	log                            *slog.Logger
 	reported                       atomic.Uint64 // the last damaged entry that was logged
 	mark                           *logMark
 	watch                          *watchdog
 	fault                          *diskFault
-	fsync                          func(time.Duration) // told of every write
-	leads                          func() bool         // asked by raft's main goroutine, so that it cannot change meanwhile
+	fsync                          func(time.Duration) // receives the duration of every write
+	leads                          func() bool         // called on Raft's main goroutine, so the result is stable during a write
 	room                           func() error        // see [Hooks]
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
 	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
 	standIn                        atomic.Pointer[raft.Log]          // for a damaged last entry, until Raft has started; see GetLog
-	cut                            atomic.Bool                       // the log's end was cut off, and nothing came in its place yet
-	writeFailure                   atomic.Pointer[error]             // of the last write, if the disk was full
+	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
+	writeFailure                   atomic.Pointer[error]             // the error of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
-	applied                        func() uint64                     // how far this node ever applied the log; nil: it does not run
+	applied                        func() uint64                     // returns the highest index ever applied; nil outside a running node
 	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
 	deletionsBegun, deletionsEnded atomic.Uint64                     // Calls of the store's DeleteRange; see readEntry.
 
-	Bytes   atomic.Int64 // behind the snapshot that the process started on
+	Bytes   atomic.Int64 // the size of the log after the snapshot that the process started from
 	Entries atomic.Int64
 	sizes   logSizes
 }
@@ -67,7 +66,7 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
-	if s.room != nil && !s.leads() && !s.cut.Load() { // After a cut, a failure would stop the node; see failed.
+	if s.room != nil && !s.leads() && !s.cut.Load() { // After a truncation, a failure would stop the node; see failed.
 		if err := s.room(); err != nil {
 			return s.refused(logs, err)
 		}
@@ -106,7 +105,8 @@ func (s *checkedLog) abandon() {
 	s.abandoned.Store(last)
 }
 
-// sealIfAbandoned runs before a write, because only one write may be without an fsync at a time.
+// sealIfAbandoned seals the last segment if abandon has asked for that. It runs before a write,
+// because only one write may be unsynced at a time.
 func (s *checkedLog) sealIfAbandoned() {
 	if !s.mustSeal.Load() {
 		return
@@ -156,8 +156,8 @@ func (s *checkedLog) WriteFailure() error {
 // Snapshot describes the newest snapshot. Its index is 0 if there is none.
 func (s *checkedLog) Snapshot() *raft.SnapshotMeta { return s.base.Load() }
 
-// onlyCommands reports whether raft itself takes nothing from the entries: their
-// effects all come through the replica, which waits for the flush.
+// onlyCommands reports whether all entries are commands. Raft does not act on those itself:
+// they take effect only through the replica, which waits for the fsync.
 func onlyCommands(logs []*raft.Log) bool {
 	return !slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
 }
@@ -171,7 +171,7 @@ func (s *checkedLog) storeFlushed(logs []*raft.Log) error {
 	return nil
 }
 
-// storeAndFlushLater returns when the entries are written, and has them flushed.
+// storeAndFlushLater writes the entries and returns, while their fsync runs in the background.
 func (s *checkedLog) storeAndFlushLater(logs []*raft.Log) error {
 	f := s.Late.begin(logs[0].Index)
 	timed := s.timed("writing the log")
@@ -191,8 +191,7 @@ func (s *checkedLog) storeAndFlushLater(logs []*raft.Log) error {
 	return nil
 }
 
-// timed shows a write to the watchdog until the function that it returns is
-// called.
+// timed registers a write with the watchdog until the returned function is called.
 func (s *checkedLog) timed(what string) (end func()) {
 	done, start := s.watch.begin(what), time.Now()
 	return func() {
@@ -201,18 +200,19 @@ func (s *checkedLog) timed(what string) (end func()) {
 	}
 }
 
-// stored notes that the log is flushed up to an entry.
+// stored records in the mark file that the log is fsynced up to last.
 func (s *checkedLog) stored(last uint64) {
 	if err := s.mark.set(last); err != nil {
-		// The entries are stored: raft must not take them for refused, for any reason.
+		// The entries are stored, so Raft must not see an error and conclude that they were
+		// rejected.
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})
 	}
 }
 
-// failed is a write that failed. What the store holds after that is anybody's
-// guess, except where there was no room: then nothing was written, and raft tries
-// again later. It can't where it has just cut off the end of the log: it goes on
-// believing in that end until it is started again.
+// failed handles a failed write. It stops the node, because the content of the store is now
+// unknown. The exception is a full disk: nothing was written, so failed returns the error and
+// Raft retries later. Directly after a truncation even a full disk stops the node, because Raft
+// would still assume the old end of the log until it restarts.
 func (s *checkedLog) failed(err error) error {
 	if cause := s.Late.noSegment.Load(); cause != nil && errors.Is(err, wal.ErrSealed) {
 		err = *cause
@@ -223,12 +223,12 @@ func (s *checkedLog) failed(err error) error {
 	return err
 }
 
-// logOverheadBytes is about what an entry takes beside its data.
+// logOverheadBytes is the approximate size of an entry without its data.
 const logOverheadBytes = 64
 
-// GetLog implements raft.LogStore. Its only error is that there is no such entry, because Raft
-// would panic over another. A damaged entry that the snapshot covers counts as missing, so a leader
-// sends its snapshot instead.
+// GetLog implements raft.LogStore. It returns only raft.ErrLogNotFound, because Raft would
+// panic on any other error. A damaged entry that the snapshot covers counts as missing, so a
+// leader sends its snapshot instead.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 	// Raft starts only if it can read the last entry, of which it takes just the index and the term.
 	if last := s.standIn.Load(); last != nil && last.Index == index && s.standIn.CompareAndSwap(last, nil) {
@@ -275,10 +275,10 @@ func (s *checkedLog) readEntry(index uint64, l *raft.Log) (err error) {
 	return err
 }
 
-// fileOf is the file that an entry belongs into.
+// fileOf returns the path of the file that should contain an entry.
 func (s *checkedLog) fileOf(index uint64) string {
 	path := s.Path
-	segments, _ := filepath.Glob(filepath.Join(s.Path, "*.wal")) // by index
+	segments, _ := filepath.Glob(filepath.Join(s.Path, "*.wal")) // sorted by index
 	for _, p := range segments {
 		var base uint64
 		if _, err := fmt.Sscanf(filepath.Base(p), "%d-", &base); err == nil && base <= index {
@@ -288,7 +288,7 @@ func (s *checkedLog) fileOf(index uint64) string {
 	return path
 }
 
-// checkEntry checks an entry as it was stored and takes its checksum off.
+// checkEntry verifies the checksum of a stored entry and removes it from the entry.
 func checkEntry(path string, index uint64, l *raft.Log) error {
 	sum := l.Extensions
 	l.Extensions = nil
@@ -298,8 +298,8 @@ func checkEntry(path string, index uint64, l *raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. The end of the log goes when another
-// leader's entries or a snapshot take its place, so the mark goes back first.
+// DeleteRange implements raft.LogStore. Raft deletes the tail of the log when another leader's
+// entries or a snapshot replace it. In that case the mark is lowered first.
 func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.Late.Settled()
 	first, err := s.FirstIndex()
@@ -321,7 +321,7 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	if toEnd {
 		if minIndex > first && s.applied != nil && minIndex <= s.applied() {
-			s.fault.hold(RetiredAhead) // a majority had stored what it asks to forget
+			s.fault.hold(RetiredAhead) // Raft is deleting entries that were committed.
 		}
 		if err := s.mark.lower(max(minIndex, 1) - 1); err != nil {
 			return s.failed(err)
@@ -344,20 +344,20 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	return nil
 }
 
-// goesOn reports whether the log holds the last entry of a snapshot, and so goes on
-// from it.
+// goesOn reports whether the log holds the last entry of a snapshot, and therefore continues
+// it.
 func (s *checkedLog) goesOn(from *raft.SnapshotMeta) bool {
 	var l raft.Log
 	return s.Read(from.Index, &l) == nil && l.Term == from.Term
 }
 
-// ErrStaleLog is raft's: hashicorp/raft#697.
+// ErrStaleLog stops a node that has run into hashicorp/raft#697.
 var ErrStaleLog = errors.New("the leader sent a snapshot that replaces uncommitted entries, " +
 	"and Raft can load it only at startup: start the node again")
 
-// Replaced takes note of a new snapshot. Where the log has another entry at its end,
-// nothing of the log counts any more. Raft would go on believing in its last entry,
-// and refuse all that come.
+// Replaced records a new snapshot. If the log has a different entry at the snapshot's index,
+// the whole log is obsolete and the node stops. Raft would otherwise remember the old last
+// entry and reject all new ones.
 func (s *checkedLog) Replaced(by *raft.SnapshotMeta) {
 	s.base.Store(by)
 	if s.contradicts(by) {
@@ -392,8 +392,9 @@ func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
 	return first, nil
 }
 
-// verify reads the log from the newest snapshot on, and holds it against that and the mark.
-// What is before is for followers that lack it, and can be long: it is checked when one does.
+// verify reads the log after the newest snapshot, and checks it against that snapshot and the
+// mark. Earlier entries can be many and serve only lagging followers, so they are checked when
+// they are read.
 func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	s.base.Store(newest)
 	first, err := s.FirstIndex()
@@ -414,7 +415,7 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 		return DamagedError{s.Path, fmt.Sprintf("it begins with entry %d, but the newest snapshot ends with %d", first, newest.Index), nil}
 	}
 	if s.contradicts(newest) || last > 0 && last < newest.Index {
-		return s.DeleteRange(first, last) // the process ended before raft did it
+		return s.DeleteRange(first, last) // The process ended before Raft deleted the obsolete log.
 	}
 	if s.wal != nil {
 		s.abandoned.Store(s.wal.gapEnd)

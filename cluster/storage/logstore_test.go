@@ -97,7 +97,7 @@ func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
 	}
 }
 
-// TestAConflictRemovesALogThatBeginsAfterTheSnapshot: a nearly full disk keeps so little of the log.
+// On a nearly full disk, the log may keep no entry from before the snapshot.
 func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
 	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	dir, err := Open(&cfg, Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return false }}, hclog.NewNullLogger())

@@ -6,10 +6,9 @@ import (
 	"os"
 )
 
-// mark is a short note beside a store of what that holds. It is written without a
-// flush, after the flush of the store, so that it never runs ahead: it survives the
-// process, and after a power cut it may be behind, which proves nothing and costs
-// nothing.
+// mark is a small file that summarizes the content of a store. It is written after the store's
+// fsync and is not fsynced itself, so it is never ahead of the store. It survives a process
+// crash. After a power failure it may be behind, which is harmless.
 type mark struct{ f *os.File }
 
 func OpenMark(path string) (mark, error) {
@@ -22,7 +21,8 @@ func (m mark) write(note []byte) error {
 	return err
 }
 
-// Read returns a note of some bytes, nil where there is none.
+// Read returns the mark's content, which has the given length, or nil if it is missing or
+// invalid.
 func (m mark) Read(bytes int) []byte {
 	b := make([]byte, bytes+4)
 	if _, err := m.f.ReadAt(b, 0); err != nil || binary.BigEndian.Uint32(b[bytes:]) != crc32.Checksum(b[:bytes], castagnoli) {
@@ -45,7 +45,8 @@ func (m *logMark) set(index uint64) error {
 	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
 }
 
-// lower flushes, since a mark beyond the log stands for damage.
+// lower moves the mark back and fsyncs it, because a mark beyond the end of the log indicates
+// damage.
 func (m *logMark) lower(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err

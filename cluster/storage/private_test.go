@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestSnapshotsArePrivate, wherever the data directory is, also those of earlier versions.
+// Only the owner can read snapshots, including those that earlier versions wrote.
 func TestSnapshotsArePrivate(t *testing.T) {
 	dir := t.TempDir()
 	snapshots := filepath.Join(dir, SnapshotsDir)

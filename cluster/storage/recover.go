@@ -14,15 +14,15 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// Remains is what a stopped node has left of a cluster whose majority is lost.
+// Remains is the data of a stopped node whose cluster has lost its quorum.
 type Remains struct {
 	NodeID, InstanceID, ClusterID string
 	Members                       []string // "<node>/<instance> <suffrage>", as the log has them
-	LastIndex, LastTerm           uint64   // of the log
-	NowMs                         int64    // log time at its end
+	LastIndex, LastTerm           uint64   // the position of the last entry
+	NowMs                         int64    // the log time of the last entry
 	Queues, Messages              int
 	Removed                       bool            // the node was removed from the cluster
-	Successor                     string          // a cluster was recovered from it before
+	Successor                     string          // the id of a cluster that was already recovered from this directory
 	Damaged                       snapshot.Losses // the messages that a recovery discards, because their payloads are damaged
 
 	i        *Inspection
@@ -30,11 +30,11 @@ type Remains struct {
 	logStore string
 }
 
-// Examine reads all that is in the data directory of a node that does not run,
-// and changes nothing. Damage is an error, unless it affects only payloads.
+// Examine reads the whole data directory of a stopped node, without changing it. Damage is an
+// error, unless it affects only payloads.
 func Examine(dir string) (r *Remains, err error) { return ExamineWithProgress(dir, nil) }
 
-// ExamineWithProgress is [Examine] that reports its progress, and later that of the recovery.
+// ExamineWithProgress is like [Examine], but reports its progress and that of a later recovery.
 func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) {
 	i, err := Inspect(dir)
 	if err != nil {
@@ -114,16 +114,15 @@ func (r *Remains) replay(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 // Close lets a node use the directory again.
 func (r *Remains) Close() { r.i.Close() }
 
-// Recover founds a cluster of this node alone, which goes on from what is left,
-// in a directory that is made for it, or is there and empty. The old directory is kept, and no node
-// starts on it any more. The new cluster has an id of its own and the node
-// another instance, so that no member of the old one can take part in it.
+// Recover bootstraps a single-node cluster from the remaining state, in a directory that must
+// be absent or empty. The old directory is kept, but no node can start on it again. The cluster
+// and the node's instance get new ids, so that no member of the old cluster can take part.
 func (r *Remains) Recover(into string) (clusterID string, err error) {
 	return r.RecoverContext(context.Background(), into)
 }
 
-// RecoverContext is [Remains.Recover] that stops, and leaves nothing behind, when ctx ends. On
-// one file system, both directories share the payload files.
+// RecoverContext is like [Remains.Recover], but stops and cleans up when ctx ends. If both
+// directories are on one file system, they share the payload files.
 func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID string, err error) {
 	to, err := findSite(into)
 	if err != nil {
@@ -145,7 +144,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if clusterID, err = s.Found(to.building); err != nil {
 		return "", err
 	}
-	// The old directory is given up first: nodes on both would be two clusters.
+	// Mark the old directory first, because nodes on both directories would form two clusters.
 	if err := r.succeededBy(clusterID); err != nil {
 		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
 	}
@@ -161,7 +160,7 @@ func (r *Remains) succeededBy(clusterID string) error {
 	return r.id.Save(r.i.dir)
 }
 
-// Lost names the members that would be given up, "" where there are none.
+// Lost returns the names of the members that a recovery would abandon, or "" if there are none.
 func (r *Remains) Lost() string {
 	var names []string
 	for _, m := range r.Members {

@@ -12,24 +12,24 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Restoration says where a backup becomes a cluster.
+// Restoration configures how a backup is restored into a new cluster.
 type Restoration struct {
-	NodeID   string // of the cluster's first node
-	DataDir  string // to be made for it, or there and empty
+	NodeID   string // the id of the cluster's first node
+	DataDir  string // must be absent or empty, unless Replace is set
 	LogStore string // as in [Config]
-	Replace  bool   // a data directory that is there is moved aside
+	Replace  bool   // move an existing data directory aside
 }
 
-// Restore founds a cluster of one node that goes on from a backup. What was given
-// out since, or by the cluster that it was taken of, means nothing in this one: see
-// [fsm.Machine.Succeed]. aside is where an older directory went, "" where there was
-// none. After an error everything is as before.
+// Restore bootstraps a single-node cluster from a backup. Tokens of the old cluster are invalid
+// in the new one, and its ids are not reused; see [fsm.Machine.Succeed]. aside is the new path
+// of a replaced directory, or "" if there was none. After an error, nothing has changed.
 func (r Restoration) Restore(m *fsm.Machine) (clusterID, aside string, err error) {
 	return r.RestoreFrom(context.Background(), func(func(*fsm.Machine) error) (*fsm.Machine, error) { return m, nil })
 }
 
-// RestoreFrom is [Restoration.Restore] for a backup of any size. It calls load once it knows that
-// the directory is usable. Messages whose payloads the backup left out are discarded.
+// RestoreFrom is like [Restoration.Restore], but handles a backup of any size. It calls load
+// once it knows that the directory is usable. Messages whose payloads the backup left out are
+// discarded.
 func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, aside string, err error) {
 	if err := (&Config{NodeID: r.NodeID, Dir: r.DataDir, LogStore: r.LogStore}).complete(); err != nil {
 		return "", "", err
@@ -79,8 +79,9 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	return clusterID, aside, nil
 }
 
-// checkMovable refuses a mount point before anything is built beside it. A link from a directory
-// to its parent then fails as a rename would. Any other failure is left to the restore.
+// checkMovable rejects a mount point before anything is built beside it. It detects one by
+// linking a file into the parent directory, which fails as a rename would. The restore itself
+// reports any other failure.
 func checkMovable(dir string) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return err

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	scrubBytes = dropStepBytes // are read between two pauses
+	scrubBytes = dropStepBytes // the bytes read between two pauses
 	// minEntryCost is charged for an entry of a Bolt log, so that the rate also bounds the cost of small ones.
 	minEntryCost = 16 << 10
 )
@@ -129,7 +129,7 @@ type scrubReader struct {
 	path    string
 	pause   func(bytes int64) bool
 	at      int64
-	err     error // of the disk
+	err     error // the I/O error of the last read
 	stopped bool
 }
 

@@ -24,7 +24,7 @@ type testDirectory struct {
 	logged strings.Builder
 }
 
-// newTestDirectory writes each entry up to the last by itself.
+// newTestDirectory creates a directory and stores the entries up to last, one write each.
 func newTestDirectory(t *testing.T, store string, last uint64) *testDirectory {
 	d := &testDirectory{t: t, cfg: Config{NodeID: "a", Dir: t.TempDir(), LogStore: store, Tuning: DefaultTuning()}}
 	d.cfg.Segment, d.cfg.Logger = 16<<10, slog.New(slog.NewTextHandler(&d.logged, nil))
@@ -66,7 +66,8 @@ func (d *testDirectory) scrub() string {
 	return d.logged.String()
 }
 
-// TestAStartNeedsNoEntryThatTheSnapshotCovers, and refuses the same damage to any other entry.
+// A node starts despite damage to an entry that the snapshot covers, and rejects the same
+// damage to any other entry.
 func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 	t.Parallel()
 	const last = 2*fillsSegment + 5

@@ -10,26 +10,25 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// sumMember holds the checksum of all that comes before it in a JSON document. It
-// is the last member, so that who does not know it passes over it, and drops it on
-// writing the document.
+// sumMember is the JSON member that holds the checksum of everything before it. It comes last.
+// Older versions ignore it, and drop it when they rewrite the document.
 const sumMember = `"sum":`
 
-// SealJSON adds the checksum to an object with members.
+// SealJSON adds the checksum to a non-empty JSON object.
 func SealJSON(object []byte) []byte {
 	object = bytes.TrimSpace(bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}")))
 	object = append(object[:len(object):len(object)], ',')
 	return fmt.Appendf(object, "%s\"%08x\"}\n", sumMember, crc32.Checksum(object, castagnoli))
 }
 
-// UnsealJSON reads a document of the file at path, with or without a checksum.
+// UnsealJSON decodes a document from the file at path, and verifies its checksum if it has one.
 func UnsealJSON(path string, data []byte, into any) error {
 	if err := json.Unmarshal(data, into); err != nil {
 		return DamagedError{path, "it cannot be read", err}
 	}
 	at := bytes.LastIndex(data, []byte(sumMember))
 	if at < 0 {
-		return nil // as earlier versions write it
+		return nil // Earlier versions wrote no checksum.
 	}
 	if want := SealJSON(append(data[:at-1:at-1], '}')); !bytes.Equal(bytes.TrimSpace(data), bytes.TrimSpace(want)) {
 		return DamagedError{path, "it fails its checksum", nil}

@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentFiler is raft-wal's, except that a segment of the log which is complete is read by
-// a reader. The WAL goes on with the writer, whose buffer is as large as the largest write:
-// that was a megabyte for each of a hundred files.
+// segmentFiler wraps raft-wal's filer so that a sealed segment is served by a reader. The WAL
+// would otherwise keep the writer of every segment, each with a buffer as large as its largest
+// write.
 type segmentFiler struct {
 	*segment.Filer
 	staged *stagedEntries
@@ -64,7 +64,7 @@ func (f segmentFiler) tail(info types.SegmentInfo, open func(types.SegmentInfo) 
 	return s, nil
 }
 
-// tailSegment is the last segment of the log, or was.
+// tailSegment is a segment that was opened for writing. It may have been sealed since.
 type tailSegment struct {
 	filer segmentFiler
 	info  types.SegmentInfo
@@ -73,7 +73,7 @@ type tailSegment struct {
 
 type segmentAccess struct {
 	types.SegmentReader
-	writer types.SegmentWriter // nil: it is complete
+	writer types.SegmentWriter // nil once the segment is sealed
 }
 
 // Append implements types.SegmentWriter.
@@ -115,8 +115,9 @@ func (s *tailSegment) ForceSeal() (indexStart uint64, err error) {
 	return indexStart, err
 }
 
-// complete puts a reader in place of the writer. That is not closed, since its file may yet
-// be flushed and read: the collector does it. Where no reader can be opened the writer goes on.
+// complete replaces the writer with a reader. It leaves closing the writer to the garbage
+// collector, because its file may still be fsynced or read. If no reader can be opened, the
+// writer stays in use.
 func (s *tailSegment) complete(w types.SegmentWriter, indexStart uint64) {
 	info := s.info
 	info.IndexStart, info.MaxIndex = indexStart, w.LastIndex()

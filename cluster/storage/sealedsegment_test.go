@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// TestACompleteSegment is read as before, without its writer.
+// A sealed segment stays readable after its writer is released.
 func TestACompleteSegment(t *testing.T) {
 	staged := new(stagedEntries)
 	filer := segmentFiler{Filer: segment.NewFiler(t.TempDir(), fs.New()), staged: staged}

@@ -9,10 +9,12 @@ import (
 )
 
 const (
-	// A write of less than smallWriteBytes is followed by zeroAheadBytes of zeros, unless they are there.
+	// A write of less than smallWriteBytes is followed by zeroAheadBytes of zeros, unless those
+	// have already been written.
 	smallWriteBytes = 32 << 10
 	zeroAheadBytes  = 256 << 10
-	// dropStepBytes is a multiple of the kernel's largest pages, because it drops none in part.
+	// dropStepBytes is a multiple of the kernel's largest page size, because the kernel drops
+	// only whole pages.
 	dropStepBytes = 2 << 20
 )
 
@@ -49,8 +51,8 @@ type osFile interface {
 // The WAL only appends, and starts no write before the last one is fsynced.
 type segmentFile struct {
 	osFile
-	size    int64 // as preallocated
-	end     int64 // of the last write
+	size    int64 // the preallocated size
+	end     int64 // the end of the last write
 	zeroed  int64 // the end of the zeros
 	dropped int64
 }
@@ -81,7 +83,8 @@ func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// zeroAhead ignores a failed write, which leaves the zeros that the preallocation stands for.
+// zeroAhead writes zeros after the last write. It ignores errors, because preallocated space
+// reads as zeros anyway.
 func (f *segmentFile) zeroAhead() {
 	f.zeroed = min(f.end+zeroAheadBytes, f.size)
 	for at := f.end; at < f.zeroed; at += smallWriteBytes {

@@ -16,8 +16,8 @@ const (
 	frameHeaderBytes   = 8
 )
 
-// endOfEntries returns the end of the write that completed so many entries, and where the index
-// begins if that write has one.
+// endOfEntries returns the end offset of the write that completed the given number of entries,
+// and the offset of the index if that write has one.
 func endOfEntries(f io.ReaderAt, entries uint64) (end int64, indexStart uint64, err error) {
 	var header [frameHeaderBytes]byte
 	for end = segmentHeaderBytes; ; {
@@ -45,8 +45,8 @@ func frameDataBytes(header [frameHeaderBytes]byte) int64 {
 	return (length + frameHeaderBytes - 1) / frameHeaderBytes * frameHeaderBytes
 }
 
-// checkSegment verifies the checksum of each write, up to the one that completed so many entries
-// or sealed the segment. The checksums cover the headers and the index too.
+// checkSegment verifies the checksum of each write, up to the one that completed the given
+// number of entries or sealed the segment. The checksums cover the headers and the index too.
 func checkSegment(r io.Reader, entries uint64) error {
 	sum, buf := crc32.New(castagnoli), make([]byte, smallWriteBytes)
 	var header [frameHeaderBytes]byte

@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// segmentList is the WAL's list of its segments, in the file and the form of
-// raft-wal's own, with a checksum.
+// segmentList stores the WAL's list of segments. It uses raft-wal's own file and format, and
+// adds a checksum.
 type segmentList struct {
 	path  string
 	filer *segment.Filer
@@ -26,10 +26,10 @@ type segmentList struct {
 
 	mu    sync.Mutex // guards the file and the fields below
 	db    *bbolt.DB
-	state types.PersistentState // what the WAL works with
+	state types.PersistentState // the list that the WAL is using
 }
 
-// Load implements types.MetaStore. The WAL opens what it returns.
+// Load implements types.MetaStore. The WAL opens the segments that Load returns.
 func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 	if err = renewBolt(l.path, readSegments(l.path, &state)); err != nil {
 		return state, err
@@ -44,7 +44,7 @@ func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 	return l.tail.settle(state, l.CommitState)
 }
 
-// readSegments finds the list among the values of its file.
+// readSegments returns a visitor for walkBolt that decodes the segment list into state.
 func readSegments(path string, state *types.PersistentState) func(bucket, key, value []byte) error {
 	return func(bucket, key, value []byte) error {
 		if string(bucket) != metadb.MetaBucket || string(key) != metadb.MetaKey {
@@ -54,8 +54,8 @@ func readSegments(path string, state *types.PersistentState) func(bucket, key, v
 	}
 }
 
-// isLatest refuses a list that is older than the files: bolt takes the one before
-// where the newest is damaged, and the WAL removes files that are not in its list.
+// isLatest rejects a list that is older than the segment files. Bolt falls back to its previous
+// state if the newest is damaged, and the WAL would then delete the unlisted files.
 func (l *segmentList) isLatest(state types.PersistentState) error {
 	files, err := l.filer.List()
 	if err != nil {
@@ -69,8 +69,8 @@ func (l *segmentList) isLatest(state types.PersistentState) error {
 	return nil
 }
 
-// CommitState implements types.MetaStore. The list must not say of a segment that
-// it is complete before the segment is flushed.
+// CommitState implements types.MetaStore. It waits for the pending fsync, because a segment
+// must not be listed as sealed before it is durable.
 func (l *segmentList) CommitState(state types.PersistentState) error {
 	if err := l.late.written(); err != nil {
 		return err

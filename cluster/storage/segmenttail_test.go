@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// endedList is a list of segments whose process ends when the first one is full.
+// endedList is a segment list that simulates a crash when the first segment is full.
 type endedList struct{ metadb.BoltMetaDB }
 
 func (l *endedList) CommitState(s types.PersistentState) error {
@@ -39,8 +39,8 @@ func walEntries(from, to uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// logOfEarlierVersion writes entries as 72eb2f2 does and ends before a full segment
-// is listed as such. It returns the path of the segment.
+// logOfEarlierVersion writes entries as the first release does, and stops before a full segment
+// is listed as sealed. It returns the path of the segment.
 func logOfEarlierVersion(t *testing.T, dir string, entries uint64) string {
 	t.Helper()
 	storeAsEarlierVersion(t, dir, walEntries(1, entries)...)
@@ -78,7 +78,7 @@ func overwrite(t *testing.T, path string, data []byte, at int64) {
 	}
 }
 
-// position is where some data begins in a file.
+// position returns the offset of data in a file.
 func position(t *testing.T, path string, data []byte) int64 {
 	t.Helper()
 	content, err := os.ReadFile(path)
@@ -92,15 +92,15 @@ func position(t *testing.T, path string, data []byte) int64 {
 	return int64(at)
 }
 
-// TestALogIsWrittenOnAfterItsLastWriteBrokeOff, wherever that was.
+// The log accepts new entries after a torn write, wherever that write was cut off.
 func TestALogIsWrittenOnAfterItsLastWriteBrokeOff(t *testing.T) {
 	t.Parallel()
-	// An entry that holds what raft-wal takes for entries and for ends of writes.
+	// This data looks like raft-wal's entry and commit frames.
 	frames := bytes.Repeat([]byte{1, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 1, 0, 0, 0}, 300)
 	for _, c := range []struct {
 		name          string
 		entries, want uint64
-		lose          func(t *testing.T, segment string) // what a power cut took
+		lose          func(t *testing.T, segment string) // simulates the effect of a power failure
 	}{
 		{"not at all", 5, 5, nil},
 		{"before a full segment was listed", fillsSegment, fillsSegment, nil},
@@ -126,7 +126,7 @@ func TestALogIsWrittenOnAfterItsLastWriteBrokeOff(t *testing.T) {
 			if got, err := full.LastIndex(); errors.Join(err, full.Close()) != nil || got != last {
 				t.Fatalf("on a full disk, the log ends with %d, want %d; %v", got, last, err)
 			}
-			for _, writes := range []int{1, fillsSegment, 1} { // of each start
+			for _, writes := range []int{1, fillsSegment, 1} { // the number of writes after each start
 				w := openTestWAL(t, dir)
 				if got, err := w.LastIndex(); err != nil || got != last {
 					t.Fatalf("the log ends with %d, want %d; %v", got, last, err)

@@ -10,14 +10,15 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// site is where a data directory is to be. It may be there already and empty, as those
-// are that volumes and supervisors bring; the one above it is then nobody's to write to.
+// site is the location of a new data directory. The directory may already exist and be empty,
+// for example if it is a mounted volume. Its parent may then be read-only, so the data is built
+// inside it.
 type site struct {
 	dir      string
-	building string // the directory to fill, which becomes dir in the end
+	building string // the temporary directory whose content finally becomes dir
 }
 
-// findSite refuses a directory that holds something.
+// findSite prepares the site for dir. It rejects a directory that is not empty.
 func findSite(dir string) (site, error) {
 	dir = filepath.Clean(dir)
 	entries, err := os.ReadDir(dir)
@@ -36,13 +37,14 @@ func findSite(dir string) (site, error) {
 	return inside, inside.clear()
 }
 
-// siteBeside is for a dir that will not be there in the end.
+// siteBeside returns a site that is built beside dir. dir must not exist when the site is
+// settled.
 func siteBeside(dir string) (site, error) {
 	s := site{dir, dir + ".tmp"}
 	return s, s.clear()
 }
 
-// clear removes what a killed command has left, but not the work of one that is running.
+// clear removes the leftovers of a killed command. It fails if a running command uses them.
 func (s site) clear() error {
 	if Exists(filepath.Join(s.building, lockFile)) {
 		lock, err := lockDir(s.building)
@@ -60,10 +62,10 @@ func (e notEmptyError) Error() string {
 	return fmt.Sprintf("%s is not empty: choose an empty directory or one that does not exist", e.dir)
 }
 
-// abandon removes what was built and not settled.
+// abandon removes the temporary directory.
 func (s site) abandon() { os.RemoveAll(s.building) }
 
-// settle puts what was built in its place. After an error nothing of it is there.
+// settle moves the built data into place. After an error, none of it remains there.
 func (s site) settle() error {
 	if filepath.Dir(s.building) == s.dir {
 		return s.moveUp()
@@ -78,7 +80,8 @@ func (s site) settle() error {
 	return err
 }
 
-// moveUp moves the identity last: no node starts on a directory that has only the rest.
+// moveUp moves the built files into the parent directory. It moves the identity last, because
+// no node starts on a directory that has data but no identity.
 func (s site) moveUp() (err error) {
 	entries, err := os.ReadDir(s.building)
 	if err != nil {

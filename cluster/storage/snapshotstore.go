@@ -23,33 +23,33 @@ import (
 
 const snapshotMetaFile = "meta.json" // named by raft's store
 
-// StatePath is where that keeps the state of a snapshot.
+// StatePath returns the path at which Raft's store keeps the state of a snapshot.
 func StatePath(snapshots, id string) string { return filepath.Join(snapshots, id, "state.bin") }
 
-// snapshotStore is raft's, with what that leaves out:
+// snapshotStore wraps Raft's file snapshot store and corrects these weaknesses:
 //
-//   - It flushes the files of a snapshot and the name of their directory, but not
-//     their names in that. A power cut could leave the directory without them.
-//   - The record of a snapshot has no checksum, and one that cannot be read is passed
-//     over without a word, also where the snapshot before it is of no use any more.
-//   - Every user of the machine may read them.
-//   - A leader that cannot read its newest snapshot tries again and again
-//     (hashicorp/raft#522). Here it gets another.
+//   - It fsyncs a snapshot's files and the name of their directory, but not the names of the
+//     files. A power failure could leave the directory empty.
+//   - A snapshot's metadata has no checksum. Unreadable metadata is silently skipped, even if
+//     the previous snapshot is no longer usable.
+//   - Every user of the machine can read the snapshots.
+//   - A leader that cannot read its newest snapshot retries forever (hashicorp/raft#522). This
+//     store requests a new snapshot instead.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
-	Dir  string // of the snapshots
+	Dir  string // the directory of the snapshots
 	log  hclog.Logger
-	made func(*raft.SnapshotMeta) // told of each that is complete; nil: nobody
+	made func(*raft.SnapshotMeta) // called for each completed snapshot; may be nil
 
-	Backlog *backlog.Store // whose files a snapshot refers to; nil: none does
+	Backlog *backlog.Store // owns the payload files that snapshots refer to; nil if there are none
 
 	keeping sync.Mutex // keeps the files of an older snapshot from replacing those of a newer one
 
 	verified atomic.Pointer[string] // the snapshot that was checked at the start, until it is restored
 
-	Needed chan struct{} // holds a token where another is to be taken at once
+	Needed chan struct{} // signals that a new snapshot is needed immediately
 	mu     sync.Mutex
-	bad    []string // that cannot be read, until there is another
+	bad    []string // the ids of unreadable snapshots, until a new one replaces them
 }
 
 func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) {
@@ -64,7 +64,8 @@ func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) 
 	return &snapshotStore{FileSnapshotStore: s, Dir: dir, log: log, Needed: make(chan struct{}, 1)}, durable.SyncDir(dataDir)
 }
 
-// Create implements raft.SnapshotStore. Both files exist from here on.
+// Create implements raft.SnapshotStore. When it returns, the names of both snapshot files are
+// durable.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, t)
 	if err != nil {
@@ -85,7 +86,7 @@ type SnapshotSink struct {
 	raft.SnapshotSink
 	store *snapshotStore
 	meta  *raft.SnapshotMeta
-	Files *backlog.Files // that it refers to
+	Files *backlog.Files // the payload files that the snapshot refers to
 }
 
 // Cancel implements raft.SnapshotSink.
@@ -114,7 +115,7 @@ func (s *SnapshotSink) Close() error {
 	return nil
 }
 
-// keep has the files kept that a snapshot refers to, if it is the newest.
+// keep retains the payload files that a snapshot refers to, if that snapshot is the newest.
 func (s *snapshotStore) keep(id string, files *backlog.Files) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
@@ -158,7 +159,7 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return s.FileSnapshotStore.Open(id)
 }
 
-// unreadable has another snapshot taken in the place of one.
+// unreadable records that a snapshot cannot be read, and requests a new one.
 func (s *snapshotStore) unreadable(id string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +170,7 @@ func (s *snapshotStore) unreadable(id string, err error) {
 	s.renew()
 }
 
-// renew has another snapshot taken at once.
+// renew requests a new snapshot immediately.
 func (s *snapshotStore) renew() {
 	select {
 	case s.Needed <- struct{}{}:
@@ -177,7 +178,7 @@ func (s *snapshotStore) renew() {
 	}
 }
 
-// dropBad removes what cannot be read, once there is something in its place.
+// dropBad removes the unreadable snapshots after a new one has replaced them.
 func (s *snapshotStore) dropBad() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,8 +190,8 @@ func (s *snapshotStore) dropBad() {
 	s.bad = nil
 }
 
-// readSnapshots returns the records of the finished snapshots in a directory, the
-// newest first, and tells damaged of each that it cannot read.
+// readSnapshots returns the metadata of the finished snapshots in a directory, newest first. It
+// calls damaged for each one that it cannot read.
 func readSnapshots(dir string, damaged func(name string, err error)) (metas []*raft.SnapshotMeta, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -213,8 +214,8 @@ func readSnapshots(dir string, damaged func(name string, err error)) (metas []*r
 	return metas, nil
 }
 
-// readSnapshotMeta reads the record of a snapshot. The name of its directory says
-// some of it too, which tells damage where there is no checksum yet.
+// readSnapshotMeta reads a snapshot's metadata. It compares the id, term and index with the
+// directory's name, which detects some damage even in a file without a checksum.
 func readSnapshotMeta(path string) (*raft.SnapshotMeta, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errNoSuchKey has the text by which raft knows a key that is not there.
+// errNoSuchKey has the exact text by which Raft recognizes a missing key.
 var errNoSuchKey = errors.New("not found")
 
-// The keys that raft knows.
+// The keys that Raft uses.
 const (
 	CurrentTerm  = "CurrentTerm"
 	lastVoteTerm = "LastVoteTerm"
@@ -22,19 +22,20 @@ const (
 
 const VoteBytes = 20
 
-// Latest is the term, that of the last vote, and the checksum of who got it.
+// Latest encodes the current term, the term of the last vote, and a checksum of the candidate
+// that received it.
 func (s *checkedStable) Latest() []byte {
 	note := make([]byte, 0, VoteBytes+4)
 	for _, key := range [...]string{CurrentTerm, lastVoteTerm} {
-		term, _ := s.GetUint64([]byte(key)) // 0: none yet
+		term, _ := s.GetUint64([]byte(key)) // 0 if the key is not set yet
 		note = binary.BigEndian.AppendUint64(note, term)
 	}
 	candidate, _ := s.Get([]byte(lastVoteCand))
 	return binary.BigEndian.AppendUint32(note, crc32.Checksum(candidate, castagnoli))
 }
 
-// verify holds the store against the mark beside it. Bolt takes what it held before
-// where the newest is damaged, and a node that forgets a vote may vote twice.
+// verify checks the store against its mark file. Bolt falls back to its previous state if the
+// newest is damaged, and a node that forgets a vote could vote twice.
 func (s *checkedStable) verify() error {
 	if s.Forgot(s.mark.Read(VoteBytes)) {
 		return DamagedError{s.path, "it does not hold the latest vote", nil}
@@ -42,7 +43,8 @@ func (s *checkedStable) verify() error {
 	return nil
 }
 
-// Forgot reports whether the store holds less than was noted.
+// Forgot reports whether the store lacks a term or vote that is recorded in noted, an earlier
+// result of Latest.
 func (s *checkedStable) Forgot(noted []byte) bool {
 	if noted == nil {
 		return false
@@ -53,24 +55,25 @@ func (s *checkedStable) Forgot(noted []byte) bool {
 	return newer(0, 8) || newer(8, 16) || other
 }
 
-// checkedStable wraps the store of terms and votes with a checksum for every
-// value, and shows its writes to the watchdog.
+// checkedStable wraps the store of terms and votes. It adds a checksum to every value, and
+// reports its writes to the watchdog.
 type checkedStable struct {
 	raft.StableStore
 	path    string
-	mark    mark // of the latest vote
+	mark    mark // records the latest vote
 	watch   *watchdog
 	fault   *diskFault
 	damaged func(error)
 }
 
-// Set implements raft.StableStore. It returns no error: raft would panic.
+// Set implements raft.StableStore. A failure stops the node instead of returning an error, on
+// which Raft would panic.
 func (s *checkedStable) Set(key, val []byte) error {
 	if err := s.write(key, val); err != nil {
 		s.fault.hold(DiskError{s.path, true, err})
 	}
 	if string(key) == lastVoteTerm {
-		return nil // the candidate follows
+		return nil // Raft sets the candidate next, which updates the mark.
 	}
 	if err := s.mark.write(s.Latest()); err != nil {
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})
@@ -115,8 +118,8 @@ func (s *checkedStable) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// checkVote checks one value as it lies in the file. A key that raft does not
-// know is one of raft's, damaged.
+// checkVote returns a function that verifies one stored value. It treats an unknown key as
+// damage.
 func checkVote(path string) func(bucket, key, sealed []byte) error {
 	return func(_, key, sealed []byte) error {
 		switch string(key) {

@@ -28,7 +28,7 @@ const (
 	Bolt = "bolt"
 )
 
-// What lies in a data directory, beside the identity and the lock.
+// The names of the files in a data directory, apart from the identity and the lock.
 const (
 	votesFile     = "votes.db"
 	VotesMarkFile = "votes.mark"
@@ -38,10 +38,10 @@ const (
 	SnapshotsDir  = "snapshots" // named by raft's store
 	BacklogDir    = "backlog"
 
-	snapshotsKept = 1 // the files of the backlog are kept for no other
+	snapshotsKept = 1 // Payload files are kept only for the newest snapshot.
 )
 
-// Directory is a data directory, open.
+// Directory is an open data directory.
 type Directory struct {
 	dir   string
 	lock  *os.File
@@ -56,37 +56,37 @@ type Directory struct {
 	Stable    *checkedStable
 	Snapshots *snapshotStore
 
-	Newest *raft.SnapshotMeta // when it was opened; nil: none
+	Newest *raft.SnapshotMeta // the newest snapshot when the directory was opened, or nil
 }
 
 // Config says how a data directory is opened.
 type Config struct {
 	Dir      string
-	NodeID   string // whose it has to be, where it is not empty
-	LogStore string // LogStoreWAL ("" too) or LogStoreBolt
-	Private  bool   // the node listens to its machine alone, if it never did otherwise
+	NodeID   string // must match the identity of an existing directory
+	LogStore string // WAL (the default) or Bolt
+	Private  bool   // the node listens only on loopback; recorded only if it always has
 	Memory   *budget.Memory
 	Logger   *slog.Logger
 	Tuning
 }
 
-// Tuning is what only tests set otherwise.
+// Tuning holds the settings that only tests change.
 type Tuning struct {
-	StoreSlow, StoreDead time.Duration        // of a write that hangs: give up leadership, give up
-	ProbeDisk            func(*os.File) error // writes to it and flushes it
+	StoreSlow, StoreDead time.Duration        // how long a write may hang before the node gives up leadership, and before it stops
+	ProbeDisk            func(*os.File) error // writes to the file and fsyncs it
 	Segment              int                  // bytes of a WAL segment
 
-	// What lies on the disk, as a test would have it.
+	// These hooks let tests replace or wrap the stores.
 	WrapLog   func(LogStore) LogStore
 	WrapVotes func(raft.StableStore) raft.StableStore
-	Files     types.VFS // under the WAL
+	Files     types.VFS // the file system of the WAL
 }
 
 func DefaultTuning() Tuning {
 	return Tuning{StoreSlow: 5 * time.Second, StoreDead: 15 * time.Second, ProbeDisk: writeThrough, Files: segmentFS{walFiles()}, Segment: 32 << 20}
 }
 
-// complete fills in what may be left out and refuses what cannot work.
+// complete fills in defaults and rejects invalid settings.
 func (c *Config) complete() error {
 	if !member.ValidNode(c.NodeID) {
 		return fmt.Errorf("the node id %q must be 1 to 63 letters, digits, dots, dashes and underscores, with a letter or digit first", c.NodeID)
@@ -103,7 +103,7 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// Hooks are what the storage reports to.
+// Hooks are the callbacks through which the storage queries and notifies the node.
 type Hooks struct {
 	Fsync   func(time.Duration)
 	Leads   func() bool
@@ -255,8 +255,8 @@ func openWAL(path string, t Tuning, late *lateFlush, mark *logMark, covered uint
 	return &stagingWAL{w, staged, list, lost.last}, nil
 }
 
-// asDamage is what a file is over which its reader stumbles, unless it is the
-// disk that fails.
+// asDamage classifies an error from reading a file. It returns a DiskError if the disk failed,
+// and a DamagedError otherwise.
 func asDamage(path, what string, err error) error {
 	damaged, failing := DamagedError{}, DiskError{}
 	switch {
@@ -268,7 +268,7 @@ func asDamage(path, what string, err error) error {
 	return DamagedError{path, what, err}
 }
 
-// mustExist refuses a file that has been there and is gone.
+// mustExist returns an error if must is set and the file is missing.
 func mustExist(path string, must bool) error {
 	if _, err := os.Stat(path); err != nil && must {
 		return asDamage(path, "it is missing", err)
@@ -276,9 +276,8 @@ func mustExist(path string, must bool) error {
 	return nil
 }
 
-// sheltered runs f, which reads a file that may be damaged in ways that its
-// reader did not think of: a panic, or a memory fault past the end of a file,
-// is one more sort of damage.
+// sheltered runs f, which reads a file that may be damaged in ways that its library does not
+// expect. It reports a panic, or a memory fault past the end of a mapped file, as damage.
 func sheltered(path string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -292,8 +291,8 @@ func sheltered(path string, f func() error) (err error) {
 	return f()
 }
 
-// openSnapshots opens the store of snapshots and checks the newest against its
-// checksum. Raft would fall back to an older one without a word.
+// openSnapshots opens the snapshot store and verifies the checksum of the newest snapshot. Raft
+// would silently fall back to an older one.
 func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 	if s.Snapshots, err = newSnapshotStore(s.dir, hlog.Named("snapshots")); err != nil {
 		return err
@@ -312,7 +311,7 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 			return err
 		}
 	}
-	var bare []string // that have no record
+	var bare []string // snapshots without a metadata file
 	var damage error
 	metas, err := readSnapshots(dir, func(name string, err error) {
 		if errors.Is(err, os.ErrNotExist) {
@@ -343,7 +342,7 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 		return err
 	}
 	s.Snapshots.verified.Store(&s.Newest.ID)
-	for _, m := range metas { // those of an earlier version
+	for _, m := range metas { // Add checksums to metadata that an earlier version wrote.
 		if err := sealJSONFile(filepath.Join(dir, m.ID, snapshotMetaFile)); err != nil && !IsNoSpace(err) {
 			return err
 		}
@@ -351,8 +350,9 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 	return nil
 }
 
-// forgetSnapshot removes what is left of a snapshot without a record. It was being
-// removed when the power went, if there is a newer one, and else is damaged.
+// forgetSnapshot removes the remains of a snapshot that has no metadata. If a newer snapshot
+// exists, a power failure interrupted the removal of this one. Otherwise forgetSnapshot reports
+// damage.
 func (s *Directory) forgetSnapshot(path string) error {
 	var term, index uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-", &term, &index); err != nil || index >= s.snapshotIndex() {
@@ -368,7 +368,7 @@ func (s *Directory) snapshotIndex() uint64 {
 	return s.Newest.Index
 }
 
-// NewestPath is the file of the newest snapshot.
+// NewestPath returns the path of the newest snapshot's state file.
 func (s *Directory) NewestPath() string {
 	if s.Newest == nil {
 		return filepath.Join(s.dir, SnapshotsDir)
@@ -376,15 +376,15 @@ func (s *Directory) NewestPath() string {
 	return StatePath(filepath.Join(s.dir, SnapshotsDir), s.Newest.ID)
 }
 
-// HasState reports whether there was anything of a cluster when the directory was
-// opened.
+// HasState reports whether the directory held a log entry or a snapshot when it was opened.
 func (s *Directory) HasState() bool { return s.Held > 0 || s.Newest != nil }
 
 // LastIndexAtOpen is the last index of the log or the newest snapshot when the directory was opened.
 func (s *Directory) LastIndexAtOpen() uint64 { return max(s.Held, s.snapshotIndex()) }
 
-// Found writes the entry that the log of each founder begins with. Raft's own
-// BootstrapCluster refuses to do it where the power went between its two writes.
+// Found bootstraps the log by writing the first entry, which is the same on all initial
+// members. Raft's own BootstrapCluster refuses to run after a power failure between its two
+// writes.
 func (s *Directory) Found(c raft.Configuration) error {
 	if term, err := s.Stable.GetUint64([]byte(CurrentTerm)); err != nil || term == 0 {
 		if err := s.Stable.SetUint64([]byte(CurrentTerm), 1); err != nil {
@@ -394,14 +394,14 @@ func (s *Directory) Found(c raft.Configuration) error {
 	return s.Cache.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)})
 }
 
-// probe makes a write that means nothing. The file of the lock has no other content.
+// probe tests the disk by writing to the lock file, whose content is not used.
 func (s *Directory) probe(write func(*os.File) error) {
 	if err := write(s.lock); err != nil && !IsNoSpace(err) && !errors.Is(err, os.ErrClosed) {
 		s.Fault.hold(DiskError{s.lock.Name(), true, err})
 	}
 }
 
-// writeThrough writes to a file and flushes it.
+// writeThrough writes to a file and fsyncs it.
 func writeThrough(f *os.File) error {
 	if _, err := f.WriteAt([]byte(time.Now().Format(time.RFC3339)), 0); err != nil {
 		return err
@@ -427,7 +427,7 @@ func (s *Directory) Close() {
 	}
 }
 
-// LogClose logs what went wrong with something that is closed anyway.
+// LogClose logs an error from closing a resource, if there is one.
 func LogClose(log *slog.Logger, what string, err error) {
 	if err != nil {
 		log.Warn("closing "+what, "error", err)

@@ -20,7 +20,8 @@ type StoredSnapshot struct {
 	store *snapshotStore
 }
 
-// refers reports whether a snapshot is such a one. If that can't be told, sending it fails.
+// refers reports whether a snapshot refers to payload files. It also reports true if the file
+// cannot be opened, so that sending the snapshot fails.
 func refers(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -30,7 +31,7 @@ func refers(path string) bool {
 	return snapshot.Refers(f)
 }
 
-// Whole returns the snapshot with all payloads in it, and how long that is.
+// Whole returns the snapshot with all payloads included, and its length.
 func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)

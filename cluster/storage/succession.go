@@ -18,12 +18,12 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// succession is a cluster of one node that goes on from a state which another has
-// left: after its majority was lost, or in a backup.
+// succession describes a new single-node cluster that continues from the state of an old one,
+// after a quorum loss or from a backup.
 type succession struct {
 	m                   *fsm.Machine
 	nodeID, logStore    string
-	lastIndex, lastTerm uint64 // of the log that the state comes from
+	lastIndex, lastTerm uint64 // the last entry that the state includes
 }
 
 // Loader builds a state. It calls relieve whenever it has added a little, so that the payloads go
@@ -74,7 +74,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 	if err := s.writeSnapshot(store.Snapshots, self); err != nil {
 		return "", err
 	}
-	// A term never goes back behind that of an entry.
+	// The current term must not be lower than the term of the last entry.
 	if err := store.Stable.write([]byte("CurrentTerm"), binary.BigEndian.AppendUint64(nil, s.lastTerm)); err != nil {
 		return "", err
 	}
@@ -85,7 +85,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 
 func (s *succession) writeSnapshot(to *snapshotStore, self member.ID) error {
 	servers := []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(self), Address: raft.ServerAddress(self)}}
-	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // addresses are ids, see transport
+	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // Raft addresses are member ids; see the transport.
 	sink, err := to.Create(1, s.lastIndex, s.lastTerm, raft.Configuration{Servers: servers}, s.lastIndex, names)
 	if err != nil {
 		return err

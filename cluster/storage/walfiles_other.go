@@ -7,5 +7,5 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// walFiles are those that the WAL writes to.
+// walFiles returns the file system for the WAL.
 func walFiles() types.VFS { return fs.New() }

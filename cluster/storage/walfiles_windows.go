@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// walFiles are those that the WAL writes to.
+// walFiles returns the file system for the WAL.
 func walFiles() types.VFS { return windowsFS{fs.New()} }
 
-// windowsFS is raft-wal's without the flushes of directories, which Windows refuses.
+// windowsFS is raft-wal's file system without directory fsyncs, which Windows rejects.
 type windowsFS struct{ types.VFS }
 
 // Create implements [types.VFS].

@@ -7,26 +7,25 @@ import (
 	"time"
 )
 
-// watchdog notices a disk that hangs under a living process. Raft's heartbeats
-// do not need the disk, so that a leader whose disk hangs stays leader and every
-// write waits. Past the first limit the watchdog has the node fall silent, so
-// that the others elect somebody; past the second it gives the node up. Where
-// nobody writes it does, so that the first call after a quiet night is not the one
-// that finds out.
+// watchdog detects a stalled disk. Raft's heartbeats do not use the disk, so a leader with a
+// stalled disk would keep its leadership while every write waits. After the slow timeout, the
+// watchdog silences the node so that the others elect a new leader. After the dead timeout, it
+// stops the node. It also probes an idle disk, so that it detects a stall before a request runs
+// into it.
 type watchdog struct {
 	slow, dead time.Duration
-	probe      func() // writes to the disk and flushes it
+	probe      func() // writes to the disk and fsyncs
 	silence    func(bool)
 	fatal      func(error)
 	log        *slog.Logger
 
 	mu      sync.Mutex
 	pending map[*diskWrite]struct{}
-	ended   time.Time // the last write
+	ended   time.Time // when the last write ended
 	silent  bool
 }
 
-// probeInterval is for how long nobody writes before the watchdog does.
+// probeInterval is how long the disk may be idle before the watchdog probes it.
 const probeInterval = time.Second
 
 type diskWrite struct {
@@ -34,7 +33,7 @@ type diskWrite struct {
 	since time.Time
 }
 
-// begin notes a write that has started; the function it returns, that it ended.
+// begin records the start of a write. The returned function records its end.
 func (w *watchdog) begin(what string) (done func()) {
 	d := &diskWrite{what, time.Now()}
 	w.mu.Lock()

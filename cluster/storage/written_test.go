@@ -7,13 +7,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// unflushed is a file that nobody is to flush.
+// unflushed is a file whose fsync fails, so that the test notices an fsync that was not
+// deferred.
 type unflushed struct{ types.WritableFile }
 
 func (unflushed) Sync() error { return errors.New("flushed at once") }
 
-// TestTheListOfSegmentsWaitsForTheFlush, except before anything was written: then
-// the write may be waiting for the list.
+// An update of the segment list waits for the pending fsync. It does not wait if nothing was
+// written yet, because the write may then be waiting for the list.
 func TestTheListOfSegmentsWaitsForTheFlush(t *testing.T) {
 	late := &lateFlush{fault: newDiskFault(nil, nil)}
 	file := &lateFile{unflushed{}, late}

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Hooks are what a node uses in place of the real things. All must be set.
+// Hooks replace or wrap the parts of a node that the simulator controls. All must be set.
 type Hooks struct {
 	// Storage may wrap the stores and files of the data directory.
 	Storage func(*storage.Tuning)

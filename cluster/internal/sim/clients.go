@@ -63,9 +63,9 @@ func startClients(r *run) *clients {
 	return all
 }
 
-// flood sends messages until the leader has removed the entries that a node which is away now would
-// need, or for ten seconds. The leader keeps at least 128 entries, and those since its last but one
-// snapshot.
+// flood sends messages until the leader has removed the entries that a node which is down now
+// would need, or for ten seconds. The leader keeps at least 128 entries, and all entries since
+// its second-newest snapshot.
 func (r *run) flood() {
 	var sends atomic.Int64
 	var done atomic.Bool
@@ -88,7 +88,7 @@ func (r *run) flood() {
 type client struct {
 	run  *run
 	dice *dice
-	last *process // served the last request
+	last *process // the process that served the last request
 }
 
 var (
@@ -107,8 +107,8 @@ func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// produce sends a few messages, and retries the keyed ones until their outcome is known. Then it
-// may look for them at once, with a read or a repeat.
+// produce sends a few messages, and retries the keyed ones until their outcome is known. It may
+// then check for them at once, with a read or a repeated send.
 func (c *client) produce() {
 	messages := make([]*message, 1+c.dice.below(3))
 	for i := range messages {

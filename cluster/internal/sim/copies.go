@@ -7,14 +7,14 @@ import (
 
 // This file is the part of the ledger that knows which machines have a message.
 
-// copies says where a message is.
+// copies records which machines have a message.
 type copies struct {
-	fsynced []string // the machines that have had it in their logs
-	good    []string // those that must have a good copy, if it is acknowledged
-	damaged []string // those whose copy was damaged. It is unknown whether they have repaired it.
+	fsynced []string // the machines that have fsynced it in their logs
+	good    []string // the machines that must have a good copy, if it is acknowledged
+	damaged []string // the machines whose copy was damaged, and may or may not be repaired
 
 	sent, repeated bool
-	logged         map[string]uint64 // by machine, the index of its entry, until the machine removes that
+	logged         map[string]uint64 // the index of its entry on each machine, until the machine removes the entry
 }
 
 func (c *copies) add(machine string) {
@@ -108,8 +108,9 @@ func (l *ledger) wiped(machine string) {
 	}
 }
 
-// giveUp marks a machine's files as having no copy of the messages. It refuses if one is still needed,
-// none of the others has a good copy, and no entry of it is in the log of one of the loggers.
+// giveUp records that a machine's files no longer have the messages. It reports false and
+// changes nothing if a message is still needed, no machine in others has a good copy, and no
+// machine in loggers has it in its log.
 func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,14 +132,14 @@ func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	return true
 }
 
-// unacked returns those of the names whose messages may still be stored.
+// unacked filters names to the messages that may still be stored.
 func (l *ledger) unacked(names []string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.DeleteFunc(names, func(name string) bool { return l.byName[name] == nil || l.byName[name].acked() })
 }
 
-// heldBy returns those of the names of which a machine has a good copy, the oldest first.
+// heldBy filters names to the messages of which a machine has a good copy, oldest first.
 func (l *ledger) heldBy(machine string, names []string) (held []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,7 +163,7 @@ func (l *ledger) endangered() (names []string) {
 	return names
 }
 
-// undelivered returns those of the messages that are acknowledged, and that no client has received.
+// undelivered returns the messages that are acknowledged and that no client has received.
 func (l *ledger) undelivered(messages []*message) []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -31,8 +31,8 @@ func (m *machine) payloadFiles() map[string][]byte {
 	return files
 }
 
-// damage picks a message that is in the payload files of some of the machines, and harms each file
-// that has it. harm is told where the payload begins.
+// damage picks a message that is in the payload files of some of the machines. It calls harm
+// for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
 	synctest.Wait() // No node is between checking its files and cutting its log.
@@ -58,8 +58,9 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	}
 }
 
-// pickVictim prefers the messages that a machine has which is down, and often takes its newest ones,
-// which only its log has. The last copy is then the hardest to keep.
+// pickVictim chooses the message to damage. It prefers one that a stopped machine has, and
+// often one of its newest, which only its log has. Those are the cases in which the last copy
+// is hardest to keep.
 func (r *run) pickVictim(names []string) string {
 	for _, m := range r.where(func(m *machine) bool { return m.running() == nil }) {
 		if held := r.ledger.heldBy(m.name, names); len(held) > 0 && !r.dice.oneIn(4) {
@@ -92,8 +93,8 @@ func (r *run) deleteFile(s Step) {
 	})
 }
 
-// keepsLog reports whether the machine is not replacing its log with a snapshot. One that is has
-// already decided which copies to carry over.
+// keepsLog reports whether the machine is not replacing its log with a snapshot. A machine that
+// installs a snapshot has already decided which copies to carry over.
 func (m *machine) keepsLog() bool {
 	snapshots, _ := os.ReadDir(filepath.Join(m.dir, storage.SnapshotsDir)) // A new machine has no such directory.
 	return !slices.ContainsFunc(snapshots, func(s fs.DirEntry) bool {

@@ -28,12 +28,12 @@ type disk struct {
 	unsynced []*write
 }
 
-// write records what a write that is not fsynced yet has overwritten.
+// write records the bytes that an unsynced write has overwritten.
 type write struct {
 	file     string
 	offset   int64
 	old      []byte
-	messages []string // the names of those in the new bytes
+	messages []string // the names of the messages in the new bytes
 }
 
 func (d *disk) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -98,7 +98,7 @@ func (f *file) Sync() error {
 	return nil
 }
 
-// awaitIdle returns when no fsync is in progress, not even one that a write has just put off.
+// awaitIdle returns when no fsync is in progress, including one that a write has just deferred.
 func (d *disk) awaitIdle() {
 	time.Sleep(time.Nanosecond)
 	d.syncing.enter()

@@ -4,7 +4,7 @@
 // A run follows a [Schedule], which is either written by hand or generated from a seed:
 //
 //	schedule.go, generate.go  what happens in a run
-//	steps.go, events.go       the meaning of each step, and the moments that a step can wait for
+//	steps.go, events.go       the meaning of each step, and the events that a step can wait for
 //	network.go, disk.go       what the nodes use instead of sockets and fsync
 //	damage.go, smalldisk.go   damaged payload files, and a disk that really fills up
 //	machine.go                starting, stopping and crashing a node

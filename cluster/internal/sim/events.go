@@ -12,19 +12,19 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// event is a moment in a node's life that a schedule can wait for.
+// event is something that happens at a node, and that a schedule can wait for.
 type event string
 
 const (
 	eventAck      event = "ack"      // A client of the node has received the acknowledgement of a send.
 	eventWrite    event = "write"    // The node has written to its log, and the fsync begins.
-	eventFsync    event = "fsync"    // That fsync has ended, and no other node knows yet.
+	eventFsync    event = "fsync"    // The fsync has completed, and no other node knows yet.
 	eventVote     event = "vote"     // The node has stored a vote, for itself or another.
-	eventTerm     event = "term"     // It has stored the first entry of a leader's term.
-	eventConfig   event = "config"   // It has stored a configuration entry.
-	eventSnapshot event = "snapshot" // It has restored a snapshot from the leader.
-	eventTruncate event = "truncate" // It has removed the end of its log.
-	eventCompact  event = "compact"  // It has removed the beginning of its log.
+	eventTerm     event = "term"     // The node has stored the first entry of a leader's term.
+	eventConfig   event = "config"   // The node has stored a configuration entry.
+	eventSnapshot event = "snapshot" // The node has restored a snapshot from the leader.
+	eventTruncate event = "truncate" // The node has removed the end of its log.
+	eventCompact  event = "compact"  // The node has removed the beginning of its log.
 )
 
 var events = []event{eventAck, eventWrite, eventFsync, eventVote, eventTerm, eventConfig, eventSnapshot, eventTruncate, eventCompact}
@@ -36,8 +36,8 @@ type trigger struct {
 	fired    chan *machine
 }
 
-// emit reports an event. If the schedule is waiting for it, the caller stands still until the
-// following steps have been taken, so their faults strike at exactly this moment.
+// emit reports an event. If the schedule is waiting for it, the caller pauses until the
+// following steps have run, so their faults occur exactly at this event.
 func (p *process) emit(e event) {
 	r := p.machine.run
 	t := r.trigger.Load()
@@ -60,8 +60,8 @@ func await(slot *atomic.Pointer[trigger], e event, machines []*machine, timeout 
 	}
 }
 
-// observedLog emits the events of the log. It also keeps two callers from meeting at the WAL's
-// mutex, which the WAL holds during an fsync.
+// observedLog emits the events of the log. It also serializes callers, so that none blocks on
+// the mutex that the WAL holds during an fsync.
 type observedLog struct {
 	storage.LogStore
 	process *process

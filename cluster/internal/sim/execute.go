@@ -24,7 +24,7 @@ import (
 // dirVariable tells a process to simulate the schedule on its standard input, in that directory.
 const dirVariable = "SPOOLRAFT_SIMULATE_IN"
 
-// mountVariable tells it that it has a mount namespace of its own.
+// mountVariable tells a process that it has its own mount namespace.
 const mountVariable = "SPOOLRAFT_SIMULATE_MOUNTS"
 
 // hangTime is how long one simulated second may take in real time.

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// plannedTime is about how long the waits of a generated schedule last together.
+// plannedTime is the approximate total duration of the waits in a generated schedule.
 const plannedTime = 70 * time.Second
 
 // Generate returns the schedule of a seed.
 //
-// A schedule consists of rounds that each end with a check. A round has up to three blows, whose
-// faults last until its end. A blow waits for a moment, and then strikes with one or two faults.
-// Each seed uses only some kinds of moments and faults, because a run with all of them would rarely
-// repeat one often enough to get far ("swarm testing", Groce et al., 2012).
+// A schedule consists of rounds that each end with a check. Up to three times in a round, it
+// waits for an event and then injects one or two faults, which last until the round ends. Each
+// seed uses only some kinds of events and faults, because a run with all of them would rarely
+// repeat one often enough to expose a bug ("swarm testing", Groce et al., 2012).
 func Generate(seed uint64) Schedule {
 	d := newDice(seed, 0)
 	g := &generator{dice: d, moments: someOf(d, moments), faults: someOf(d, faults)}
@@ -74,7 +74,7 @@ func (g *generator) span(limits ...time.Duration) time.Duration {
 
 func (g *generator) pick(choices ...string) string { return oneOf(g.dice, choices...) }
 
-// victim is most often the node at which the moment has happened.
+// victim picks the target of a fault, most often the node at which the event happened.
 func (g *generator) victim() string { return g.pick("it", "it", "it", "leader", "follower", "others") }
 
 func (g *generator) round() {
@@ -100,7 +100,7 @@ func (g *generator) round() {
 	}
 }
 
-// moments each bring about an event and wait for it.
+// eventSteps each cause an event and wait for it.
 var moments = []func(*generator){
 	func(g *generator) { g.write("await ack %s 2s", g.pick("any", "follower")) },
 	func(g *generator) {
@@ -127,7 +127,7 @@ var moments = []func(*generator){
 			g.write("reset it")
 		}
 	},
-	func(g *generator) { // A deposed leader learns that its last entries do not count.
+	func(g *generator) { // A deposed leader learns that its last entries were not committed.
 		g.write("await write leader 2s; isolate it; wait %v; heal; await truncate it 3s", 2*time.Second+g.span(3*time.Second))
 	},
 	func(g *generator) { // A node restarts with a write in its page cache, and the others need it for a quorum.
@@ -136,7 +136,7 @@ var moments = []func(*generator){
 	func(g *generator) { g.write("await compact any 5s"); g.planned += 3 * time.Second },
 }
 
-// faults each strike once.
+// faults each inject one fault.
 var faults = []func(*generator){
 	func(g *generator) { g.write("%s %s", g.pick("kill", "power"), g.victim()) },
 	func(g *generator) { g.write("%s it; start it", g.pick("kill", "power", "stop")) },
@@ -166,7 +166,7 @@ var faults = []func(*generator){
 	},
 }
 
-// storageMoments leave one node with copies that the others may then lose.
+// storageEventSteps each leave one node with copies that the others may then lose.
 var storageMoments = []func(*generator){
 	func(g *generator) { // A follower returns for a snapshot, with entries in its log that it never applied.
 		g.write("kill follower; flood; flip others; %s others", g.pick("flip", "flip", "delete-file"))

@@ -16,8 +16,8 @@ import (
 // within five seconds count as agreeing, and log time never goes back.
 const maxTimeError = 10 * time.Second
 
-// ledger records what the clients have seen, and holds each result against all earlier ones. Of
-// the nodes it knows only which have a copy of a message (copies.go).
+// ledger records what the clients have seen, and checks each result against all earlier ones.
+// Its only knowledge of the nodes is which of them have a copy of a message (copies.go).
 type ledger struct {
 	violate func(broken rule, format string, args ...any)
 
@@ -25,12 +25,13 @@ type ledger struct {
 	messages []*message
 	byName   map[string]*message
 	byID     map[fsm.MessageID]*message
-	seen     counts // the least that any read from now on must report
-	voters   int    // the least that the cluster can have now
-	acks     uint64 // that clients know to have succeeded
+	seen     counts // the minimum that every later read must report
+	voters   int    // the minimum number of voters that the cluster can have now
+	acks     uint64 // the number of acks that clients know to have succeeded
 }
 
-// counts are the totals of the first queue. Messages are numbered from 1, so an id proves a total too.
+// counts are the totals of the first queue. Messages are numbered from 1, so a message's id is
+// also a lower bound for added.
 type counts struct{ added, acked uint64 }
 
 // message is sent by one client, which makes one attempt at a time.
@@ -89,15 +90,15 @@ func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
 	m.acknowledged = true
 }
 
-// known returns what any request that begins now must take into account.
+// known returns the counts that any request that begins now must reflect.
 func (l *ledger) known() counts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seen
 }
 
-// sent records an attempt that began when before was known. It reports whether the message is
-// keyed and may be stored, but the attempt did not tell.
+// sent records the outcome of a send attempt; before is what was known when it began. It
+// reports whether the message is keyed and needs another attempt to learn whether it is stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +159,7 @@ func (l *ledger) checkAbsent(m *message) {
 	}
 }
 
-// read records a read that began when before was known.
+// read checks the result of a read; before is what was known when it began.
 func (l *ledger) read(node string, before, got counts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,7 +225,8 @@ func (l *ledger) acked(acked *lease) {
 	l.checkLeases(acked.message)
 }
 
-// close is called after the queue has been drained.
+// close checks that every acknowledged message was delivered. The queues must have been
+// drained.
 func (l *ledger) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,7 +249,7 @@ func (l *ledger) all() []*message {
 	return slices.Clone(l.messages)
 }
 
-// repeatable returns those of the messages that are keyed and acknowledged.
+// repeatable returns the messages that are keyed and acknowledged.
 func (l *ledger) repeatable(messages []*message) []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()

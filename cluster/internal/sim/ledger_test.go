@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// story tells a ledger what clients have seen of two keyed messages.
+// story feeds a ledger with client results for two keyed messages.
 type story struct {
 	*ledger
 	a, b *message

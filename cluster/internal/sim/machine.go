@@ -36,38 +36,38 @@ const shutdownTimeout = time.Minute
 type role int
 
 const (
-	spare     role = iota // It has no data directory.
-	voter                 // It was a voter at the last check.
-	joining               // It has started on an empty directory.
-	replacing             // It was a voter, and has lost its directory.
-	leaving               // It was a voter, and an operator has asked to remove it.
+	spare     role = iota // The machine has no data directory.
+	voter                 // The machine was a voter at the last check.
+	joining               // The machine has started on an empty directory.
+	replacing             // The machine was a voter, and has lost its directory.
+	leaving               // The machine was a voter, and an operator has asked to remove it.
 )
 
 // conditions are the lasting faults of a machine.
 type conditions struct {
-	fsync, apply time.Duration // added to each
+	fsync, apply time.Duration // extra delay for each fsync and each applied entry
 	clock        time.Duration // how far the wall clock is ahead
 	noSpace      bool          // Writes to the log fail.
 	looksFull    bool          // The file system reports no free space.
 
-	healed chan struct{} // closed when they end, which also ends the delays in progress
+	healed chan struct{} // closed when the faults end, which also ends the delays in progress
 }
 
-// machine has a data directory, on which one process after another runs a node.
+// machine is a simulated server. It has a data directory and runs one node process at a time.
 type machine struct {
 	run  *run
 	name string
 	role role
 
-	heldDown bool // It does not start.
+	heldDown bool // The machine must not start.
 	dir      string
 	unsynced []*write // what the last process left in the page cache
-	last     *process // It may have ended.
+	last     *process // the most recent process, which may have ended
 
-	current    atomic.Pointer[process] // the one that clients can reach
+	current    atomic.Pointer[process] // the process that clients can reach
 	faults     atomic.Pointer[conditions]
 	lastLogged atomic.Uint64 // the index of the last entry that it wrote
-	diskFailed atomic.Bool   // since the last check
+	diskFailed atomic.Bool   // The disk has had a fault since the last check.
 }
 
 func (m *machine) conditions() conditions { return *m.faults.Load() }
@@ -123,7 +123,8 @@ func (p *process) end(powerLoss bool) {
 	p.endOnce.Do(func() { close(p.ended) })
 }
 
-// sleep returns early if the process ends, so that nothing holds up its removal, or if healed is closed.
+// sleep waits for d. It returns early if healed is closed, or if the process ends, so that its
+// cleanup is not delayed.
 func (p *process) sleep(d time.Duration, healed <-chan struct{}) {
 	if d <= 0 {
 		return
@@ -182,8 +183,9 @@ func (m *machine) start() {
 	}()
 }
 
-// judgeExit accepts three reasons: a requested removal, a snapshot that Raft can load only at
-// startup, and a faulty disk, if the error says to start the node again.
+// judgeExit reports a violation unless a node exited for an accepted reason. These are a
+// requested removal, a snapshot that Raft can load only at startup, and a disk fault whose
+// error says to start the node again.
 func (m *machine) judgeExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
@@ -280,8 +282,8 @@ func (m *machine) become(r role) {
 	m.run.ledger.expectVoters(m.run.count(voter))
 }
 
-// copyDir skips a file that disappears meanwhile. The garbage collector removes payload files, and
-// does not stand still with the nodes.
+// copyDir copies a directory, and skips files that disappear meanwhile. The garbage collector
+// removes payload files even while the nodes are paused.
 func copyDir(to, from string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

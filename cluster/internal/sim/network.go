@@ -30,7 +30,7 @@ func newNetwork(d *dice, delay time.Duration) *network {
 	return &network{dice: d, delay: delay, listeners: map[string]*listener{}, cuts: map[direction]bool{}, extra: map[string]time.Duration{}}
 }
 
-// change runs f under the lock, and then makes all readers look again.
+// change runs f under the lock, and then wakes all readers.
 func (n *network) change(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,7 +82,7 @@ type host struct {
 	net    *network
 	name   string
 	dead   bool // The process has ended.
-	silent bool // Its machine has no power, so its peers cannot tell.
+	silent bool // The machine has lost power, so its peers get no reset.
 }
 
 // end closes the connections of a process. After a power loss, its peers notice only at [host.reboot].
@@ -197,7 +197,7 @@ type conn struct {
 	deadline time.Time
 	closed   bool
 	wake     chan struct{}
-	timer    *time.Timer // of the reader
+	timer    *time.Timer // wakes the reader
 }
 
 func newConn(h *host) *conn {
@@ -247,7 +247,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// tryRead reads what has arrived. If nothing has, it returns when to look again, if ever.
+// tryRead reads the data that has arrived. If there is none, it returns the time at which to
+// retry, or the zero time to wait for a wakeup.
 func (c *conn) tryRead(b []byte) (n int, next time.Time, err error) {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()

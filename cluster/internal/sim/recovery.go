@@ -160,7 +160,7 @@ func (r *run) converged() error {
 	return nil
 }
 
-// standstill is a time in which a follower has applied nothing, although its leader is ahead.
+// standstill is a period in which a follower has applied nothing, although its leader is ahead.
 type standstill struct {
 	leader  *process
 	applied uint64

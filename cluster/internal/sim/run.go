@@ -27,7 +27,7 @@ const (
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
 	ruleHealth   rule = "health"   // The leader does not count a stuck follower as healthy.
 	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
-	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and does not give up for good.
+	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and never fails permanently.
 	ruleCrash    rule = "crash"    // No node panics.
 	ruleHang     rule = "hang"     // Virtual time passes, and every step ends.
 	ruleSchedule rule = "schedule" // The run can do what its schedule says.
@@ -39,14 +39,14 @@ type Report struct {
 	Violation string // how it was broken
 
 	Simulated    time.Duration
-	Acknowledged int            // messages
+	Acknowledged int            // the number of acknowledged messages
 	Events       map[string]int // how often each awaited event happened, and each kind of damage was done
 
 	CPU time.Duration `json:"-"`
-	Log string        `json:"-"` // of the schedule and all nodes, if a rule was broken
+	Log string        `json:"-"` // the log of the schedule and all nodes, if a rule was broken
 }
 
-// run is the world of one schedule.
+// run holds the whole simulated cluster while one schedule runs.
 type run struct {
 	Setup
 	dir      string
@@ -60,7 +60,7 @@ type run struct {
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
-	removals  sync.Map // has the machines whose removal was requested
+	removals  sync.Map // the set of machines whose removal was requested
 	operators sync.WaitGroup
 	failure   atomic.Pointer[violation]
 	failed    chan struct{}
@@ -68,7 +68,7 @@ type run struct {
 	// Only the current step uses these.
 	clients *clients
 	it      *machine // the subject of the latest step
-	small   *machine // has a small disk
+	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
 	checks  int
 	dirs    int
@@ -114,7 +114,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 // maxStepTime is how much longer than its duration a step may take.
 const maxStepTime = 10 * time.Minute
 
-// take takes a step, unless a rule is broken already. It does not wait forever for a node.
+// take runs a step with a timeout, unless a rule is already broken.
 func (r *run) take(step Step, do func()) {
 	if r.failure.Load() != nil {
 		return
@@ -187,7 +187,7 @@ func (r *run) processes() (running []*process) {
 	return running
 }
 
-// anyProcess returns nil if all machines are down.
+// anyProcess returns a random running process, or nil if all machines are down.
 func (r *run) anyProcess() *process {
 	if running := r.processes(); len(running) > 0 {
 		return oneOf(r.dice, running...)

@@ -29,16 +29,16 @@ type Schedule struct {
 // Setup describes the cluster and its workload.
 type Setup struct {
 	Seed      uint64        // decides the delays, the workload, and which node is "any" or a "follower"
-	Voters    int           // at the start
-	Link      time.Duration // A packet takes between one and two times as long.
-	Fsync     time.Duration // on average
+	Voters    int           // the number of voters at the start
+	Link      time.Duration // the minimum network latency; the maximum is twice that
+	Fsync     time.Duration // the average duration of an fsync
 	Producers int
 	Consumers int
 	Think     time.Duration // the longest pause between two requests of a client
 	Payload   int           // the largest size, in bytes
 	Spill     int64         // how many bytes of payloads a node keeps in memory; 0 means all
 	Bolt      bool          // The log is in Bolt instead of the WAL.
-	FreeMiB   uint64        // on each disk. Below 2,048, a leader keeps no extra log for a node that is away.
+	FreeMiB   uint64        // the free space of each disk; below 2,048, a leader keeps no extra log for absent nodes
 }
 
 // flags sets the defaults, and returns the flags that change them.

@@ -59,7 +59,7 @@ func each(f func(*machine, Step)) func(*run, Step) {
 	}
 }
 
-// fault is each for a step after which the cluster may be unavailable.
+// fault is like each, for a step after which the cluster may be unavailable.
 func fault(f func(*machine, Step)) func(*run, Step) {
 	return each(func(m *machine, s Step) {
 		m.run.calm = false
@@ -149,7 +149,7 @@ func (r *run) isolate(s Step) {
 	}
 }
 
-// cut holds up what the first machines send to the second.
+// cut blocks traffic from the step's first target to its second.
 func (r *run) cut(s Step) {
 	r.calm = false
 	for _, from := range r.resolve(s.Targets[0]) {
@@ -178,7 +178,7 @@ func (r *run) hasWrongClock() bool {
 	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.conditions().clock != 0 })
 }
 
-// skewClock makes one clock wrong, unless it could be that of the only voter.
+// skewClock makes one clock wrong, unless another is wrong already or there is only one voter.
 func skewClock(m *machine, s Step) {
 	if m.run.count(voter) >= 2 && !m.run.hasWrongClock() {
 		m.afflict(func(c *conditions) { c.clock = s.Duration })
@@ -223,10 +223,11 @@ func replace(m *machine, _ Step) {
 	}
 }
 
-// maxTransferTime is less than the shortest election timeout, apart from the network's delays.
+// maxTransferTime returns a limit that is below the shortest election timeout, plus the
+// network's delays.
 func (r *run) maxTransferTime() time.Duration { return 700*time.Millisecond + 20*r.Link }
 
-// transfer moves leadership to a machine. In a calm cluster that must succeed in one election.
+// transfer moves leadership to a machine. Without faults, that must succeed in one election.
 func (r *run) transfer(to *machine) {
 	p := r.anyProcess()
 	switch begun := time.Now(); {

@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestReadsStop at the next name once nobody waits for them: to match one can be costly.
+// An abandoned read stops at the next name, because matching a name can be expensive.
 func TestReadsStop(t *testing.T) {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}, {Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"}}})

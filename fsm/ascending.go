@@ -5,13 +5,14 @@ import (
 	"sort"
 )
 
-// ascending holds pointers by ascending numbers. Most come at the end and go at the front.
+// ascending is a list of pointers sorted by number. Most entries are added at the end and
+// removed from the front.
 //
-// It is one slice, which a fork copies before its first change: a pointer for a few hundred
-// messages costs nothing beside them. The trees for everything else keep what was removed
-// reachable for long, since halves of a node share an array, and here that would be payloads.
+// It is a single slice, which a fork copies before its first change. That is cheap, because one
+// entry stands for a few hundred messages. A B-tree would keep removed values reachable for
+// long, since the halves of a split node share an array, and here those values are payloads.
 type ascending[T any] struct {
-	shared  bool // with what this is a fork of
+	shared  bool // entries is still shared with the original of this fork
 	entries []entry[T]
 }
 
@@ -29,13 +30,13 @@ func (a *ascending[T]) own() {
 	}
 }
 
-// find returns where a number is, or the next one.
+// find returns the index of a number, or of the next higher one.
 func (a *ascending[T]) find(number uint64) (i int, ok bool) {
 	i = sort.Search(len(a.entries), func(i int) bool { return a.entries[i].number >= number })
 	return i, i < len(a.entries) && a.entries[i].number == number
 }
 
-// floor returns what the highest number has that is no higher, nil if there is none.
+// floor returns the value with the highest number that is at most number, or nil.
 func (a *ascending[T]) floor(number uint64) *T {
 	i, ok := a.find(number)
 	if !ok {
@@ -44,7 +45,7 @@ func (a *ascending[T]) floor(number uint64) *T {
 	return a.at(i)
 }
 
-// at returns the i-th, nil if there is none.
+// at returns the i-th value, or nil if there is none.
 func (a *ascending[T]) at(i int) *T {
 	if i < 0 || i >= len(a.entries) {
 		return nil
@@ -68,16 +69,16 @@ func (a *ascending[T]) remove(number uint64) {
 	a.own()
 	switch i, ok := a.find(number); {
 	case !ok:
-	case i <= len(a.entries)/2: // consumers work near the front, and the rest can be millions
+	case i <= len(a.entries)/2: // Consumers remove near the front, and millions of messages can follow.
 		copy(a.entries[1:], a.entries[:i])
-		a.entries[0].value = nil // the array must not keep it
+		a.entries[0].value = nil // Let the garbage collector free the value.
 		a.entries = a.entries[1:]
 	default:
 		a.entries = slices.Delete(a.entries, i, i+1)
 	}
 }
 
-// from returns what has a number that is as high or higher.
+// from returns the entries whose numbers are at least number.
 func (a *ascending[T]) from(number uint64) []entry[T] {
 	i, _ := a.find(number)
 	return a.entries[i:]

@@ -85,8 +85,8 @@ func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	return x.message, q.invocations.get(x.message)&(collided|c.attempt()) == 0
 }
 
-// sendAttempt applies a send with an attempt number. It stores the message whenever it is in
-// doubt, because the key was chosen by a client library and may not be unique.
+// sendAttempt applies a send with an attempt number. In case of doubt it stores the message,
+// because the key was chosen by a client library and may not be unique.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -99,7 +99,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		return Result{Code: CodeDuplicate, ID: MessageID{q.number, first}}
 	}
 	if first != 0 {
-		// This holds even if the send is refused, or its retry would be taken for the first call's.
+		// Record the collision even if the send is rejected. Otherwise its retry would look
+		// like a retry of the first call.
 		q.invocations.set(first, q.invocations.get(first)|collided)
 		m.done(sp, q)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// started is a machine with one queue that remembers keys for a week.
+// started returns a machine with one queue that remembers keys for a week.
 func started(tb testing.TB) *fsm.Machine {
 	tb.Helper()
 	m := fsm.New()
@@ -27,22 +27,22 @@ func started(tb testing.TB) *fsm.Machine {
 	return m
 }
 
-// weekly are the settings of a queue that remembers keys for a week.
+// weekly returns the settings of a queue that remembers keys for a week.
 func weekly() fsm.Settings {
 	s := fsm.DefaultSettings()
 	s.DedupWindowSeconds = fsm.MaxDedupWindowSeconds
 	return s
 }
 
-// keyed is a send whose key and payload are its number's.
+// keyed returns a send whose key is derived from n.
 func keyed(n uint64, payload string) fsm.Command {
 	c := fsm.Command{Op: fsm.OpSend, Spool: "default", Queue: "q", Keyed: true, Payload: payload}
 	c.Key = fsm.FingerprintOf(string(binary.BigEndian.AppendUint64(nil, n)))
 	return c
 }
 
-// BenchmarkSend measures a keyed send to a machine that holds much already: in
-// the queue itself, or in other queues.
+// BenchmarkSend measures a keyed send to a machine that already holds many messages, in the
+// same queue or in others.
 func BenchmarkSend(b *testing.B) {
 	for _, held := range []struct {
 		what                   string
@@ -90,8 +90,8 @@ func BenchmarkSend(b *testing.B) {
 
 var payload = strings.Repeat("x", 256)
 
-// stock sends count keyed messages from number n on, and returns the next number.
-// With keysOnly only their keys stay.
+// stock sends count keyed messages from number n on, and returns the next number. If keysOnly
+// is set, only their keys remain.
 func stock(m *fsm.Machine, n uint64, count int, keysOnly bool) uint64 {
 	for end := n + uint64(count); n < end; {
 		var sends, discards []fsm.Command
@@ -109,8 +109,8 @@ func stock(m *fsm.Machine, n uint64, count int, keysOnly bool) uint64 {
 	return n
 }
 
-// BenchmarkCycle measures a keyed send, a receive and an ack: in an empty queue, and in
-// one with a backlog, of which each cycle takes the oldest.
+// BenchmarkCycle measures a keyed send, a receive and an ack, in an empty queue and in one with
+// a backlog. Each cycle takes the oldest message.
 func BenchmarkCycle(b *testing.B) {
 	for _, backlog := range []int{0, 1_000_000} {
 		b.Run(fmt.Sprintf("backlog=%d", backlog), func(b *testing.B) {
@@ -163,8 +163,7 @@ func BenchmarkReceiveMany(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory reports the bytes that a message takes beside its payload, and a
-// remembered key.
+// BenchmarkMemory reports the memory overhead of a message and of a remembered key.
 func BenchmarkMemory(b *testing.B) {
 	const n = 1_000_000
 	send := fsm.Command{Op: fsm.OpSend, Spool: "default", Queue: "q"}
@@ -216,7 +215,7 @@ func repeat(m *fsm.Machine, c fsm.Command, n int) {
 	}
 }
 
-// liveBytes is what the heap holds that is in use.
+// liveBytes returns the size of the live heap.
 func liveBytes() int64 {
 	var s runtime.MemStats
 	runtime.GC()
@@ -224,7 +223,7 @@ func liveBytes() int64 {
 	return int64(s.HeapAlloc)
 }
 
-// BenchmarkListFailed measures a page of the one failed message among a million that wait.
+// BenchmarkListFailed measures listing the one failed message among a million waiting ones.
 func BenchmarkListFailed(b *testing.B) {
 	m := started(b)
 	apply := func(c fsm.Command, times int) fsm.Result {

@@ -125,8 +125,8 @@ func (l *Locator) index() {
 	})
 }
 
-// Texts yields what the batch's commands store for their messages, if they are accepted. It may
-// also yield the texts of other commands.
+// Texts yields the texts that the batch's commands store for their messages if they are
+// accepted. It may also yield the texts of other commands.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range b.Commands {

@@ -7,23 +7,23 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Builder makes a machine out of records: a header, then spools, then queues,
-// each followed by its messages and then its claims, then channels, each
-// followed by its claims and marks, then connectors, then keys of the API, then receipts.
+// Builder restores a machine from records. They must come in this order: the header, the
+// spools, each queue followed by its messages and claims, each channel followed by its claims
+// and marks, the connectors, the API keys, the key stores, and the receipts.
 type Builder struct {
 	m         *Machine
 	hash      uint64
 	lastSpool string
-	queue     *queue // the last added, as long as it is not complete
+	queue     *queue // the queue that is being built, or nil
 	channel   *channel
 
-	lastNumber      uint64 // of the queue's latest message
+	lastNumber      uint64 // the number of the queue's latest message
 	lastCreatedAtMs int64
 }
 
 var errNoQueue = errors.New("a message or deduplication key comes before the first queue")
 
-// NewBuilder starts with the header.
+// NewBuilder returns a builder for a machine with the given header.
 func NewBuilder(h HeaderRecord) *Builder {
 	m := New()
 	m.spools = new(btree.Map[string, *spool])
@@ -47,7 +47,7 @@ func (b *Builder) AddSpool(r SpoolRecord) error {
 	return nil
 }
 
-// AddQueue adds a queue. Numbers must ascend and the spool must be there.
+// AddQueue adds a queue. Numbers must ascend, and the queue's spool must exist.
 func (b *Builder) AddQueue(r QueueRecord) error {
 	if err := b.endQueue(); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (b *Builder) AddReceipt(r ReceiptRecord) error {
 	return nil
 }
 
-// fits reports whether the payload, without its trace context, has a length that one can have.
+// fits reports whether the length of the payload, without its trace context, is within bounds.
 func (r *MessageRecord) fits() bool {
 	bytes := len(r.Payload)
 	if r.Placed != nil {
@@ -146,7 +146,8 @@ func (r *MessageRecord) fits() bool {
 	return bytes >= 0 && bytes <= MaxPayloadBytes
 }
 
-// AddClaim adds a remembered key to the last queue, in the order of claims.
+// AddClaim adds a deduplication key to the last queue. Keys must come in the order in which
+// they were claimed.
 func (b *Builder) AddClaim(r ClaimRecord) error {
 	q := b.queue
 	if q == nil {
@@ -156,7 +157,7 @@ func (b *Builder) AddClaim(r ClaimRecord) error {
 	if r.Attempts != 0 {
 		list = &q.invocations.claims
 	}
-	list.places = nil // until the queue ends and the size of the index is known
+	list.places = nil // endQueue builds the index once its size is known.
 	if q.windowMs() == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
 		r.ClaimedAtMs < list.newestMs || r.ClaimedAtMs > b.m.nowMs {
 		return errBadKey(q)
@@ -173,7 +174,7 @@ func errBadKey(q *queue) error {
 	return fmt.Errorf("a deduplication key of queue %d is invalid, repeated or out of order", q.number)
 }
 
-// Relieve has f move payloads of the machine so far out of memory.
+// Relieve calls f with the partly built machine, so that f can spill its payloads to disk.
 func (b *Builder) Relieve(f func(*Machine)) {
 	if q := b.queue; q != nil {
 		b.countQueue(q)
@@ -185,8 +186,8 @@ func (b *Builder) Relieve(f func(*Machine)) {
 	f(b.m)
 }
 
-// Finish returns the machine, or an error where the records contradict each
-// other or do not have the header's hash.
+// Finish returns the machine. It returns an error if the records contradict each other or do
+// not match the header's hash.
 func (b *Builder) Finish() (*Machine, error) {
 	if err := b.endQueue(); err != nil {
 		return nil, err
@@ -214,7 +215,7 @@ func (b *Builder) endQueue() error {
 	b.countQueue(q)
 	windowMs := q.windowMs()
 	if q.rules < SparingSweeps {
-		windowMs = never // an expired key was swept before it was claimed again
+		windowMs = never // The old rules swept an expired key before it was claimed again.
 	}
 	if !q.claims.index(windowMs) || !q.invocations.claims.index(q.attemptWindowMs()) {
 		return errBadKey(q)

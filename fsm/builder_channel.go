@@ -56,7 +56,7 @@ func (b *Builder) AddMark(r MarkRecord) error {
 // AddConnector adds a connector. Names must ascend.
 func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(ConnectorDocument, r) }
 
-// AddAPIKey adds a key of the API. Names must ascend.
+// AddAPIKey adds an API key. Names must ascend.
 func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDocument, r) }
 
 // AddKeyStores adds the list of a channel's key stores. Names must ascend.

@@ -2,8 +2,8 @@ package fsm
 
 import "cmp"
 
-// channel is a channel's document with the claims that are made in its name. A
-// machine changes only channels of its own epoch, as with queues.
+// channel holds a channel's document, claims and marks. As with queues, a machine changes only
+// the channels of its own epoch.
 type channel struct {
 	epoch    uint64
 	document document
@@ -12,13 +12,13 @@ type channel struct {
 	counted  channelCounts
 }
 
-// channelCounts is what a channel has entered into sums outside of it.
+// channelCounts is what a channel last contributed to the machine's sums and indexes.
 type channelCounts struct {
 	digest uint64
-	endMs  int64 // of the claim that ends first
+	endMs  int64 // the earliest end of a claim
 }
 
-// dueChannel is a channel of which a claim ends at a time.
+// dueChannel pairs a channel with the time at which its first claim ends.
 type dueChannel struct {
 	atMs int64
 	name string
@@ -31,7 +31,7 @@ func lessDueChannel(a, b dueChannel) bool {
 	return a.name < b.name
 }
 
-// newChannel returns a channel of the machine's, without claims.
+// newChannel adds a channel without claims to the machine, and returns it.
 func (m *Machine) newChannel(name string) *channel {
 	ch := &channel{epoch: m.epoch, claims: newChannelClaims(), marks: newMarks(), counted: channelCounts{endMs: never}}
 	m.channels.Set(name, ch)
@@ -62,13 +62,13 @@ func (m *Machine) ownChannel(ch *channel) *channel {
 	return ch
 }
 
-// doneChannel enters what a channel now amounts to into the sums of the
-// machine. Every change of a channel ends here.
+// doneChannel updates the machine's sums and indexes for a channel. It must be called after
+// every change of a channel.
 func (m *Machine) doneChannel(ch *channel) {
 	m.countChannel(ch, channelCounts{digest: ch.digest(), endMs: ch.claims.firstEndMs()})
 }
 
-// dropChannel removes a channel with its claims, in constant time as a queue.
+// dropChannel removes a channel and its claims in constant time.
 func (m *Machine) dropChannel(name string) {
 	ch, _ := m.findChannel(name)
 	m.countChannel(ch, channelCounts{endMs: never})
@@ -87,7 +87,7 @@ func (m *Machine) countChannel(ch *channel, now channelCounts) {
 	ch.counted = now
 }
 
-// claim gives a key to its owner, unless it is another's or settled.
+// claim gives a key to the command's owner, unless another owner holds it or it is settled.
 func (m *Machine) claim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -128,8 +128,8 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// settleClaim turns the owner's claim into a remembered key, whose window
-// starts anew. Repeated, it changes nothing.
+// settleClaim turns the owner's claim into a remembered key and restarts its window. A repeat
+// changes nothing.
 func (m *Machine) settleClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -146,7 +146,7 @@ func (m *Machine) settleClaim(c *Command) Result {
 	return Result{}
 }
 
-// releaseClaim frees the key of the owner's claim. What is settled stays so.
+// releaseClaim frees the key of the owner's claim. A settled key cannot be released.
 func (m *Machine) releaseClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -165,9 +165,8 @@ func (m *Machine) releaseClaim(c *Command) Result {
 	return Result{}
 }
 
-// claimAndSend claims a key, appends a message and settles the claim, or does
-// nothing of it. The key comes first, so that a repeat learns that it is one
-// whatever has become of the queue.
+// claimAndSend atomically claims a key, appends a message and settles the claim. It checks the
+// key first, so that a repeat is reported as a duplicate even if the queue has changed since.
 func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -178,7 +177,7 @@ func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// sendOnce appends a message and settles its key. Without a window it has none.
+// sendOnce appends a message and settles its key. A command without a window has no key.
 func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {
 		if r := ch.claims.admit(c, m.nowMs); r.Code != CodeOK {

@@ -19,14 +19,14 @@ func put(name, text string) fsm.Command {
 	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: name, Payload: text}
 }
 
-// newChannelRig has a channel "in", and a machine that never sweeps.
+// newChannelRig returns a rig with the channel "in" and a machine that never sweeps.
 func newChannelRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.ok(put("in", "{}"))
 	return r
 }
 
-// by is a command of the owner's for the key "k".
+// by returns a command from the given owner for the key "k".
 func by(owner fsm.Owner, op fsm.Op) fsm.Command {
 	return fsm.Command{
 		Op: op, Name: "in", Key: fsm.FingerprintOf("k"), Owner: owner, WindowSeconds: windowMs / 1000, LapseMs: lapseMs, MaxKeys: 100,
@@ -76,7 +76,7 @@ func TestASettledKeyIsADuplicateForEverybodyUntilItsWindowEnds(t *testing.T) {
 	r.ok(by(alice, fsm.OpClaim))
 	r.nowMs += 1_000
 	r.ok(by(alice, fsm.OpSettleClaim))
-	r.nowMs += windowMs - 1 // beyond a window from the claim
+	r.nowMs += windowMs - 1 // More than a window has now passed since the claim.
 	r.want(fsm.CodeDuplicate, by(bob, fsm.OpClaim))
 	r.want(fsm.CodeDuplicate, by(alice, fsm.OpClaim))
 	r.nowMs++
@@ -100,8 +100,8 @@ func TestAReleasedKeyIsFree(t *testing.T) {
 	r.ok(by(bob, fsm.OpClaim))
 }
 
-// TestAnOwnerThatLostItsClaimChangesNothing: whatever came in between, a late
-// settle or release leaves everything as it is.
+// A late settle or release by an owner that lost its claim changes nothing, however the claim
+// was lost.
 func TestAnOwnerThatLostItsClaimChangesNothing(t *testing.T) {
 	taken := func(r *rig) {
 		r.nowMs += lapseMs
@@ -234,10 +234,10 @@ func TestAChannelRemembersNoMoreThanItMay(t *testing.T) {
 	if full := r.want(fsm.CodeChannelFull, claim("c", bob, fsm.OpClaim)); full.Max != 2 {
 		t.Errorf("max %d, want 2", full.Max)
 	}
-	r.ok(claim("a", alice, fsm.OpClaim)) // takes no more room
+	r.ok(claim("a", alice, fsm.OpClaim)) // A repeated claim needs no further capacity.
 	r.ok(claim("b", alice, fsm.OpSettleClaim))
 	r.want(fsm.CodeDuplicate, claim("b", bob, fsm.OpClaim))
-	r.nowMs += windowMs // what is over takes none, though nothing has swept it
+	r.nowMs += windowMs // Expired claims do not count, even before they are swept.
 	r.ok(claim("c", bob, fsm.OpClaim))
 	r.ok(claim("d", bob, fsm.OpClaim))
 	r.want(fsm.CodeChannelFull, claim("e", bob, fsm.OpClaim))

@@ -6,36 +6,36 @@ import (
 )
 
 const (
-	chunkMessages = 256 // whose columns fill sizes that memory comes in
+	chunkMessages = 256 // With this many, the columns match the allocator's size classes.
 	leastRoom     = 4
 )
 
-// chunk holds messages in columns, as far as they are from its first. The i of its
-// methods counts from the first that is left.
+// chunk stores messages in columns, as offsets from its first message. The index i in its
+// methods counts from the first remaining message.
 type chunk struct {
-	epoch          uint64 // as that of a queue
-	number         uint64 // that the numbers count from
-	createdAtMs    int64  // that the times count from
+	epoch          uint64 // see queue
+	number         uint64 // the base of numbers
+	createdAtMs    int64  // the base of createdAfterMs
 	dated          bool   // whether the messages have a firstVisibleMs
-	gone           int    // so many at the front are not there any more
+	gone           int    // how many messages at the front have been removed
 	payloads       []stored
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
 }
 
-// noChunk is of no machine's epoch, so that it is never changed.
+// noChunk belongs to no machine's epoch, so it is never changed.
 var noChunk = new(chunk)
 
 func (k *chunk) len() int { return len(k.numbers) - k.gone }
 
-// takes reports whether the message fits into the chunk, behind its last.
+// takes reports whether the message can be appended to the chunk.
 func (k *chunk) takes(number uint64, x *message) bool {
 	return k.len() == 0 || k.len() < chunkMessages && number-k.number <= math.MaxUint16 &&
 		x.createdAtMs-k.createdAtMs <= math.MaxUint32 && (x.firstVisibleMs != 0) == k.dated
 }
 
-// push adds a message that the chunk takes and has room for.
+// push appends a message. The chunk must accept it (see takes) and have spare capacity.
 func (k *chunk) push(number uint64, x *message) {
 	if k.len() == 0 {
 		k.number, k.createdAtMs, k.dated = number, x.createdAtMs, x.firstVisibleMs != 0
@@ -48,8 +48,8 @@ func (k *chunk) push(number uint64, x *message) {
 	}
 }
 
-// roomy returns a chunk of the epoch that has room for another message: k itself if it
-// is one, and else a copy.
+// withCapacity returns a chunk of the given epoch with capacity for another message. That is k
+// itself if possible, and otherwise a copy.
 func (k *chunk) roomy(epoch uint64, room int) *chunk {
 	switch full := len(k.numbers) == cap(k.numbers); {
 	case k.epoch != epoch, full && k.gone < k.len():
@@ -61,7 +61,7 @@ func (k *chunk) roomy(epoch uint64, room int) *chunk {
 	return k
 }
 
-// fitting returns k, or a copy where most of its room is empty.
+// fitting returns k, or a smaller copy if most of its capacity is unused.
 func (k *chunk) fitting(epoch uint64) *chunk {
 	if room := cap(k.numbers); room <= leastRoom || k.len() >= room/4 {
 		return k
@@ -69,7 +69,7 @@ func (k *chunk) fitting(epoch uint64) *chunk {
 	return k.copy(epoch, max(k.len(), leastRoom))
 }
 
-// copy returns a chunk with what is left in k, and room for so many.
+// copy returns a chunk with the remaining messages of k and the given capacity.
 func (k *chunk) copy(epoch uint64, room int) *chunk {
 	c := &chunk{epoch: epoch, number: k.number, createdAtMs: k.createdAtMs, dated: k.dated}
 	c.payloads = append(make([]stored, 0, room), k.payloads[k.gone:]...)
@@ -87,14 +87,14 @@ func (k *chunk) remove(i int) {
 		k.cut(0, len(k.numbers))
 		k.gone = 0
 	case i == k.gone:
-		k.payloads[i] = stored{} // which may hold on to memory
+		k.payloads[i] = stored{} // Clear the removed entry.
 		k.gone++
 	default:
 		k.cut(i, i+1)
 	}
 }
 
-// cut closes up what it takes out of the columns.
+// cut removes a range from the columns.
 func (k *chunk) cut(from, to int) {
 	k.payloads = slices.Delete(k.payloads, from, to)
 	k.numbers = slices.Delete(k.numbers, from, to)
@@ -104,7 +104,7 @@ func (k *chunk) cut(from, to int) {
 	}
 }
 
-// find returns where a number is, or the next one.
+// find returns the index of a number, or of the next higher one.
 func (k *chunk) find(number uint64) (i int, ok bool) {
 	left := k.numbers[k.gone:]
 	switch distance := number - k.number; {
@@ -113,7 +113,7 @@ func (k *chunk) find(number uint64) (i int, ok bool) {
 	case distance > math.MaxUint16:
 		return len(left), false
 	case left[0] == uint16(distance):
-		return 0, true // as nearly always
+		return 0, true // the usual case
 	default:
 		return slices.BinarySearch(left, uint16(distance))
 	}
@@ -132,7 +132,7 @@ func (k *chunk) at(i int) (uint64, message) {
 	return k.number + uint64(k.numbers[i]), x
 }
 
-// ascend yields the messages from a number on. It reports whether it came to the end.
+// ascend yields the messages from a number on. It reports whether it reached the end.
 func (k *chunk) ascend(from uint64, yield func(uint64, message) bool) bool {
 	for i, _ := k.find(from); i < k.len(); i++ {
 		if !yield(k.at(i)) {

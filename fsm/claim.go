@@ -12,39 +12,39 @@ const (
 	MaxClaimWindowSeconds = 604_800
 )
 
-// Owner names who holds a claim. Whoever comes again as the same owner knows its
-// own claim.
+// Owner identifies the holder of a claim. A caller that presents the same owner again is
+// recognized as the holder.
 type Owner [16]byte
 
-// ClaimTotals count what has happened to a channel's claims. Each one that was
-// claimed is open still, or has ended in one of the other three ways.
+// ClaimTotals count what has happened to a channel's claims. Every claim is either still open,
+// or counted as settled, released or lapsed.
 type ClaimTotals struct {
 	Claimed  uint64
 	Settled  uint64
 	Released uint64
-	Lapsed   uint64 // taken over by another owner, or over without a settle
+	Lapsed   uint64 // taken over by another owner, or expired without being settled
 }
 
-// ClaimStats are a channel's claims as they are.
+// ClaimStats describe the current claims of a channel.
 type ClaimStats struct {
-	Open    uint64 // neither settled nor released, lapsed ones that nobody took included
-	Settled uint64 // keys whose repeats are refused
+	Open    uint64 // neither settled nor released; includes lapsed claims that were not taken over
+	Settled uint64 // keys whose repeats are rejected
 	Totals  ClaimTotals
 }
 
-// channelClaim is an owner's claim of a key, or the memory that it was settled.
-// It is a value: a change makes another.
+// channelClaim is an owner's claim on a key, or the record that it was settled. It is an
+// immutable value.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
 	claimedAtMs  int64
-	lapsesAtMs   int64 // from then on others may take it; 0 once it is settled
+	lapsesAtMs   int64 // when other owners may take the key; 0 once it is settled
 	windowEndsMs int64
 	settled      bool
 }
 
-// endMs is when the claim is forgotten. One that has lapsed is kept for its
-// window: until another takes the key, its owner may still settle.
+// endMs returns when the claim is forgotten. A lapsed claim is kept for its window, because its
+// owner may still settle it until another owner takes the key.
 func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
 
 func (x channelClaim) digest() uint64 {
@@ -77,8 +77,8 @@ func lessKey(a, b Fingerprint) bool {
 	return binary.BigEndian.Uint64(a[8:]) < binary.BigEndian.Uint64(b[8:])
 }
 
-// channelClaims are the claims of a channel. Their windows differ, and start
-// anew at a settle, so that their ends need an order of their own.
+// channelClaims holds the claims of a channel. Their windows differ and restart at settlement,
+// so a separate tree orders them by their ends.
 type channelClaims struct {
 	byKey   *btree.BTreeG[channelClaim]
 	byEnd   *btree.BTreeG[claimEnd]
@@ -111,7 +111,7 @@ func (s *channelClaims) firstEndMs() int64 {
 	return never
 }
 
-// admit says whether the command's owner may claim its key.
+// admit checks whether the command's owner may claim its key.
 func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	x, known := s.live(c.Key, nowMs)
 	switch {
@@ -122,22 +122,22 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	case known || s.byKey.Len() < int(c.MaxKeys):
 		return Result{}
 	}
-	s.sweep(nowMs, never) // what is over fills no channel
+	s.sweep(nowMs, never) // Expired claims must not count toward the limit.
 	if s.byKey.Len() < int(c.MaxKeys) {
 		return Result{}
 	}
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether a command adds no claim: its key is settled, or has one that stays or is
-// replaced.
+// has reports whether a command would not increase the number of claims, because its key is
+// settled or has a claim that stays or is replaced.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
-// take puts an admitted claim in place of one that its owner had, or that
-// another had and let lapse.
+// take stores an admitted claim. It replaces an earlier claim of the same owner, or a lapsed
+// claim of another.
 func (s *channelClaims) take(x channelClaim) {
 	was, replaced := s.byKey.Get(x)
 	if replaced {
@@ -159,14 +159,13 @@ func (s *channelClaims) settle(x channelClaim, as Owner, windowEndsMs int64) {
 	s.totals.Settled++
 }
 
-// heldBy returns the claim of the command's key, if it is its owner's.
+// heldBy returns the claim on the command's key, and whether the command's owner holds it.
 func (s *channelClaims) heldBy(c *Command, nowMs int64) (channelClaim, bool) {
 	x, known := s.live(c.Key, nowMs)
 	return x, known && x.owner == c.Owner
 }
 
-// live returns the claim of a key as it is at nowMs, after forgetting one that
-// is over.
+// live returns the claim on a key as of nowMs. It first forgets the claim if that has expired.
 func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) {
 	x, ok := s.byKey.Get(channelClaim{key: key})
 	if ok && x.endMs() <= nowMs {
@@ -176,7 +175,7 @@ func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) 
 	return x, ok
 }
 
-// forget does what the end of a claim does.
+// forget removes an expired claim, and counts it as lapsed unless it was settled.
 func (s *channelClaims) forget(x channelClaim) {
 	s.remove(x)
 	if !x.settled {
@@ -184,7 +183,7 @@ func (s *channelClaims) forget(x channelClaim) {
 	}
 }
 
-// sweep forgets at most limit claims that are over, and returns how many it did.
+// sweep forgets at most limit expired claims, and returns how many it forgot.
 func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	done := 0
 	for ; done < limit; done++ {
@@ -198,8 +197,8 @@ func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	return done
 }
 
-// Every change of a claim goes through insert and remove, which keep the order
-// of ends, the counts and the content digest.
+// Every change of a claim goes through insert and remove, which maintain the order of ends, the
+// counts and the content digest.
 
 func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)

@@ -6,31 +6,31 @@ import (
 	"fmt"
 )
 
-// Limits of the log format. Decoding refuses what is beyond them, so that
-// hostile bytes cannot make a node allocate more than they are long.
+// Limits of the log format. Decoding rejects anything beyond them, so that hostile input cannot
+// make a node allocate much more memory than its length.
 const (
-	MaxPayloadBytes  = 32 << 20                     // whatever a server is configured to allow; fits an entry of every log store
-	MaxTextBytes     = MaxPayloadBytes + traceBytes // of a payload behind its trace context
+	MaxPayloadBytes  = 32 << 20                     // the limit regardless of configuration; it fits into an entry of every log store
+	MaxTextBytes     = MaxPayloadBytes + traceBytes // a payload and its trace context
 	MaxBatchCommands = 1 << 16
 
-	maxTimeMs         = 1 << 50 // far from overflow in any unit used
+	maxTimeMs         = 1 << 50 // far from overflowing in any unit that is used
 	maxClusterIDBytes = 64
 	maxUIDBytes       = 64
 )
 
-// ErrMalformed says that bytes are not what their decoder expects.
+// ErrMalformed reports that bytes are not in the format that their decoder expects.
 var ErrMalformed = errors.New("malformed")
 
-// LaterError says that a batch was written by a later version. The node that meets
-// one in its log must stop.
-type LaterError struct{ What string } // that this version does not know
+// LaterError reports that a later version wrote a batch. A node that finds such a batch in its
+// log must stop.
+type LaterError struct{ What string } // What names the part that this version does not support.
 
 func (e LaterError) Error() string {
 	return fmt.Sprintf("a later version wrote this entry: it contains %s, which this version does not support; run the version that wrote it, or a later one", e.What)
 }
 
-// decoder reads the primitives of the log format. After the first failure it
-// reads zeros; the failure shows in err and end.
+// decoder reads the primitives of the log format. After the first failure it sets err and
+// returns zeros.
 type decoder struct {
 	b      []byte
 	err    error
@@ -38,18 +38,18 @@ type decoder struct {
 	shared string // if not empty, the whole input, of which b is the unread end
 }
 
-// minSharedBytes is the length from which a copy costs more than the memory that a string can
-// keep alive by pointing into an entry.
+// minSharedBytes is the length from which a string points into its entry instead of being
+// copied. For shorter strings, a copy is cheaper than keeping the whole entry alive.
 const minSharedBytes = 2 << 10
 
-// DecodeShared is [Batch.Decode], but large payloads are parts of text, which must equal data.
-// All of text stays in memory for as long as one of those payloads does.
+// DecodeShared is like [Batch.Decode], but large payloads are substrings of text, which must
+// equal data. All of text stays in memory for as long as one of those payloads does.
 func (b *Batch) DecodeShared(data []byte, text string) error {
 	return b.decode(decoder{b: data, shared: text})
 }
 
-// DecodeSharedCommands is [DecodeCommands], but large payloads are parts of text, which must
-// equal data.
+// DecodeSharedCommands is like [DecodeCommands], but large payloads are substrings of text,
+// which must equal data.
 func DecodeSharedCommands(data []byte, text string) ([]Command, error) {
 	d := decoder{b: data, shared: text}
 	cs := d.commands(nil)
@@ -63,7 +63,7 @@ func (d *decoder) fail() {
 	d.b = nil
 }
 
-// later fails where something of a later version is met.
+// later fails the decoder with a LaterError.
 func (d *decoder) later(what string) {
 	if d.err == nil {
 		d.fail()
@@ -129,7 +129,7 @@ func (d *decoder) timeMs() int64 {
 	return v
 }
 
-// fixed returns the next n bytes, not copied.
+// fixed returns the next n bytes without copying them.
 func (d *decoder) fixed(n int) []byte {
 	if n > len(d.b) {
 		d.fail()
@@ -154,7 +154,7 @@ func (d *decoder) string(maxBytes int) string {
 	return string(b)
 }
 
-// end returns the failure, which includes bytes left over.
+// end returns the first error. Leftover bytes are an error too.
 func (d *decoder) end() error {
 	if len(d.b) > 0 {
 		d.fail()

@@ -32,7 +32,7 @@ func TestADeadLetterSaysWhereAndWhyItFailed(t *testing.T) {
 	r.nowMs += 1_000
 	first := r.ok(recv("q"))
 	r.ok(because(withLease(fsm.OpNack, first), "timeout"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}) // moves are exempt
+	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}) // Moves are exempt from quotas.
 	r.lead()
 	want := fsm.Origin{Queue: "q", FailedAtMs: r.nowMs, Failure: fsm.FailedByNack, Reason: "timeout", ID: first.ID, CreatedAtMs: startMs}
 	want.DeadLettered, want.Receives, want.FirstReceivedAtMs = true, 1, r.nowMs
@@ -46,7 +46,7 @@ func TestDeadLettersMoveInTheOrderOfFailure(t *testing.T) {
 	r := newDeliveryRig(t, withDeadLetters)
 	r.sendGrouped("a b")
 	a := r.ok(recv("q"))
-	r.ok(lasting(recv("q"), 1)) // the sweep never notices its end
+	r.ok(lasting(recv("q"), 1)) // The sweep never notices the end of this lease.
 	r.nowMs += 2_000
 	r.ok(withLease(fsm.OpFail, a))
 	r.lead()

@@ -6,7 +6,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// claim is a remembered key: which message it stands for, and since when.
+// claim is a remembered deduplication key, with its message's number and the time of the send.
 type claim struct {
 	key     Fingerprint
 	message uint64
@@ -17,14 +17,13 @@ func (c claim) digest() uint64 {
 	return uint64(digest(2).fingerprint(&c.key).word(c.message).word(uint64(c.atMs)))
 }
 
-// claims are the keys that a queue remembers. All windows of a queue are equal,
-// so that claims expire in the order in which they were made: a log of them is
-// all there is to keep, and to save. Where a key is in the log is the machine's
-// own affair; an image does not know.
+// claims holds the deduplication keys of a queue. All keys of a queue have the same window, so
+// they expire in the order in which they were claimed. A FIFO log of them is therefore the
+// whole state. Only the live machine has the index from keys to log positions.
 type claims struct {
 	log    claimLog
 	places *places // nil in an image, and while a [Builder] adds claims
-	// oldestMs and newestMs are when the front and the back of the log were claimed.
+	// oldestMs and newestMs are the times of the first and the last claim in the log.
 	oldestMs, newestMs int64
 	content            uint64 // sum of the claims' digests
 }
@@ -33,7 +32,8 @@ func newClaims() claims {
 	return claims{log: claimLog{chunks: new(btree.Map[uint64, *claimChunk])}, places: newPlaces(0)}
 }
 
-// fork returns claims that can change while c stays as it is.
+// fork returns a copy that can change while c stays as it is. The copy for an image has no
+// index.
 func (c *claims) fork(image bool) claims {
 	d := *c
 	d.log.chunks = c.log.chunks.Copy()
@@ -45,7 +45,7 @@ func (c *claims) fork(image bool) claims {
 
 func (c *claims) len() int { return int(c.log.tail - c.log.head) }
 
-// reaches reports whether a claim was made at that time or later.
+// reaches reports whether a claim was made at atMs or later.
 func (c *claims) reaches(atMs int64) bool { return c.len() > 0 && c.newestMs >= atMs }
 
 func (c *claims) get(key Fingerprint) (claim, bool) { return c.places.find(key, &c.log) }
@@ -62,7 +62,7 @@ func (c *claims) add(x claim) {
 	c.content += x.digest()
 }
 
-// index makes claims findable that were added without places. It reports false if a key was
+// index builds the index for claims that were added without one. It reports false if a key was
 // claimed twice within the window.
 func (c *claims) index(windowMs int64) bool {
 	if c.places != nil {
@@ -97,7 +97,7 @@ func (c *claims) pop() claim {
 	return x
 }
 
-// restamp has the claims made at fromMs or later count from toMs.
+// restamp changes the time of all claims made at fromMs or later to toMs.
 func (c *claims) restamp(fromMs, toMs int64) {
 	var again []claim
 	for c.reaches(fromMs) {
@@ -109,7 +109,7 @@ func (c *claims) restamp(fromMs, toMs int64) {
 			c.newestMs = c.log.at(c.log.tail - 1).atMs
 		}
 	}
-	for _, x := range slices.Backward(again) { // each in its place again
+	for _, x := range slices.Backward(again) { // Each claim returns to its old position, so the index stays valid.
 		x.atMs = toMs
 		if c.len() == 0 {
 			c.oldestMs = toMs
@@ -120,16 +120,16 @@ func (c *claims) restamp(fromMs, toMs int64) {
 	}
 }
 
-// claimLog is a first-in-first-out list of claims in chunks, 24 bytes a claim. A
-// copy shares the chunks: what it reads lies before its own tail, and only one of
-// the two may push.
+// claimLog is a FIFO list of claims, stored in chunks at 24 bytes per claim. A copy shares the
+// chunks. That is safe because each copy reads only up to its own tail, and only one of them
+// may push.
 type claimLog struct {
-	chunks     *btree.Map[uint64, *claimChunk] // by the place of their first claim
+	chunks     *btree.Map[uint64, *claimChunk] // keyed by the position of their first claim
 	last       *claimChunk
-	head, tail uint64 // places of the oldest claim and of the next one
+	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }
 
-// claimChunk holds claims as far as they are from its first.
+// claimChunk stores claims, with their numbers and times as offsets from its first claim.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -139,9 +139,9 @@ type claimChunk struct {
 	millis   [chunkClaims]uint32
 }
 
-const chunkClaims = 169 // fill 4 KiB
+const chunkClaims = 169 // This many fill 4 KiB.
 
-// put reports whether the claim fits into the chunk at a place.
+// put stores a claim at a position, and reports false if it does not fit into the chunk.
 func (k *claimChunk) put(place uint64, x claim) bool {
 	i, message, millis := place-k.place, x.message-k.message, uint64(x.atMs-k.atMs)
 	if i >= chunkClaims || message != uint64(uint32(message)) || millis != uint64(uint32(millis)) {
@@ -165,7 +165,8 @@ func (l *claimLog) push(x claim) {
 	l.tail++
 }
 
-// cut forgets the claims from a place on. What others read of their chunks stays.
+// cut removes the claims from a position on. It does not modify chunks, which copies may still
+// read.
 func (l *claimLog) cut(place uint64) {
 	l.tail, l.last = place, nil
 	for last, _, ok := l.chunks.Max(); ok && last >= place; last, _, ok = l.chunks.Max() {
@@ -173,7 +174,7 @@ func (l *claimLog) cut(place uint64) {
 	}
 }
 
-// chunk returns the one that holds a place.
+// chunk returns the chunk that holds a position.
 func (l *claimLog) chunk(place uint64) (chunk *claimChunk) {
 	l.chunks.Descend(place, func(_ uint64, k *claimChunk) bool {
 		chunk = k
@@ -184,7 +185,7 @@ func (l *claimLog) chunk(place uint64) (chunk *claimChunk) {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near is at for a place of which the lower half is known.
+// near is like at, given only the lower 32 bits of a position.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }
@@ -196,7 +197,7 @@ func (l *claimLog) pop() {
 	}
 }
 
-// span returns the chunk that holds a place, and the first place after it.
+// span returns the chunk that holds a position, and the first position after that chunk.
 func (l *claimLog) span(place uint64) (k *claimChunk, end uint64) {
 	end = l.tail
 	l.chunks.Ascend(place+1, func(next uint64, _ *claimChunk) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// claimsOf are the keys that a queue remembers, as an image of the machine has them.
+// claimsOf returns the deduplication keys in an image of the machine.
 func claimsOf(m *fsm.Machine) (all []fsm.ClaimRecord) {
 	for q := range m.Image().Queues() {
 		all = slices.AppendSeq(all, q.Claims())
@@ -15,7 +15,7 @@ func claimsOf(m *fsm.Machine) (all []fsm.ClaimRecord) {
 	return all
 }
 
-// TestManyKeys has so many, without the race detector, that the hashes of some meet.
+// Without the race detector, this test uses enough keys that some of their hashes collide.
 func TestManyKeys(t *testing.T) {
 	const n, perBatch = many, 1000
 	m := started(t)
@@ -43,8 +43,8 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// TestKeysFarApart has claims that are further apart than a part of their list
-// can tell, which takes a machine that nothing was swept in for months.
+// The times of these claims are too far apart for the offsets of one chunk. That happens only
+// if nothing is swept for weeks.
 func TestKeysFarApart(t *testing.T) {
 	m := started(t)
 	fsm.SetSweepLimit(m, -1_000)
@@ -71,7 +71,7 @@ func TestKeysFarApart(t *testing.T) {
 	}
 }
 
-// TestKeysAlike has keys that begin alike, as somebody may choose them.
+// These keys share a prefix, as keys chosen by an attacker could.
 func TestKeysAlike(t *testing.T) {
 	m := started(t)
 	const n, apartMs = 200, 1000
@@ -85,7 +85,7 @@ func TestKeysAlike(t *testing.T) {
 			t.Fatalf("key %d: %+v", i, r)
 		}
 	}
-	// Their windows end one after the other, the first one's first.
+	// The windows end one after the other, in the order of the sends.
 	const windowMs = fsm.MaxDedupWindowSeconds * 1000
 	for i := range byte(n - 1) {
 		nowMs := 1 + int64(i)*apartMs + windowMs
@@ -106,7 +106,7 @@ func TestAKeyIsFreeExactlyAtTheEndOfItsWindow(t *testing.T) {
 	if hit := r.want(fsm.CodeDuplicate, keyedSend("q", "k")); hit.ID != first.ID {
 		t.Fatalf("hit names %v, original is %v", hit.ID, first.ID)
 	}
-	r.nowMs++ // the hit did not extend it
+	r.nowMs++ // The duplicate did not extend the window.
 	second := r.ok(keyedSend("q", "k"))
 	if second.ID == first.ID {
 		t.Fatal("an id was used twice")
@@ -160,7 +160,7 @@ func TestAChangedWindowForgetsAllKeys(t *testing.T) {
 		r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds = 10 })
 		r.ok(keyedSend("q", "k"))
 		r.patch("q", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: 10})
-		r.want(fsm.CodeDuplicate, keyedSend("q", "k")) // the same value changes nothing
+		r.want(fsm.CodeDuplicate, keyedSend("q", "k")) // Setting the same window again forgets nothing.
 		r.patch("q", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: seconds})
 		if seconds == 0 {
 			r.want(fsm.CodeDedupDisabled, keyedSend("q", "k"))

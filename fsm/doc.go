@@ -1,25 +1,24 @@
-// Package fsm is what a queue is: commands, the state machine that applies
-// them, deduplication, leases, tokens and limits; and what a channel needs of
-// it, which is documents to be configured by and claims of keys.
+// Package fsm implements the replicated state machine. It defines the commands and applies them
+// to queues, including deduplication, leases, tokens and quotas. It also stores the
+// configuration documents and key claims that channels need.
 //
-// The machine is pure. Its only clock is the time that a batch carries, it
-// draws no random numbers, starts no goroutines and does no input or output,
-// so that every node that applies the same log holds the same state. These
-// invariants hold between two batches:
+// The machine is deterministic, so every node that applies the same log holds the same state.
+// Its only clock is the time that a batch carries. It draws no random numbers, starts no
+// goroutines and does no I/O. These invariants hold between two batches:
 //
-//   - Log time never goes back: a batch stamped earlier than the last is
-//     applied at the last one's time.
-//   - Rules compare times. No result depends on how far the bounded sweep of
-//     due expiries has got, except that the receives of a batch give up behind
-//     10,000 overdue messages and find nothing for now.
-//   - A remembered key has exactly one message number, whatever became of the
-//     message, until its window is over or the window's setting changes.
-//   - A claim in a channel's name is ended by its owner alone, or by time.
-//   - Messages are in the order of their numbers and of their creation.
-//   - No result and no hash depends on where a payload is. The machine reads no [Place]:
-//     who wants what is there does, once the machine is free, by [Result.Load].
-//   - Values in the maps are immutable: they are replaced, never changed, so
-//     that an [Image] taken between two batches stays as it was.
+//   - Log time never goes back. A batch with an earlier time than the last one is applied at
+//     the last one's time.
+//   - Rules compare times, so no result depends on how far the bounded sweep of due expiries
+//     has got. The exception is that the receives of a batch give up after 10,000 overdue
+//     messages, and find nothing for now.
+//   - A remembered key maps to exactly one message number, whatever happens to the message,
+//     until its window ends or the window setting changes.
+//   - Only its owner, or the passing of time, ends a channel's claim.
+//   - Message numbers follow the order of creation.
+//   - No result and no hash depends on where a payload is stored. The machine never reads a
+//     [Place]. The caller does that with [Result.Load], after it has released the machine.
+//   - Values in the maps are immutable. They are replaced instead of changed, so that an
+//     [Image] taken between two batches stays as it was.
 //
-// DESIGN.md says why it is so and what was rejected.
+// DESIGN.md explains the reasons and the rejected alternatives.
 package fsm

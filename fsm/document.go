@@ -2,11 +2,10 @@ package fsm
 
 import "github.com/tidwall/btree"
 
-// Bounds of what is configured by documents. Every node keeps all of them in
-// memory.
+// Limits of documents. Every node keeps all documents in memory.
 const (
 	MaxDocumentBytes = 64 << 10
-	MaxDocuments     = 1_000 // of a kind
+	MaxDocuments     = 1_000 // per kind
 )
 
 // DocumentKind says what a document configures.
@@ -16,14 +15,14 @@ type DocumentKind uint8
 const (
 	ChannelDocument   DocumentKind = 1 // a channel, which remembers claims
 	ConnectorDocument DocumentKind = 2
-	APIKeyDocument    DocumentKind = 3 // what a key may do; its name is the key's digest
+	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
 	KeyStoresDocument DocumentKind = 4 // the stores that have the keys of the channel with the same name
 )
 
 func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= KeyStoresDocument }
 
-// document is configuration that the machine keeps for its owners and does not
-// look into. It is a value: a change makes another.
+// document is a piece of configuration that the machine stores but does not interpret. It is an
+// immutable value.
 type document struct {
 	name        string
 	version     uint64
@@ -39,9 +38,8 @@ func newDocument(kind DocumentKind, name, text string, version uint64, changedAt
 	}
 }
 
-// putDocument makes or replaces a document. The version of a document is the
-// number of the change that made it, so that none comes twice, also when a name
-// is used again.
+// putDocument creates or replaces a document. A document's version is the machine-wide number
+// of the change that wrote it, so no version repeats even if a name is reused.
 func (m *Machine) putDocument(c *Command) Result {
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
@@ -65,7 +63,7 @@ func (m *Machine) putDocument(c *Command) Result {
 	return Result{Version: d.version}
 }
 
-// deleteDocument removes a document; a channel's claims go with it.
+// deleteDocument removes a document. Deleting a channel also removes its claims.
 func (m *Machine) deleteDocument(c *Command) Result {
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
@@ -84,7 +82,7 @@ func (m *Machine) deleteDocument(c *Command) Result {
 	return Result{}
 }
 
-// plain returns the documents of a kind that has nothing beside them.
+// plain returns the map of documents for any kind except channels, which have more state.
 func (m *Machine) plain(kind DocumentKind) *btree.Map[string, document] {
 	switch kind {
 	case APIKeyDocument:
@@ -118,12 +116,12 @@ func (m *Machine) documentCount(kind DocumentKind) int {
 	return m.channels.Len()
 }
 
-// Revision changes with every change of a document, so that a node knows when
-// to look at them again. 0: there never was one.
+// Revision returns a number that increases with every change of a document, so that a node
+// knows when to reload them. It is 0 if there has never been a document.
 func (m *Machine) Revision() uint64 { return m.revision }
 
-// readDocuments serves one document, or a page of them with what channels
-// remember.
+// readDocuments serves a query for one document, or for a page of documents with their claim
+// statistics.
 func (m *Machine) readDocuments(q *Query, a *Answer) {
 	a.Revision = m.revision
 	if q.Kind == QueryDocument {

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newExpiryRig has the queue "q" with a retention of a minute, and the queue "dead".
+// newExpiryRig returns a rig with the queue "q", which has a retention of a minute, and the
+// queue "dead".
 func newExpiryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.ExpiryOptions, false))
@@ -21,7 +22,7 @@ func newExpiryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 
 func keepingExpired(s *fsm.Settings) { s.DeadLetterQueue, s.DeadLetterExpired = "dead", true }
 
-// pass lets time pass under a leader.
+// pass advances time, sweeps, and applies the tasks that a leader would propose.
 func (r *rig) pass(seconds int64) {
 	r.t.Helper()
 	r.nowMs += seconds * 1_000

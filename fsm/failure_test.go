@@ -30,8 +30,7 @@ func TestWhyMessagesFailed(t *testing.T) {
 	}
 }
 
-// TestMovedMessagesSayWhereTheyFailed, whatever happens to them since, until they fail again and
-// are moved again.
+// A moved message keeps its origin until it fails and is moved again.
 func TestMovedMessagesSayWhereTheyFailed(t *testing.T) {
 	r := newJobRig(t)
 	r.create("third", func(s *fsm.Settings) { s.MaxRetries = 1 })

@@ -1,11 +1,11 @@
 package fsm
 
-// Found is a message that somebody looked for. One that was there and is gone has neither
-// a State nor times, but for CreatedAtMs where it was sent with the key.
+// Found is the result of a search for a message. If the message existed but is gone, it has no
+// State and no times, except for CreatedAtMs in a search by key.
 type Found struct {
-	Queue string // its name
+	Queue string // the queue's name
 	MessageInfo
-	KeyFreeAtMs int64 `json:",omitempty"` // until when the key is remembered that it was looked for by
+	KeyFreeAtMs int64 `json:",omitempty"` // in a search by key: when the key's window ends
 }
 
 // findMessage finds the message of an id.
@@ -17,7 +17,7 @@ func (m *Machine) findMessage(nowMs int64, query *Query, a *Answer) {
 	}
 }
 
-// findKey finds, in some queues, the messages that were sent with a key.
+// findKey searches a page of queues for the messages that were sent with a key.
 func (m *Machine) findKey(nowMs int64, query *Query, a *Answer) {
 	if query.Limit < 1 {
 		a.Code = CodeInvalidCommand

@@ -11,11 +11,10 @@ const (
 	movedBytes      = 240
 )
 
-// Footprint estimates how many bytes of memory the state gains by the command, if it does all
-// that it asks for. What the command frees is not subtracted, and
-// what [Machine.Reserve] covers is not included.
-// A node uses the estimate to decide
-// when to measure its heap again, so it errs on the high side.
+// Footprint estimates how many bytes of memory the command adds to the state if it succeeds
+// completely. It does not subtract what the command frees, and does not include what
+// [Machine.Reserve] covers. A node uses the estimate to decide when to measure its heap again,
+// so it errs on the high side.
 func (c *Command) Footprint() int {
 	size := 0
 	switch {

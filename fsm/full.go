@@ -2,27 +2,28 @@ package fsm
 
 import "strings"
 
-// What a node can have no room for more on.
+// The resources that a node can run out of.
 const (
 	OnMemory = "memory"
 	OnDisk   = "disk"
 )
 
-// FullNode is a node that has no room for more. The leader refuses for it, before it
-// proposes anything, what [Machine.Grows] by: who follows cannot refuse.
+// FullNode identifies a node that is out of memory or disk space. A follower cannot reject
+// entries, so the leader rejects on its behalf every command that would grow the state (see
+// [Machine.Grows]), before proposing it.
 type FullNode struct {
 	Name string
 	On   string // OnMemory or OnDisk
 }
 
-// Refusal is the answer to a command that was not proposed. It travels as that of a
-// full spool, which nodes of every version pass on.
+// Refusal returns the result for a command that was not proposed because the node is full. It
+// is encoded as [CodeSpoolFull], which nodes of every version can forward.
 func (f *FullNode) Refusal() Result {
 	return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
 }
 
-// FullNode returns the node for which the command was refused, nil where it was for
-// another reason.
+// FullNode returns the node whose lack of space caused the command's rejection, or nil if the
+// result has another cause.
 func (r *Result) FullNode() *FullNode {
 	on, name, ok := strings.Cut(r.Payload, " ")
 	if r.Code != CodeSpoolFull || !ok {
@@ -33,8 +34,9 @@ func (r *Result) FullNode() *FullNode {
 
 func (f *FullNode) String() string { return "the node " + f.Name + " has too little " + f.On + " left" }
 
-// Adds reports whether the command is there to add something. One that takes something
-// away too does not, nor does a key of the API: somebody may need it to make room.
+// Adds reports whether the command's purpose is to add state. It is false for a command that
+// also removes something, and for writing an API key, which an operator may need in order to
+// free space.
 func (c *Command) Adds() bool {
 	switch c.Op {
 	case OpSend, OpSendInOrder, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool:
@@ -47,10 +49,10 @@ func (c *Command) Adds() bool {
 	return false
 }
 
-// Grows reports whether the state would be larger after a command that [Command.Adds], or
-// an OpAckAndSend. It would not where the command is a repeat, takes the place of something
-// as large, or is refused for what it asks for. Of an OpSendInOrder only the first send counts,
-// since refusing the command refuses that one.
+// Grows reports whether a command that [Command.Adds], or an OpAckAndSend, would make the state
+// larger. It would not if it is a repeat, replaces something at least as large, or will be
+// rejected anyway. For an OpSendInOrder only the first send counts, because rejecting the
+// command rejects that send.
 func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	nowMs = max(nowMs, m.nowMs)
 	there := false
@@ -87,7 +89,7 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		x, _ := ch.marks.bySource.Get(mark{source: c.Source}) // which may yet be moved by the records before
+		x, _ := ch.marks.bySource.Get(mark{source: c.Source}) // Earlier records may still move this mark.
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:
 		_, there = m.peek(c.Spool, c.Queue, nowMs)
@@ -109,7 +111,7 @@ func (m *Machine) addsKey(nowMs int64, c *Command) bool {
 	return !known
 }
 
-// Leased is how many messages of a queue are leased.
+// Leased returns the number of leased messages in a queue.
 func (m *Machine) Leased(spool, queue string) uint64 {
 	if q, ok := m.peek(spool, queue, m.nowMs); ok {
 		return uint64(q.pending.Len())

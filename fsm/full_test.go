@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestGrows: the state grows by what is new, and by nothing that it has or refuses.
+// Only new content grows the state. Repeats and rejected commands do not.
 func TestGrows(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
@@ -85,7 +85,7 @@ func TestGrows(t *testing.T) {
 	}
 }
 
-// TestRefusalTravels: a follower passes on which node is full.
+// The identity of the full node survives the encoding of a forwarded result.
 func TestRefusalTravels(t *testing.T) {
 	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk}
 	r := want.Refusal()

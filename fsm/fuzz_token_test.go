@@ -29,8 +29,8 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzSeal expects a sealed token to open as it was, and no string that is one
-// bit away to open at all.
+// FuzzSeal checks that a sealed token opens unchanged, and that flipping any bit makes it
+// invalid.
 func FuzzSeal(f *testing.F) {
 	f.Add(true, uint64(1), uint64(1), uint32(0), []byte("secret"))
 	f.Add(false, uint64(1)<<63, uint64(1<<14), uint32(1)<<31, []byte{})
@@ -84,8 +84,8 @@ func FuzzValidName(f *testing.F) {
 	})
 }
 
-// FuzzPatch expects the machine to take the settings that the model takes, and
-// to hold them as given.
+// FuzzPatch checks that the machine accepts the same settings as the model, and stores them
+// unchanged.
 func FuzzPatch(f *testing.F) {
 	f.Add(uint8(31), uint32(30), uint32(5), uint32(0), uint32(345_600), uint64(1), uint64(1))
 	f.Add(uint8(31), uint32(43_201), uint32(1_001), uint32(604_801), uint32(59), uint64(0), uint64(1))

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The decoders accept one encoding of a value and refuse everything else with
-// an error that says which of the two it is.
+// The decoders accept exactly one encoding of each value. They reject everything else as either
+// malformed or written by a later version.
 
 func wantDecodeError(t *testing.T, err error) {
 	t.Helper()
@@ -24,7 +24,7 @@ func wantDecodeError(t *testing.T, err error) {
 	}
 }
 
-// everyField is a command as no log has it.
+// everyField returns a command with a combination of fields that no log contains.
 func everyField() fsm.Command {
 	return fsm.Command{Op: fsm.OpSend, Drain: true, Keyed: true, Count: 1, Version: 1, Name: "n", Queue: "q", Payload: "p", UID: "u", ClusterID: "c", Secret: fsm.Secret{1}}
 }
@@ -48,7 +48,7 @@ func FuzzDecodeBatch(f *testing.F) {
 		if err := room.Decode(data); err != nil || !bytes.Equal(fsm.AppendBatch(nil, room), data) || !slices.EqualFunc(room.Commands, b.Commands, func(x, y fsm.Command) bool { return reflect.DeepEqual(x, y) }) {
 			t.Fatalf("%x decodes into used room as %+v, %v", data, room, err)
 		}
-		// Whatever can be in a log can be applied.
+		// Any batch that decodes can also be applied.
 		m := fsm.New()
 		m.Apply(1, fsm.Batch{Commands: []fsm.Command{
 			{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, false),
@@ -102,8 +102,7 @@ func FuzzDecodeResults(f *testing.F) {
 	})
 }
 
-// TestDecodersAreFrugal gives the decoders lengths and counts that the input
-// does not keep.
+// The decoders must not allocate for lengths and counts that exceed their input.
 func TestDecodersAreFrugal(t *testing.T) {
 	uvarint := func(v uint64) []byte { return binary.AppendUvarint(nil, v) }
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
@@ -137,8 +136,8 @@ func TestDecodersAreFrugal(t *testing.T) {
 	}
 }
 
-// checkFrugal bounds what decoding allocates by a multiple of the input: a
-// command of four bytes takes some hundred decoded.
+// checkFrugal checks that decoding allocates at most a multiple of the input's size. A command
+// of four bytes takes a few hundred when decoded.
 func checkFrugal(t *testing.T, name string, data []byte) {
 	t.Helper()
 	bound := uint64(200*len(data) + 16<<10)
@@ -157,7 +156,7 @@ func checkFrugal(t *testing.T, name string, data []byte) {
 	}
 }
 
-// TestTruncatedBatches expects every batch to need its last byte.
+// A batch without its last byte never decodes.
 func TestTruncatedBatches(t *testing.T) {
 	for _, named := range everyCommand() {
 		data := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1_000, Commands: []fsm.Command{named.c}})

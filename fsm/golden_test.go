@@ -24,7 +24,7 @@ func golden(t *testing.T, file string, lines []goldenLine) {
 	goldenfile.Check(t, filepath.Join("testdata", file), lines)
 }
 
-// aKey counts up from 16, so that a mistake in the order of bytes shows.
+// aKey returns a key whose bytes count up from 16, so that a wrong byte order shows.
 func aKey() (k fsm.Fingerprint) {
 	for i := range k {
 		k[i] = byte(i + 16)
@@ -39,25 +39,25 @@ func aSecret() (s fsm.Secret) {
 	return s
 }
 
-// someSettings are all different, and large enough for several bytes.
+// someSettings has distinct values that each need several bytes.
 var someSettings = fsm.Settings{
 	LeaseTimeoutSeconds: 43_200, MaxRetries: 999, DedupWindowSeconds: 604_799, RetentionSeconds: 1_209_598,
 	RecvRateLimit: fsm.RateLimit{IntervalMicros: 3_599_999_999, Burst: 500_000},
 }
 
-// namedCommand is a command with a name for its line.
+// namedCommand is a command with the name of its line in the golden file.
 type namedCommand struct {
 	name string
 	c    fsm.Command
 }
 
-// everyCommand has every command with every field that it takes, and the forms
-// that a field can have.
+// everyCommand returns every command with every field that it takes, in each form that the
+// field can have.
 func everyCommand() []namedCommand {
 	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands())
 }
 
-// laterCommands are those that need a version which the cluster has to adopt first.
+// laterCommands returns the commands that need the cluster to adopt a version first.
 func laterCommands() []namedCommand {
 	wide := fsm.Settings{LeaseTimeoutSeconds: 31_536_000, MaxRetries: 65_535, DedupWindowSeconds: 604_800, RetentionSeconds: 31_535_999}
 	return []namedCommand{
@@ -215,11 +215,10 @@ func checkDecoded(t *testing.T, batch fsm.Batch) {
 	}
 }
 
-// TestGoldenCommandsAreAll fails where a command or a field is new and the
-// golden files don't have it.
+// This test fails if a new command or field is missing from the golden files.
 func TestGoldenCommandsAreAll(t *testing.T) {
 	ops := map[fsm.Op]bool{}
-	set := map[string]bool{"Since": true} // which stays out of the log
+	set := map[string]bool{"Since": true} // Since is not written to the log.
 	for _, named := range everyCommand() {
 		ops[named.c.Op] = true
 		v := reflect.ValueOf(named.c)
@@ -336,8 +335,8 @@ func TestGoldenTokens(t *testing.T) {
 	golden(t, "tokens.golden", lines)
 }
 
-// TestGoldenState pins what a known log amounts to: two versions that disagree
-// here would disagree in one cluster.
+// TestGoldenState pins the state that a known log produces. Two versions that disagree here
+// would diverge in one cluster.
 func TestGoldenState(t *testing.T) {
 	m := fsm.New()
 	var lines []goldenLine

@@ -5,20 +5,20 @@ import (
 	"math"
 )
 
-// Image is a machine as it was between two batches. Taking one costs the same
-// at any size; it can be read by one goroutine while the machine goes on.
+// Image is a point-in-time copy of a machine, taken between two batches. Taking one costs
+// constant time. One goroutine can read it while the machine continues.
 type Image struct {
 	m     *Machine
-	dueMs int64 // read as of then; 0: as it is
+	dueMs int64 // the time as of which it is read; 0 applies no expiries
 }
 
-// imageEpoch is that of no machine, so that an image forks what it changes.
+// imageEpoch belongs to no machine, so an image forks whatever it changes.
 const imageEpoch = math.MaxUint64
 
-// Image returns the machine as it is, to be saved. Needs the same exclusion as
-// Apply. What is overdue stays so; to read, take [Machine.ImageAt].
+// Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not
+// apply overdue expiries, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // whatever the image holds is forked before it changes
+	m.epoch++ // From now on, the machine forks anything that the image holds before changing it.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
@@ -28,9 +28,9 @@ func (m *Machine) Image() *Image {
 	return &Image{m: &c}
 }
 
-// ImageAt returns the machine as it would be after an empty batch at nowMs,
-// with every expiry due by then done. Needs the same exclusion as Apply; the
-// expiries cost their time when the image is read.
+// ImageAt returns the machine as it would be after an empty batch at nowMs, with all due
+// expiries applied. It needs the same lock as Apply. The expiries are processed later, when the
+// image is read.
 func (m *Machine) ImageAt(nowMs int64) *Image {
 	i := m.Image()
 	i.dueMs = max(nowMs, m.nowMs)
@@ -38,7 +38,7 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 		if next.atMs > i.dueMs {
 			return false
 		}
-		// Forking needs the exclusion that a later read does not have.
+		// Fork now, because forking needs the lock and a later read does not hold it.
 		q, _ := i.m.queues.Get(next.number)
 		sp, _ := i.m.spools.Get(q.spool)
 		i.m.own(q)
@@ -55,7 +55,7 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 	return i
 }
 
-// Read answers q as of the image's time.
+// Read serves a query as of the image's time.
 func (i *Image) Read(q Query) Answer {
 	if i.dueMs != 0 {
 		i.m.nowMs = i.dueMs
@@ -64,8 +64,8 @@ func (i *Image) Read(q Query) Answer {
 	return i.m.Read(i.m.nowMs, q)
 }
 
-// sweep does what is due and matters to a query. After an outage that can be millions
-// of expiries in one queue, while somebody asks for another every second.
+// sweep applies only the due expiries that affect a query. After an outage, one queue can have
+// millions of them, and they must not delay queries about other queues.
 func (i *Image) sweep(q *Query) {
 	names := q.Names
 	switch {
@@ -91,7 +91,7 @@ func (i *Image) Header() HeaderRecord {
 	}
 }
 
-// PayloadSizes is [Machine.PayloadSizes].
+// PayloadSizes is like [Machine.PayloadSizes].
 func (i *Image) PayloadSizes() PayloadSizes { return i.m.payloads }
 
 // Spools yields the spools by name.
@@ -126,8 +126,8 @@ func (s SavedQueue) Record() QueueRecord {
 // Stats returns the queue's stats as of nowMs, which is the image's time or later.
 func (s SavedQueue) Stats(nowMs int64) Stats { return s.q.stats(nowMs) }
 
-// FirstVisibleMs is since when the message could be received that has waited longest, or
-// from when one can be; not ok: none waits.
+// FirstVisibleMs returns when the next message to be delivered became receivable, or will
+// become so. It reports false if no message is waiting.
 func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 	first, ok := s.q.firstReady()
 	return first.atMs, ok
@@ -144,10 +144,10 @@ func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 	return first.atMs, true
 }
 
-// RetentionMs is the queue's effective retention.
+// RetentionMs returns the queue's effective retention.
 func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
 
-// Len is how many messages the queue has.
+// Len returns the number of messages in the queue.
 func (s SavedQueue) Len() int { return s.q.messages.len() }
 
 // Messages yields the queue's messages in the order of their numbers, without the payloads
@@ -174,7 +174,7 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 	}
 }
 
-// Claims yields the queue's remembered keys in the order of their claims.
+// Claims yields the queue's deduplication keys in the order in which they were claimed.
 func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	return func(yield func(ClaimRecord) bool) {
 		for c := range s.q.claims.log.all {
@@ -208,7 +208,7 @@ func (i *Image) Channels() iter.Seq[SavedChannel] {
 // Connectors yields the connectors by name.
 func (i *Image) Connectors() iter.Seq[DocumentRecord] { return i.plain(ConnectorDocument) }
 
-// APIKeys yields what is known of the API's keys, by digest.
+// APIKeys yields the documents of the API keys, ordered by digest.
 func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocument) }
 
 // KeyStores yields the documents that list each channel's key stores, by name.

@@ -23,10 +23,10 @@ type auditor struct {
 	view    view
 
 	notBefore map[fsm.MessageID]int64       // the earliest time of the next delivery
-	backoff   map[fsm.MessageID]fsm.Backoff // that the message's lease captured
+	backoff   map[fsm.MessageID]fsm.Backoff // the backoff that the message's lease captured
 	grants    map[queueKey]auditedGrant
 	receipts  map[fsm.Command]auditedReceipt
-	counts    []view // what operators saw
+	counts    []view // the views that operators saw before they opened jobs
 	jobs      map[[2]string]view
 }
 
@@ -160,7 +160,7 @@ func (a *auditor) step(nowMs int64, cs ...fsm.Command) (r fsm.Result) {
 	return r
 }
 
-// auditStorage accounts for every message that came or went.
+// auditStorage accounts for every message that was added or removed.
 func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result) {
 	gone, came := before.without(after), after.without(before)
 	expected := map[content]int{}
@@ -319,7 +319,7 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
-		case x.Failure == fsm.FailedByExpiry: // its lease may have ended before
+		case x.Failure == fsm.FailedByExpiry: // Its lease may have ended earlier.
 			was.Retries += min(x.Moves-was.Moves-1, 1)
 		case was.State == fsm.StateFailed: // recovered
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000
@@ -403,7 +403,8 @@ func (a *auditor) auditProspects() {
 	}
 }
 
-// command draws one that keeps the queues and their retention, which the auditor does not follow.
+// command draws a command that deletes no queue and changes no retention, because the auditor
+// does not track those.
 func (a *auditor) command() fsm.Command {
 	c := a.author.deliveryCommand(a.T)
 	switch {
@@ -420,7 +421,7 @@ func (a *auditor) command() fsm.Command {
 	return c
 }
 
-// drain acks whatever can be received. Every message that was deliverable must come.
+// drain acks everything that can be received. Every deliverable message must be received.
 func (a *auditor) drain(queue string) {
 	nowMs := a.view.atMs
 	open := fsm.Patch{Set: fsm.FieldPaused | fsm.FieldRecvRateLimit}

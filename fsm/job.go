@@ -4,13 +4,13 @@ import "slices"
 
 // Bounds of jobs.
 const (
-	MaxJobs = 32 // that a queue remembers. The one that was opened first of those that have ended makes room for another
+	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. A new job replaces the oldest one that has ended.
 
 	// MaxJobPerSecond is the highest rate limit of a move.
 	MaxJobPerSecond = 1_000_000
 
-	// maxLooks bounds the messages that one piece of a job looks at, which costs less
-	// than to change them.
+	// maxLooks limits how many messages one piece of a job examines. Examining a message is
+	// cheaper than changing it.
 	maxLooks = 20_000
 )
 
@@ -20,22 +20,24 @@ type Action uint8
 // The actions.
 const (
 	ActionDiscard Action = 1
-	ActionRecover Action = 2 // of failed messages only
-	ActionMove    Action = 3 // to the end of another queue of the spool
+	ActionRecover Action = 2 // applies only to failed messages
+	ActionMove    Action = 3 // moves them to the end of another queue in the spool
 )
 
-// JobStatus says how far a job is. Numbers are part of the snapshot format.
+// JobStatus says whether a job is running, or why it ended. Numbers are part of the snapshot
+// format.
 type JobStatus uint8
 
-// The statuses. In all but the first the job has ended.
+// The statuses. All except JobRunning are final.
 const (
 	JobRunning    JobStatus = 1
 	JobDone       JobStatus = 2
-	JobStopped    JobStatus = 3 // by somebody
-	JobTargetGone JobStatus = 4 // the queue to move to was deleted, or is about to be
+	JobStopped    JobStatus = 3 // stopped on request, or by a restore
+	JobTargetGone JobStatus = 4 // the target queue was deleted or is draining
 )
 
-// Point is a moment in a queue's life. What has come since can be told from what was there.
+// Point marks a moment in a queue's history. It distinguishes the messages as they were then
+// from later arrivals and changes.
 type Point struct {
 	Last MessageID // the last message that had been sent
 	AtMs int64
@@ -45,26 +47,26 @@ type Point struct {
 	Changes uint64 `json:",omitempty"`
 }
 
-// Job is something that is done to all messages of a queue that were in a state at a
-// [Point], by one [OpWork] after the other. It is a value: a change makes another.
+// Job is a bulk action on all messages of a queue that were in a given state at a [Point]. A
+// series of [OpWork] commands carries it out. It is an immutable value.
 //
-// Under a lease a message is its receiver's. So there are no jobs for leased messages, and
-// one for all messages passes over them, unless it discards them.
+// A leased message belongs to its consumer. No job can therefore select leased messages by
+// state, and a job for all states skips them unless it discards messages.
 type Job struct {
-	ID     string // that whoever opened it has chosen, so that it could be repeated
+	ID     string // chosen by the client, so that opening the job is safe to repeat
 	Action Action
-	State  MessageState // AnyState: all
-	To     string       // ActionMove: the other queue
+	State  MessageState // AnyState selects all messages
+	To     string       // ActionMove: the target queue
 	AsOf   Point
 	Status JobStatus
 
 	OpenedAtMs int64
-	EndedAtMs  int64  // 0: it runs
-	Expected   uint64 // messages, as far as was known when it was opened
-	Done       uint64 // messages
+	EndedAtMs  int64  // 0 while the job is running
+	Expected   uint64 // the expected number of messages, as known when the job was opened
+	Done       uint64 // the number of messages handled
 
-	ToNumber uint64 // of the other queue
-	Through  uint64 // the last message that it has looked at
+	ToNumber uint64 // the number of the target queue
+	Through  uint64 // the last message that the job has examined
 
 	ToOrigin         bool   `json:",omitempty"` // see [JobOrder]
 	PerSecond        uint32 `json:",omitempty"`
@@ -80,7 +82,7 @@ type Job struct {
 	CreditAtMs int64  `json:",omitempty"`
 }
 
-// valid reports whether there is such a job.
+// valid reports whether the job's parameters are consistent.
 func (j *Job) valid() bool {
 	switch {
 	case !ValidName(j.ID), j.State == StatePending, j.State > StateFailed, (j.Action == ActionMove) != (j.To != "" || j.ToOrigin),
@@ -113,8 +115,8 @@ func (j *Job) digest() uint64 {
 	return uint64(h)
 }
 
-// takes reports whether the job is for a message as it is now. What came into its state
-// since stays.
+// takes reports whether the job applies to a message in its current state. A message that
+// entered that state after the job's point is excluded.
 func (j *Job) takes(x message) bool {
 	switch {
 	case x.state == StatePending:
@@ -128,17 +130,18 @@ func (j *Job) takes(x message) bool {
 	case x.dueMs <= j.AsOf.AtMs:
 		return j.State == StateVisible
 	}
-	// It was delayed at the point, unless it was under a lease that has expired since.
+	// The message was delayed at the job's point, unless it was under a lease that has expired
+	// since.
 	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 
 func (j *Job) end(as JobStatus, nowMs int64) { j.Status, j.EndedAtMs = as, nowMs }
 
-// jobs are those of a queue, in the order in which they were opened. The list is
-// replaced, never changed.
+// jobs holds a queue's jobs in the order in which they were opened. The list is replaced, never
+// modified.
 type jobs struct {
 	all     []Job
-	running int    // how many of them do
+	running int    // the number of running jobs
 	content uint64 // sum of the jobs' digests
 }
 
@@ -146,7 +149,7 @@ func (s *jobs) find(id string) int {
 	return slices.IndexFunc(s.all, func(j Job) bool { return j.ID == id })
 }
 
-// next returns the place of the job to go on with, -1 where none runs.
+// next returns the index of the first running job, or -1.
 func (s *jobs) next() int {
 	return slices.IndexFunc(s.all, func(j Job) bool { return j.Status == JobRunning })
 }
@@ -159,7 +162,7 @@ func (s *jobs) add(j Job) {
 	}
 }
 
-// update puts a job in place of one that runs.
+// update replaces the running job at index i.
 func (s *jobs) update(i int, j Job) {
 	s.content += j.digest() - s.all[i].digest()
 	s.all = slices.Clone(s.all)
@@ -169,8 +172,8 @@ func (s *jobs) update(i int, j Job) {
 	}
 }
 
-// makeRoom forgets a job that has ended where there are as many as there can be. It
-// reports false where all run.
+// makeRoom forgets the oldest ended job if the list is full. It reports false if all jobs are
+// running.
 func (s *jobs) makeRoom() bool {
 	if len(s.all) < MaxJobs {
 		return true
@@ -227,7 +230,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// job is what the command asks for.
+// job returns the job that the command describes.
 func (c *Command) job() Job {
 	return Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, AsOf: c.AsOf, Expected: c.Expected,
@@ -235,7 +238,7 @@ func (c *Command) job() Job {
 	}
 }
 
-// stopJob ends a job. What it has done stays done.
+// stopJob ends a job. It does not undo the job's work.
 func (m *Machine) stopJob(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -253,8 +256,8 @@ func (m *Machine) stopJob(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// pick returns the next messages of a job, at most n, and whether there may be more. It
-// takes the job on to the last that it has looked at.
+// pick returns at most n next messages for a job, and whether there may be more. It advances
+// j.Through to the last message that it examined.
 func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	looks := 0
 	q.messages.ascend(j.Through+1, func(number uint64, x message) bool {
@@ -277,9 +280,8 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	return numbers, more
 }
 
-// moveTo makes a message one of another queue, as if it were sent there now with what is
-// left of its delay, since messages are in the order of their creation. Its payload stays
-// where it is.
+// moveTo moves a message to another queue. Message numbers must follow creation order, so it
+// becomes a new message there, created now with its remaining delay. Its payload is not copied.
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.payloads.get(number, x.payload)
 	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
@@ -301,7 +303,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	to.totals.Added++
 }
 
-// point is the queue as it is.
+// point returns the queue's current [Point].
 func (q *queue) point(nowMs int64) Point {
 	return Point{Last: MessageID{q.number, q.nextMessage - 1}, AtMs: nowMs, Changes: q.changes}
 }
@@ -315,7 +317,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // depends on how far expired messages are swept away
+			j.Through = 0 // It depends on the sweep's progress, so it must not be visible.
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

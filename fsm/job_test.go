@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newJobRig is a rig that has adopted the version of jobs, with two queues.
+// newJobRig returns a rig with two queues that has adopted the version with jobs.
 func newJobRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
@@ -20,7 +20,7 @@ func job(id string, action fsm.Action, state fsm.MessageState, to string) fsm.Co
 	return fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: id, JobOrder: &fsm.JobOrder{Action: action, State: state, To: to}}
 }
 
-// work has all jobs done, by pieces of n messages.
+// work runs all jobs to completion, in pieces of n messages.
 func (r *rig) work(n uint32) (pieces int) {
 	r.t.Helper()
 	for last := uint64(0); ; pieces++ {
@@ -72,7 +72,7 @@ func TestJobsTakeTheirState(t *testing.T) {
 		{job("j", fsm.ActionDiscard, fsm.StateVisible, ""), "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 "},
 		{job("j", fsm.ActionDiscard, fsm.StateDelayed, ""), "1:failed/0 2:pending/0 3:visible/0 5:visible/0 "},
 		{job("j", fsm.ActionDiscard, fsm.AnyState, ""), "5:visible/0 "},
-		{job("j", fsm.ActionMove, fsm.AnyState, "to"), "2:pending/0 5:visible/0 "}, // whose receiver has it
+		{job("j", fsm.ActionMove, fsm.AnyState, "to"), "2:pending/0 5:visible/0 "}, // The leased message stays with its consumer.
 	} {
 		r := newJobRig(t)
 		r.oneOfEach()
@@ -83,8 +83,8 @@ func TestJobsTakeTheirState(t *testing.T) {
 	}
 }
 
-// TestWhatCameSinceStays: a job takes what was in its state at its point, whenever it comes
-// to it, and whenever it was opened.
+// A job takes the messages that were in its state at its point, regardless of when it was
+// opened or reaches them.
 func TestWhatCameSinceStays(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()
@@ -99,12 +99,12 @@ func TestWhatCameSinceStays(t *testing.T) {
 		c.AsOf = asked
 		r.ok(c)
 	}
-	r.nowMs += 61_000 // the leases end, which fails 2 and 3, and so does the delay
+	r.nowMs += 61_000 // The leases expire, which fails 2 and 3, and the delay ends.
 	r.work(10)
 	r.wantStates("q", "2:failed/0 3:failed/0 5:failed/0 ")
 	r.wantStates("to", "1:visible/0 ")
 
-	asked.Last.Message = 1 << 40 // which nobody can know
+	asked.Last.Message = 1 << 40 // This point lies beyond the last message.
 	c := job("all", fsm.ActionDiscard, fsm.AnyState, "")
 	c.AsOf = asked
 	r.ok(c)
@@ -133,7 +133,7 @@ func TestRecoverAndMoveAll(t *testing.T) {
 	}
 	r.ok(job("move", fsm.ActionMove, fsm.AnyState, "to"))
 	r.ok(fsm.Command{Op: fsm.OpWork, Queue: "q", Count: 10})
-	moveOut(r.m, 1) // what is on the disk is moved too
+	moveOut(r.m, 1) // Messages whose payloads are on disk are moved too.
 	r.work(10)
 	if to := r.stats("to"); r.stats("q").Total != 0 || to.Visible != n || to.Totals.Added != n || r.stats("q").Totals.Discarded != n {
 		t.Errorf("moved %+v", to)
@@ -146,7 +146,7 @@ func TestRecoverAndMoveAll(t *testing.T) {
 	}
 }
 
-// TestJobsEnd by themselves, by whoever stops them, or with a queue.
+// A job ends when it is done, when it is stopped, or when a queue is deleted.
 func TestJobsEnd(t *testing.T) {
 	r := newJobRig(t)
 	for range 10 {
@@ -185,7 +185,7 @@ func TestJobsEnd(t *testing.T) {
 	r.wantStates("q", "1:visible/0 ")
 }
 
-// TestPiecesAreBounded also where a job has nothing to do with most messages.
+// A piece of a job is bounded even if the job selects few of the messages that it examines.
 func TestPiecesAreBounded(t *testing.T) {
 	const n = 45_000
 	r := newJobRig(t)
@@ -201,7 +201,7 @@ func TestPiecesAreBounded(t *testing.T) {
 	}
 }
 
-// TestOldJobsMakeRoom, and running ones don't.
+// Ended jobs are forgotten to make room for new ones, but running jobs are not.
 func TestOldJobsMakeRoom(t *testing.T) {
 	r := newJobRig(t)
 	r.ok(job("ended", fsm.ActionDiscard, fsm.AnyState, ""))
@@ -216,7 +216,7 @@ func TestOldJobsMakeRoom(t *testing.T) {
 	}
 }
 
-// TestQueuesTakeTurns, so that a short job does not wait for a long one.
+// Queues take turns, so that a short job does not wait for a long one.
 func TestQueuesTakeTurns(t *testing.T) {
 	r := newJobRig(t)
 	for range 5 {
@@ -301,7 +301,7 @@ func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	}
 }
 
-// TestACountAheadOfLogTime: the job can be opened by a new leader whose clock is behind.
+// A new leader whose clock is behind can open a job whose point is ahead of log time.
 func TestACountAheadOfLogTime(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	for _, seconds := range []uint32{1, 60} {

@@ -2,11 +2,11 @@ package fsm
 
 import "encoding/binary"
 
-// places finds keys in a claimLog. It is a hash table with linear probing, whose slots hold a
-// part of a key and the lower half of its place in the log. A lookup thus costs one cache miss,
-// which matters most when a node restores millions of keys.
+// places is the index of a claimLog. It is a hash table with linear probing, whose slots hold
+// 32 bits of a key and the lower 32 bits of its log position. A lookup thus costs one cache
+// miss, which matters most when a node restores millions of keys.
 type places struct {
-	shards []shard // one, or manyShards, so that resizing one takes little time
+	shards []shard // one, or manyShards so that resizing a shard stays fast
 	// others has the keys whose part is taken by another key, or that found no slot nearby.
 	others  map[Fingerprint]uint64
 	fetched slot // keeps the reads of prefetch from being optimized away
@@ -17,20 +17,20 @@ type shard struct {
 	used  int
 }
 
-// slot is a part, which is never 0, and then the lower half of a place.
+// slot holds a part of a key, which is never 0, above the lower 32 bits of a log position.
 type slot uint64
 
 func (s slot) part() uint32 { return uint32(s >> 32) }
 
 const (
 	manyShards = 256
-	splitAt    = 1 << 15 // keys in the only shard
+	splitAt    = 1 << 15 // the number of keys at which a single shard is split
 	maxProbes  = 128     // bounds a lookup, even among keys that were chosen to collide
 )
 
 func partOf(key Fingerprint) uint32 { return max(binary.BigEndian.Uint32(key[:4])*0x9e3779b1, 1) }
 
-// newPlaces returns an index with room for so many keys.
+// newPlaces returns an index with capacity for the given number of keys.
 func newPlaces(keys int) *places {
 	p := &places{shards: make([]shard, 1)}
 	if keys > splitAt {
@@ -82,14 +82,15 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 			return x, true
 		}
 	}
-	// Also if no key has this part any more: the one that had it may be gone.
+	// Check this even if no slot has the part, because the key that had it may have been
+	// removed.
 	if place, ok := p.others[key]; ok {
 		return log.at(place), true
 	}
 	return claim{}, false
 }
 
-// add makes a key findable at a place, and no longer at an earlier one.
+// add maps a key to a log position, replacing any earlier position.
 func (p *places) add(key Fingerprint, place uint64, log *claimLog) {
 	part := partOf(key)
 	s := p.shard(part)

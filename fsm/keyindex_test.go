@@ -9,7 +9,7 @@ import (
 // TestClaimsAreLikeAMap grows the index until it splits and shrinks it again. Some keys repeat,
 // some share their part, and some crowd into neighboring slots.
 func TestClaimsAreLikeAMap(t *testing.T) {
-	const inverse = 0x0e8b2f51 // of the factor in partOf
+	const inverse = 0x0e8b2f51 // the multiplicative inverse of the factor in partOf
 	random := rand.New(rand.NewPCG(1, 2))
 	c, newest := newClaims(), map[Fingerprint]uint64{}
 	var keys []Fingerprint

@@ -36,7 +36,7 @@ func (r *rig) batch(cs []fsm.Command) []fsm.Result {
 	return results
 }
 
-// unswept are the counts as the machine holds them, whatever is overdue.
+// unswept returns a queue's stats without applying overdue expiries.
 func (r *rig) unswept(queue string) fsm.Stats {
 	r.t.Helper()
 	a := r.m.Image().Read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{queue}, Limit: 1})
@@ -46,8 +46,8 @@ func (r *rig) unswept(queue string) fsm.Stats {
 	return a.Queues[0].Stats
 }
 
-// TestALargeQueueIsRemovedAtOnce: it leaves nothing behind in the sums of the
-// spool, nor in the digest, and others do not notice.
+// Deleting a large queue leaves nothing in the spool's sums or in the hash, and does not affect
+// other queues.
 func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	r := newRig(t)
 	r.create("other", nil)
@@ -78,9 +78,8 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	}
 }
 
-// TestManyFallDueAtOnce: messages that become visible together need nothing done
-// to them; leases and keys that end together are taken care of bit by bit, and
-// commands meanwhile see them as ended.
+// Messages that become visible together need no work. Leases and keys that expire together are
+// swept gradually, and commands meanwhile see them as expired.
 func TestManyFallDueAtOnce(t *testing.T) {
 	r := newRig(t)
 	fillLarge(r, "q", 10)
@@ -115,7 +114,7 @@ func TestManyFallDueAtOnce(t *testing.T) {
 			break
 		}
 	}
-	// What has ended is over for commands, also where the sweep is far from it.
+	// Commands see an expiry even if the sweep is far from reaching it.
 	r.want(fsm.CodeStaleToken, withLease(fsm.OpAck, last))
 	r.nowMs += 60_000
 	r.ok(keyedSend("q", fmt.Sprint(many-1)))

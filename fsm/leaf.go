@@ -9,8 +9,8 @@ import (
 const (
 	leafRows   = 128
 	maxColumns = 13
-	leafBytes  = 136 // of the fields of a leaf without its bases, and of its entry in a page
-	wordBytes  = 8   // every field is read as a whole word, so that many bytes follow the last row
+	leafBytes  = 136 // the size of a leaf's fields without its bases, plus its entry in a page
+	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
 // row is a row of a [table]. Rows of two columns are ordered by both, others by the first.
@@ -40,9 +40,9 @@ type leaf[R row, V comparable] struct {
 	widths [maxColumns]uint8
 	stride uint8  // the sum of the widths
 	rows   uint8  // at most leafRows
-	start  int    // where the first row is in data
-	data   []byte // as long as its capacity
-	ref    V      // of every row, if refs is nil
+	start  int    // the offset of the first row in data
+	data   []byte // its length equals its capacity
+	ref    V      // the reference of every row, if refs is nil
 	refs   []V
 }
 
@@ -169,15 +169,15 @@ func (l *leaf[R, V]) remove(i int) {
 	l.rows--
 }
 
-// resize moves the rows to the start of an array for so many rows.
+// resize moves the rows to the start of an array with capacity for the given number of rows.
 func (l *leaf[R, V]) resize(room int) {
 	rows := l.data[min(l.start, len(l.data)):min(l.offset(l.len()), len(l.data))]
 	l.allocate(room)
 	copy(l.data, rows)
 }
 
-// allocate gives the leaf an array for so many rows. It keeps the present one if that is large
-// enough, and not too large.
+// allocate gives the leaf an array for the given number of rows. It keeps the present one if
+// that is neither too small nor much too large.
 func (l *leaf[R, V]) allocate(room int) {
 	if need := room*int(l.stride) + wordBytes; len(l.data) < need || l.wastes(room) {
 		l.data = slices.Grow([]byte(nil), need)
@@ -186,7 +186,7 @@ func (l *leaf[R, V]) allocate(room int) {
 	l.start = 0
 }
 
-// wastes reports whether the array is much larger than so many rows need.
+// wastes reports whether the array is much larger than the given number of rows needs.
 func (l *leaf[R, V]) wastes(rows int) bool { return len(l.data) > rows*int(l.stride)*5/4+64 }
 
 func (l *leaf[R, V]) clone(epoch uint64) *leaf[R, V] {
@@ -211,8 +211,8 @@ func (u *unpacked[R, V]) add(l *leaf[R, V], from, to int) {
 	}
 }
 
-// pack replaces the leaf's rows. No column becomes narrower than it is, so that values which
-// alternate do not have the leaf packed again and again.
+// pack replaces the leaf's rows. It never narrows a column, so that alternating values do not
+// cause repeated packing.
 func (l *leaf[R, V]) pack(rows []R, refs []V) {
 	l.stride = 0
 	for c := range len(l.base) {
@@ -220,7 +220,8 @@ func (l *leaf[R, V]) pack(rows []R, refs []V) {
 		for i := range rows {
 			low, high = min(low, rows[i][c]), max(high, rows[i][c])
 		}
-		// The frame is at least twice as wide as the values, with most of the space above them.
+		// The column's range is at least twice that of the values, with most of the slack above
+		// them.
 		width := max(l.widths[c], widthOf(high-low), widthOf(2*(high-low)))
 		if l.base[c] = low - min(low, (widthMask(width)-(high-low))/4); widthOf(high) <= width {
 			l.base[c], width = 0, max(l.widths[c], widthOf(high))

@@ -40,7 +40,7 @@ func TestLifeOfALease(t *testing.T) {
 	if second.Retries != 1 {
 		t.Fatalf("an expired lease counts a retry: %+v", second)
 	}
-	r.ok(withLease(fsm.OpNack, second)) // retries equal maxRetries: fails, count unchanged
+	r.ok(withLease(fsm.OpNack, second)) // Retries equal maxRetries, so the message fails and its count stays.
 	if s := r.states("q"); s != "1:failed/1 " {
 		t.Fatalf("states %q", s)
 	}
@@ -79,8 +79,8 @@ func TestTheRetryBoundOfALease(t *testing.T) {
 	}
 }
 
-// TestALeaseIsSettledOrEnds: one of the two counts, and once, however close they
-// are and whether or not the sweep was there first.
+// A lease is either settled or expires, exactly once. This holds however close the two are, and
+// whether or not the sweep came first.
 func TestALeaseIsSettledOrEnds(t *testing.T) {
 	settled := map[fsm.Op]string{
 		fsm.OpAck: "", fsm.OpDiscard: "", fsm.OpFail: "1:failed/1 ",
@@ -158,7 +158,7 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 5}})
-	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // "x" goes and "y" comes, but "taken" and "x" are 6 bytes
+	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // "y" would replace "x", but together with "taken" it needs 6 bytes.
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // the ack makes room for the send
 	if s := r.states("in"); s != "1:pending/0 " {
 		t.Fatalf("refusals moved the message: %q", s)
@@ -207,7 +207,7 @@ func TestADrainingQueueGoesWhenItsLastMessageExpires(t *testing.T) {
 func TestDeliveryLimit(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.RecvRateLimit = fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 2} })
-	r.want(fsm.CodeEmpty, recv("q")) // takes no token
+	r.want(fsm.CodeEmpty, recv("q")) // An empty receive takes no token.
 	for range 4 {
 		r.ok(send("q", "x"))
 	}
@@ -245,7 +245,7 @@ func TestReceiveMany(t *testing.T) {
 		count, maxBytes uint32
 		want            []string
 	}{
-		{3, 0, []string{"large"}}, // the first goes whatever its size
+		{3, 0, []string{"large"}}, // The first message is delivered regardless of its size.
 		{2, 2, []string{"a", "b"}},
 		{9, 4, []string{"", "fits"}},
 		{9, 100, []string{"too much"}}, // there are no more tokens
@@ -276,7 +276,7 @@ func TestOldestVisibleFirst(t *testing.T) {
 	late.DelaySeconds = 3
 	r.ok(late)
 	r.ok(send("q", "leased"))
-	r.ok(recv("q")) // ends at 2 s
+	r.ok(recv("q")) // This lease ends at 2 s.
 	r.nowMs += 1_000
 	r.ok(send("q", "sent"))
 	r.nowMs += 9_000

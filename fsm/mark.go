@@ -2,29 +2,29 @@ package fsm
 
 import "github.com/tidwall/btree"
 
-// maxMarks is how many sources a channel remembers. Those of topics that were deleted are
-// among them, as nobody tells the machine of that.
+// maxMarks is how many sources a channel remembers. That includes deleted topics, because the
+// machine never learns of their deletion.
 const maxMarks = 100_000
 
 const maxOffset = 1<<63 - 1
 
-// mark is how far a source was read: records in an order, each with an offset, that come
-// to a channel from outside, such as a partition of a topic. Each record moves it on in the
-// command that stores its message, so that none is stored twice or passed over.
+// mark is a channel's position in an external source of ordered records, such as a Kafka
+// partition. The command that stores a record's message also advances the mark, so that no
+// record is stored twice or skipped.
 type mark struct {
 	source     Fingerprint
-	generation uint64 // of its reader. Every channel's ascend, so that the lowest is the oldest
-	next       uint64 // the offset behind the last record that is done
+	generation uint64 // identifies the reader; it increases across a channel's sources, so the lowest is the oldest
+	next       uint64 // the offset after the last handled record
 }
 
 func (x mark) digest() uint64 {
 	return uint64(digest(8).text(string(x.source[:])).word(x.generation).word(x.next))
 }
 
-// marks are those of a channel.
+// marks holds the marks of a channel.
 type marks struct {
 	bySource *btree.BTreeG[mark]
-	newest   uint64 // generation
+	newest   uint64 // the highest generation
 	content  uint64 // sum of the marks' digests
 }
 
@@ -46,7 +46,7 @@ func (s *marks) set(x mark) {
 	s.newest = max(s.newest, x.generation)
 }
 
-// take has a source read by whoever asks, and by nobody else from now on.
+// take assigns a source to a new generation, which fences its previous reader.
 func (s *marks) take(source Fingerprint) mark {
 	x, known := s.bySource.Get(mark{source: source})
 	if !known && s.bySource.Len() >= maxMarks {
@@ -69,8 +69,8 @@ func (s *marks) forgetOldest() {
 	s.content -= oldest.digest()
 }
 
-// check says whether the command is its reader's, and the next one. It is not ok also for a
-// record that is done, which is no refusal.
+// check reports whether the command comes from the source's current reader and continues at its
+// mark. For a record that was already handled, it reports false with CodeOK.
 func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	x, _ = s.bySource.Get(mark{source: c.Source})
 	switch {
@@ -84,7 +84,7 @@ func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	return x, Result{}, true
 }
 
-// moveMark gives a source to another reader, or has its reader go on somewhere else.
+// moveMark assigns a source to a new reader, or moves the current reader's position.
 func (m *Machine) moveMark(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -104,9 +104,9 @@ func (m *Machine) moveMark(c *Command) Result {
 	return r
 }
 
-// markAndSend takes the next record of a source: it appends a message, settles the record's
-// key, if it has one, and moves the mark, or does nothing of it. A record whose key is settled
-// moves the mark alone.
+// markAndSend handles the next record of a source. It atomically appends a message, settles the
+// record's key if there is one, and advances the mark. A record whose key is already settled
+// only advances the mark.
 func (m *Machine) markAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newMarkRig has a queue "q", and a channel "in" that reads sources.
+// newMarkRig returns a rig with the queue "q" and the channel "in".
 func newMarkRig(t *testing.T) *rig {
 	r := newChannelRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
@@ -17,7 +17,7 @@ func newMarkRig(t *testing.T) *rig {
 
 var source = fsm.FingerprintOf("a partition")
 
-// takeOver makes the caller the source's reader, and wants its mark at next.
+// takeOver takes over the source, and expects its mark to be at next.
 func (r *rig) takeOver(next uint64) (generation uint64) {
 	r.t.Helper()
 	got := r.ok(fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: source})
@@ -27,7 +27,8 @@ func (r *rig) takeOver(next uint64) (generation uint64) {
 	return got.Version
 }
 
-// record is the one at an offset, without a key, whose reader believes the mark to be at after.
+// record returns the command for an unkeyed record at offset, whose reader expects the mark to
+// be at after.
 func record(generation, after, offset uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpMarkAndSend, Name: "in", Source: source, Generation: generation, After: after, Offset: offset, Queue: "q", Payload: "p"}
 }
@@ -42,9 +43,9 @@ func (r *rig) messages(want uint64) {
 func TestARecordIsStoredOnceHoweverOftenItComes(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
-	r.ok(record(g, 0, 5)) // there may be gaps
+	r.ok(record(g, 0, 5)) // Offsets may have gaps.
 	r.ok(record(g, 6, 6))
-	for range 2 { // a retry, and a first attempt that was under way for long
+	for range 2 { // A retry and a delayed first attempt both arrive.
 		if got := r.ok(record(g, 0, 5)); got.ID != (fsm.MessageID{}) {
 			t.Errorf("stored again as %+v", got.ID)
 		}
@@ -57,7 +58,7 @@ func TestNoRecordIsPassedOver(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
 	r.ok(record(g, 0, 0))
-	r.want(fsm.CodeVersionConflict, record(g, 2, 2)) // the one at 1 was lost on its way
+	r.want(fsm.CodeVersionConflict, record(g, 2, 2)) // The record at offset 1 was lost in transit.
 	r.messages(1)
 	r.ok(record(g, 1, 1))
 	r.ok(record(g, 2, 2))
@@ -92,8 +93,7 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 	r.messages(4)
 }
 
-// TestAKeyIsHeldAgainstRecordsToo: a repeat of another record's key is done, a key that is in
-// flight is not.
+// A record that repeats a settled key advances the mark. One whose key is in flight does not.
 func TestAKeyIsHeldAgainstRecordsToo(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
@@ -129,7 +129,7 @@ func TestMarksGoWithTheirChannel(t *testing.T) {
 	r.takeOver(0)
 }
 
-// TestAChannelForgetsTheOldestSource: topics that were deleted leave their marks behind.
+// Deleted topics leave their marks behind, so a channel must forget the oldest source.
 func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	r := newMarkRig(t)
 	take := func(n int) fsm.Result {
@@ -141,8 +141,8 @@ func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	for n := range most {
 		take(n)
 	}
-	r.ok(record(r.takeOver(0), 0, 0)) // in place of the first
-	take(1)                           // is known, so that none has to go
+	r.ok(record(r.takeOver(0), 0, 0)) // This source replaces the first one.
+	take(1)                           // This source is known, so none is forgotten.
 	r.takeOver(1)
 	marks := 0
 	for ch := range r.m.Image().Channels() {

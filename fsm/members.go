@@ -13,13 +13,13 @@ import (
 type members struct {
 	segments *btree.BTreeG[segment]
 	groups   int
-	count    int // of messages
+	count    int // the number of messages
 }
 
 // segment holds consecutive messages of one group. Images share the array of offsets, so
 // an element is never overwritten. Appending in place is safe, because images never append.
 type segment struct {
-	prefix  uint64       // of the fingerprint, so that most comparisons follow no pointer
+	prefix  uint64       // the start of the fingerprint, so that most comparisons follow no pointer
 	group   *Fingerprint // all segments and messages of a group share this pointer
 	base    uint64
 	offsets []uint32 // ascending numbers minus base; never empty

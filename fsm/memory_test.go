@@ -74,7 +74,7 @@ func (l *load) onFirstLease(n int, c fsm.Command) {
 	})
 }
 
-// growth returns how many bytes the live heap gains by f.
+// growth returns how many bytes f adds to the live heap.
 func (l *load) growth(f func()) float64 {
 	before := liveBytes()
 	f()
@@ -142,7 +142,7 @@ func TestRepeatMemory(t *testing.T) {
 	}
 }
 
-// TestFootprintCoversTheHeap: a node that underestimates measures its heap too late.
+// Footprint must not underestimate, or a node would measure its heap too late.
 func TestFootprintCoversTheHeap(t *testing.T) {
 	const n = 10_000
 	waiting := func(l *load) { l.fill(n, n) }

@@ -1,19 +1,19 @@
 package fsm
 
-// message is a stored message. It is a value: a change makes another.
+// message is a stored message. It is an immutable value.
 type message struct {
 	payload          stored
 	createdAtMs      int64
-	firstVisibleMs   int64        // see queue.keptFromMs; 0: stored by the rules before [VisibleFirst]
-	dueMs            int64        // waiting: visible from; pending: lease expiry, 0 never; failed: since when, 0 not known
-	firstReceivedMs  int64        // 0: not received since [DeliveryOptions]
-	group            *Fingerprint // nil: ungrouped
-	change           uint64       // the queue's count of changes after its last one: see [Point]
+	firstVisibleMs   int64        // the start of retention (see firstVisible); 0 if stored before [VisibleFirst]
+	dueMs            int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
+	firstReceivedMs  int64        // 0 if not received since [DeliveryOptions]
+	group            *Fingerprint // nil if ungrouped
+	change           uint64       // the queue's change count after this message's last change; see [Point]
 	backoffMs        uint32       // pending: the wait if the lease expires; waiting: the backoff that dueMs includes
 	moves            uint32
 	retries          uint16
-	leaseMaxRetries  uint16       // pending: retries at which an expiry fails it; failed: its [Failure]
-	state            MessageState // StateVisible stands for delayed too
+	leaseMaxRetries  uint16       // pending: the retry limit that applies if the lease expires; failed: its [Failure]
+	state            MessageState // StateVisible includes delayed messages
 	unlimitedRetries bool         // pending: an expiry ignores leaseMaxRetries
 }
 
@@ -37,12 +37,13 @@ func (x message) digest(number uint64) uint64 {
 	return uint64(d)
 }
 
-// leaseOver reports whether a lease has expired, noticed or not.
+// leaseOver reports whether the message's lease has expired, even if the sweep has not noticed
+// yet.
 func (x message) leaseOver(nowMs int64) bool {
 	return x.state == StatePending && x.dueMs != 0 && x.dueMs <= nowMs
 }
 
-// returned is x back in its queue, visible from then on.
+// returned returns x as a waiting message that is visible from visibleAtMs.
 func (x message) returned(visibleAtMs int64) message {
 	x.state, x.dueMs, x.leaseMaxRetries = StateVisible, visibleAtMs, 0
 	x.backoffMs, x.unlimitedRetries = 0, false
@@ -50,13 +51,13 @@ func (x message) returned(visibleAtMs int64) message {
 	return x
 }
 
-// recovered is x back in its queue after it had failed.
+// recovered returns a failed message as a waiting one, with its retries reset.
 func (x message) recovered(visibleAtMs int64) message {
 	x.retries = 0
 	return x.returned(visibleAtMs)
 }
 
-// failed is x parked.
+// failed returns x as a failed message.
 func (x message) failed(atMs int64, why Failure) message {
 	x.state, x.dueMs, x.leaseMaxRetries = StateFailed, atMs, uint16(why)
 	x.backoffMs, x.unlimitedRetries = 0, false

@@ -1,14 +1,14 @@
 package fsm
 
-// messages are those of a queue, by number and, as far as they wait, by the time from
-// which they are visible.
+// messages holds the messages of a queue by number, and indexes the waiting ones by the time at
+// which they become visible.
 type messages struct {
-	untouched untouched // without a group
-	grouped   untouched // with one
+	untouched untouched // untouched messages without a group
+	grouped   untouched // untouched messages with a group
 	others    touched
-	ready     timeline // the others that wait and have no group
-	queued    timeline // the others that wait in a group
-	failed    timeline // the others that have failed, all at time 0 and thus by number
+	ready     timeline // the waiting messages in others that have no group
+	queued    timeline // the waiting messages in others that have a group
+	failed    timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
 func newMessages(epoch uint64) messages {
@@ -18,7 +18,7 @@ func newMessages(epoch uint64) messages {
 	}
 }
 
-// fork returns messages that can change while m stays as it is.
+// fork returns a copy that can change while m stays as it is.
 func (m *messages) fork(epoch uint64) messages {
 	return messages{
 		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), others: touched{m.others.fork(epoch)},
@@ -36,7 +36,7 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns where x is indexed while it waits among the others.
+// waitingOf returns the index for x while it is a waiting message in others.
 func (m *messages) waitingOf(x *message) *timeline {
 	if x.group != nil {
 		return &m.queued
@@ -44,7 +44,7 @@ func (m *messages) waitingOf(x *message) *timeline {
 	return &m.ready
 }
 
-// add adds a message whose number is higher than that of any before.
+// add adds a message whose number is higher than all earlier ones.
 func (m *messages) add(number uint64, x message) {
 	if x.isUntouched() {
 		m.columnsOf(&x).push(number, &x)
@@ -54,7 +54,7 @@ func (m *messages) add(number uint64, x message) {
 	m.index(number, &x)
 }
 
-// replace has a message become another.
+// replace stores x in place of was.
 func (m *messages) replace(number uint64, was, x message) {
 	if !was.isUntouched() || !m.columnsOf(&was).remove(number) {
 		m.unindex(number, &was)
@@ -169,8 +169,8 @@ func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool
 	return on && (!more || m.grouped.ascend(next, yield))
 }
 
-// ascendLikely is ascend without most of those that can't be in a state: a look at the few
-// that have failed, or are leased, does not walk the backlog.
+// ascendLikely is like ascend, but skips most messages that cannot be in the given state.
+// Listing a few failed or leased messages therefore does not walk the backlog.
 func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
 	switch state {
 	case AnyState, StateVisible:
@@ -190,12 +190,13 @@ func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint
 	}
 }
 
-// waiting is how many wait, visible or delayed.
+// waiting returns the number of visible and delayed messages.
 func (m *messages) waiting() int {
 	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len()
 }
 
-// visible is how many of them are visible at nowMs, which is log time or later.
+// visible returns the number of messages that are visible at nowMs, which must not be before
+// log time.
 func (m *messages) visible(nowMs int64) int {
 	return m.visibleUngrouped(nowMs) + m.grouped.count + m.queued.dueBy(nowMs)
 }

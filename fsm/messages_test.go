@@ -8,10 +8,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plainMessages are what [messages] has to look like from outside.
+// plainMessages is a simple reference implementation of [messages].
 type plainMessages map[uint64]message
 
-// differ says where m is not as it should be.
+// differ compares m with the reference.
 func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 	t.Helper()
 	numbers := slices.Sorted(maps.Keys(p))
@@ -67,7 +67,7 @@ func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// change has every so many of the messages removed, received or back again.
+// change removes, leases or returns messages at regular intervals.
 func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	numbers := slices.Sorted(maps.Keys(p))
 	if len(numbers) == 0 {
@@ -93,8 +93,8 @@ func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// TestMessagesAreAsPlainOnes compares with a map, also what images hold meanwhile, which
-// may change too.
+// This test compares messages with a map. It also checks the copies that images hold, which may
+// change too.
 func TestMessagesAreAsPlainOnes(t *testing.T) {
 	type pair struct {
 		messages

@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// Run is payloads of a queue that can be moved together, out of memory or from one place
-// to another.
+// Run is a sequence of payloads of one queue that can be moved together, from memory to a place
+// or between places.
 type Run struct {
 	Texts []string
 	Bytes int
-	Place Place // nil: they are in memory
+	Place Place // nil if they are in memory
 
 	queue uint64
 	first uint64
-	after []uint16 // of the run, when the texts were taken
+	after []uint16 // the run's message numbers when the texts were taken, as offsets from first
 	ends  []uint32
 }
 
-// Oldest yields the payloads that are in memory, about in the order in which they were
-// sent. Who has written a run somewhere says so to the machine by [Machine.Move].
+// Oldest yields the payloads that are in memory, roughly in the order in which they were sent.
+// After writing a run to a place, the caller reports that with [Machine.Move].
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		order := newTree(lessTimed)   // queues by the time of their next run
@@ -45,8 +45,8 @@ func (i *Image) Oldest() iter.Seq[Run] {
 	}
 }
 
-// Placed yields the payloads that are in places, without their texts. Their Bytes are those of
-// the messages that are left.
+// Placed yields the runs that are in places, without their texts. Their Bytes count only the
+// messages that still exist.
 func (i *Image) Placed() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		i.m.queues.Scan(func(_ uint64, q *queue) bool {
@@ -61,8 +61,8 @@ func (i *Image) Placed() iter.Seq[Run] {
 	}
 }
 
-// Load reads the texts of a run that is in a place, and about to be moved to another. The
-// error is an [*UnreadError].
+// Load reads the texts of a run from its place, so that it can be moved to another. The error
+// is an [*UnreadError].
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	q, _ := i.m.queues.Get(run.queue)
 	r := q.payloads.run(run.first)
@@ -106,9 +106,9 @@ func newRun(queue uint64, r *run) Run {
 	return out
 }
 
-// Move has the payloads of a run no longer kept where they were, as they are elsewhere now,
-// one after the other. One that has grown meanwhile stays. Needs the same exclusion as Apply,
-// and changes no result and no hash.
+// Move records that a run's payloads are now stored consecutively in the place to, starting at
+// the offset at, and releases their old location. It ignores a run that has grown meanwhile. It
+// needs the same lock as Apply, and changes no result and no hash.
 func (m *Machine) Move(r Run, to Place, at int64) {
 	q, ok := m.queues.Get(r.queue)
 	if !ok {
@@ -160,5 +160,5 @@ func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	return ends, true
 }
 
-// PayloadSizes says how much the payloads take, and where.
+// PayloadSizes returns the size of the payloads in memory and in places.
 func (m *Machine) PayloadSizes() PayloadSizes { return m.payloads }

@@ -12,7 +12,7 @@ import (
 
 // cargo is something that a command can carry, with the version that introduced it.
 type cargo struct {
-	field string // of Command or JobOrder
+	field string // the name of a field of Command or JobOrder
 	since fsm.Version
 	ops   []fsm.Op
 	add   func(*fsm.Command)
@@ -94,7 +94,8 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 
 // TestEveryLaterFieldIsCargo fails if a new field or setting is missing from everyCargo.
 func TestEveryLaterFieldIsCargo(t *testing.T) {
-	// These are as old as the operations that take them, or count only with another field.
+	// These fields are as old as the operations that take them, or matter only together with
+	// another field.
 	known := []string{
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
@@ -115,7 +116,7 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 	}
 }
 
-// TestDeliveryOptionsWaitForAdoption: a cluster on version 26 refuses them and changes nothing.
+// A cluster on version 26 rejects the delivery options and changes nothing.
 func TestDeliveryOptionsWaitForAdoption(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(26, false))
@@ -124,7 +125,7 @@ func TestDeliveryOptionsWaitForAdoption(t *testing.T) {
 	before := r.m.Hash()
 	for _, named := range deliveryCommands() {
 		if named.c.Op == fsm.OpAdoptRules || named.c.Op == fsm.OpClaim {
-			continue // they only prepare for the others
+			continue // These commands only prepare the state for the others.
 		}
 		if got := r.do(named.c); got.Code != fsm.CodeInvalidCommand || r.m.Hash() != before {
 			t.Errorf("%s: code %d", named.name, got.Code)

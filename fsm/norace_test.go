@@ -2,5 +2,5 @@
 
 package fsm_test
 
-// many is what a large queue holds in tests.
+// many is the number of messages in a large test queue.
 const many = 200_000

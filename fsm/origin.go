@@ -9,24 +9,24 @@ import (
 // the message fails and is moved again, but since [FirstOrigins] not while that is a dead letter.
 // An Origin is never modified.
 type Origin struct {
-	Queue      string // its name
-	FailedAtMs int64  // 0: not known
+	Queue      string // the queue's name
+	FailedAtMs int64  // 0 if unknown
 	Retries    uint32
 	Failure    Failure
 
 	// These are set for messages moved since [DeliveryOptions].
 	Reason      string    `json:",omitempty"`
-	ID          MessageID `json:",omitzero"`  // in the queue where it failed
-	CreatedAtMs int64     `json:",omitempty"` // in that queue
+	ID          MessageID `json:",omitzero"`  // the id in the queue where it failed
+	CreatedAtMs int64     `json:",omitempty"` // the creation time in that queue
 
 	// DeadLettered says that the message's last move was an [OpDeadLetter]. Only then are the
 	// next two set. They accumulate over a chain of dead-letter queues.
 	DeadLettered      bool   `json:",omitempty"`
 	Receives          uint32 `json:",omitempty"` // before the move, each counted like a retry
-	FirstReceivedAtMs int64  `json:",omitempty"` // 0: not known
+	FirstReceivedAtMs int64  `json:",omitempty"` // 0 if unknown
 }
 
-// valid reports whether there can be such an origin, or is none.
+// valid reports whether the origin is nil or within bounds.
 func (o *Origin) valid() bool {
 	return o == nil || ValidName(o.Queue) && o.FailedAtMs >= 0 && o.Retries <= MaxMaxRetries && validReason(o.Reason)
 }
@@ -63,7 +63,7 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 	if deadLetter {
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, uint32(x.retries)+1, x.firstReceivedMs
 		if x.failure() == FailedByExpiry {
-			o.Receives-- // no delivery failed it
+			o.Receives-- // It failed by expiry, not by a delivery.
 		}
 		if was != nil {
 			o.Receives += min(was.Receives, math.MaxUint32-o.Receives)
@@ -79,7 +79,7 @@ type origins = table[[8]uint64, *originText]
 // originText is the part of an origin that consecutive messages share.
 type originText struct{ queue, reason string }
 
-// origin returns that of a message, nil for most.
+// origin returns a message's origin, or nil if it has none.
 func (q *queue) origin(number uint64) *Origin {
 	var r [8]uint64
 	text, ok := q.origins.get(rowKey{first: number}, &r)

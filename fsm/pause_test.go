@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestPause: a paused queue delivers nothing, and does all else.
+// A paused queue delivers nothing, but otherwise works normally.
 func TestPause(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds = 3600 })

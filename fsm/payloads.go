@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// stored is what a message knows of its payload, and of the trace context that may stand in
-// front of it. It says the same of equal ones, and the hash takes in nothing else of them: not
-// where they are.
+// stored describes a message's payload and the trace context and envelope that may precede it.
+// It depends only on their content. The state hash includes nothing else about them, so it does
+// not depend on their location.
 type stored struct {
 	bytes uint32 // the length of envelope and payload, plus the flags below
 	sum   uint32 // the checksum of all that is stored
@@ -19,7 +19,8 @@ const (
 	enveloped = 1 << 30
 )
 
-// storedAs is of a text whose first bytes are a trace context's, if it has one.
+// storedAs returns the description of a text with the given length and checksum, which include
+// any trace context.
 func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
@@ -30,10 +31,10 @@ func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	return stored{bytes, sum}
 }
 
-// size is the length of envelope and payload, which is what caps count.
+// size returns the length of the envelope and payload, which is what quotas count.
 func (x stored) size() uint32 { return x.bytes &^ (traced | enveloped) }
 
-// front is the length of the trace context.
+// front returns the length of the trace context.
 func (x stored) front() uint32 {
 	if x.bytes&traced != 0 {
 		return traceBytes
@@ -41,61 +42,61 @@ func (x stored) front() uint32 {
 	return 0
 }
 
-// text is the length of all that is stored.
+// text returns the length of the whole stored text.
 func (x stored) text() uint32 { return x.front() + x.size() }
 
-// A run has no more than this, unless it is a single payload.
+// The limits of a run. A single payload may exceed runBytes.
 const (
 	runMessages = 256
 	runBytes    = 1 << 20
 )
 
-// payloads are those of a queue's messages, each behind its trace context, in runs of ascending
-// numbers. Each run is in memory or, as a whole, in a [Place]. One that an image may hold is of an
-// earlier epoch, and is replaced before it changes.
+// payloads holds the stored texts of a queue's messages, in runs of ascending numbers. Each run
+// is either wholly in memory or wholly in a [Place]. A run that an image may hold has an
+// earlier epoch, and is copied before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all but the last, by their first numbers
-	last  *run           // in memory; the only one that can be empty
+	full  ascending[run] // all runs but the last, keyed by their first numbers
+	last  *run           // in memory; the only run that can be empty
 	size  PayloadSizes
 }
 
-// PayloadSizes says how much the payloads of stored messages take, and where.
+// PayloadSizes holds the size of the stored payloads, by location.
 type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes
 
-// run is payloads that came one after the other.
+// run is a sequence of consecutive payloads.
 type run struct {
 	epoch uint64
-	first uint64   // number
-	atMs  int64    // when its message was created
-	after []uint16 // the numbers, counted from the first; also of some that are gone
-	left  int      // messages that are there yet
-	bytes uint64   // of their payloads
+	first uint64   // the number of the first message
+	atMs  int64    // when the first message was created
+	after []uint16 // the message numbers as offsets from first; may include removed messages
+	left  int      // how many of the messages still exist
+	bytes uint64   // the size of the remaining payloads
 
-	texts []string // in memory
-	place Place    // nil: they are in memory
-	at    int64    // where they begin in their place, one after the other
-	ends  []uint32 // where each ends, from there
+	texts []string // set while the run is in memory
+	place Place    // nil while the run is in memory
+	at    int64    // the offset of the run in its place
+	ends  []uint32 // the end of each payload, relative to at
 }
 
-// noRun is of no machine's epoch, so that it is never changed.
+// noRun belongs to no machine's epoch, so it is never changed.
 var noRun = new(run)
 
-// besideText is what a payload in memory takes beside its bytes, about.
+// textOverhead is the approximate overhead of a payload in memory.
 const besideText = 24
 
 func newPayloads(epoch uint64) payloads {
 	return payloads{epoch: epoch, last: noRun}
 }
 
-// fork returns payloads that can change while p stays as it is.
+// fork returns a copy that can change while p stays as it is.
 func (p *payloads) fork(epoch uint64) payloads {
 	c := *p
 	c.epoch, c.full = epoch, p.full.fork()
 	return c
 }
 
-// push adds the payload of a message whose number is higher than that of any before.
+// push adds the payload of a message whose number is higher than all earlier ones.
 func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	r := p.own(p.last)
 	switch {
@@ -112,7 +113,7 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	p.last = r
 }
 
-// pushPlaced is push for a payload that is in a place.
+// pushPlaced is like push, for a payload that is in a place.
 func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	if p.last.left > 0 {
 		p.full.set(p.last.first, p.last)
@@ -130,7 +131,7 @@ func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	p.size.Placed += uint64(x.Bytes)
 }
 
-// remove forgets the payload of a message that is gone. exists tells which messages are left.
+// remove forgets the payload of a removed message. exists reports which messages remain.
 func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bool) {
 	was := p.run(number)
 	r := p.own(was)
@@ -147,7 +148,7 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // the first is usually on its way out
+	case r.left <= len(r.after)/4 && was != p.full.first(): // The first run is usually about to be consumed anyway.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
@@ -172,20 +173,20 @@ func (r *run) thinned(exists func(number uint64) bool) *run {
 	return &c
 }
 
-// own returns r, or a copy where an image may hold it.
+// own returns r, or a copy if an image may hold r.
 func (p *payloads) own(r *run) *run {
 	if r.epoch == p.epoch {
 		return r
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // else nothing but the counts changes
+	if r.place == nil { // In a placed run, only the counts change.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c
 }
 
-// run returns the one that has a number.
+// run returns the run that holds a message number.
 func (p *payloads) run(number uint64) *run {
 	if p.last.left == 0 || number < p.last.first {
 		if r := p.full.floor(number); r != nil {
@@ -195,17 +196,17 @@ func (p *payloads) run(number uint64) *run {
 	return p.last
 }
 
-// index returns where a number of the run is.
+// index returns the index of a message number in the run.
 func (r *run) index(number uint64) int {
 	distance := number - r.first
 	if distance < uint64(len(r.after)) && uint64(r.after[distance]) == distance {
-		return int(distance) // as nearly always
+		return int(distance) // the usual case
 	}
 	i, _ := slices.BinarySearch(r.after, uint16(distance))
 	return i
 }
 
-// get returns what is stored of a message, or where it is.
+// get returns a message's stored text, or its location if it is not in memory.
 func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	r := p.run(number)
 	i := r.index(number)
@@ -216,12 +217,12 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	return "", &placed
 }
 
-// placed returns where the i-th payload of a run that is in a place is.
+// placed returns the location of the i-th payload of a placed run.
 func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }
 
-// read returns what is stored of a message, or where it is if it is not in memory.
+// read returns the parts of a message's stored text, or its location if it is not in memory.
 func (p *payloads) read(number uint64, x stored) (trace TraceContext, envelope Envelope, payload string, placed *Placed) {
 	text, placed := p.get(number, x)
 	if placed == nil {

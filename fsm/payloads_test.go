@@ -10,14 +10,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plainPayloads are what [payloads] has to look like from outside.
+// plainPayloads is a simple reference implementation of [payloads].
 type plainPayloads map[uint64]string
 
 func stamped(text string) stored {
 	return stored{uint32(len(text)), new(checksummer).of(text)}
 }
 
-// differ says where p is not as it should be.
+// differ compares p with the reference.
 func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	t.Helper()
 	var from PlaceReader
@@ -48,7 +48,7 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	}
 }
 
-// TestPayloadsAreAsPlainOnes compares with a map, also what images hold meanwhile.
+// This test compares payloads with a map. It also checks the copies that images hold.
 func TestPayloadsAreAsPlainOnes(t *testing.T) {
 	type pair struct {
 		payloads
@@ -110,7 +110,7 @@ func TestPayloadsAreAsPlainOnes(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // whose runs are another machine's now
+				images = nil // Their runs now belong to another machine.
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },
@@ -121,7 +121,8 @@ func TestPayloadsAreAsPlainOnes(t *testing.T) {
 	})
 }
 
-// TestARunThatIsThinnedWhileItIsWrittenMoves: otherwise a compaction would copy it in vain.
+// A run that is thinned while it is being written still moves. Otherwise a compaction would
+// copy it in vain.
 func TestARunThatIsThinnedWhileItIsWrittenMoves(t *testing.T) {
 	p, plain := newPayloads(1), plainPayloads{}
 	for number := uint64(1); number <= 3*runMessages; number++ {

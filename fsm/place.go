@@ -8,13 +8,13 @@ import (
 	"slices"
 )
 
-// Place is where payloads are that were moved out of memory, for as long as anything
-// holds it. The machine never reads it: who wants a payload does, by [Result.Load].
+// Place stores payloads that were moved out of memory. It must stay readable for as long as
+// anything refers to it. The machine never reads it; callers do, with [Result.Load].
 type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }
 
-// RepairablePlace is a [Place] that wants to know when a payload cannot be read from it.
+// RepairablePlace is a [Place] that is notified when a payload cannot be read from it.
 type RepairablePlace interface {
 	Place
 	// ReadFailed must not block.
@@ -29,12 +29,12 @@ type nowhere struct{}
 func (nowhere) ReadAt([]byte, int64) (int, error) { return 0, ErrBadCopy }
 func (nowhere) String() string                    { return "a snapshot that left it out" }
 
-// ErrBadCopy is the cause of an [UnreadError] if the stored bytes are wrong or missing. Any other
-// cause is an I/O error, which says nothing about the bytes and may pass. A [Place] returns it for
-// bytes that it does not have.
+// ErrBadCopy is the cause of an [UnreadError] if the stored bytes are wrong or missing. Any
+// other cause is an I/O error, which says nothing about the bytes and may be temporary. A
+// [Place] returns ErrBadCopy for bytes that it does not have.
 var ErrBadCopy = errors.New("it is damaged or missing")
 
-// UnreadError says that a payload which was moved out of memory cannot be read.
+// UnreadError reports that a payload which was moved out of memory cannot be read.
 type UnreadError struct{ Err error }
 
 func (e *UnreadError) Error() string {
@@ -74,7 +74,7 @@ func (p *Placed) check(b []byte, err error) error {
 	return &UnreadError{err}
 }
 
-// text is check for a reader that needs the payload. It tells the place of a failure.
+// text is like check, but also returns the payload, and notifies the place of a failure.
 func (p *Placed) text(b []byte, err error) (string, error) {
 	if err := p.check(b, err); err != nil {
 		if place, ok := p.In.(RepairablePlace); ok {
@@ -85,7 +85,7 @@ func (p *Placed) text(b []byte, err error) (string, error) {
 	return string(b[:p.Bytes]), nil
 }
 
-// load puts a payload, its trace context and its envelope where they are wanted.
+// load reads a placed payload into trace, envelope and payload. It clears from if it succeeds.
 func load(trace *TraceContext, envelope *Envelope, payload *string, from **Placed) error {
 	p := *from
 	if p == nil {
@@ -105,7 +105,7 @@ func readPlace(p Place, at int64, bytes uint32) ([]byte, error) {
 	return b[:n], err
 }
 
-// Loaded reports whether the payloads of the result are there.
+// Loaded reports whether all payloads of the result are in memory.
 func (r *Result) Loaded() bool {
 	for i := range r.Deliveries {
 		if r.Deliveries[i].placed != nil {
@@ -115,9 +115,9 @@ func (r *Result) Loaded() bool {
 	return r.placed == nil
 }
 
-// Load reads the payloads of the result that are not in memory, and are empty until then.
-// It takes as long as the disk does, and needs no exclusion. It reads as many as it can; the
-// error is an [*UnreadError] for one of the others.
+// Load reads the payloads of the result that are not in memory, which are empty until then. It
+// blocks on the disk, and needs no lock. It reads as many as it can, and returns an
+// [*UnreadError] for one of the others.
 func (r *Result) Load() error {
 	failure := load(&r.Trace, &r.Envelope, &r.Payload, &r.placed)
 	for left := r.Deliveries; len(left) > 0; {
@@ -127,8 +127,9 @@ func (r *Result) Load() error {
 	return failure
 }
 
-// loadTogether loads the first of some payloads, and those that come right behind it in its
-// place, as what was sent together mostly does. It returns how many that were.
+// loadTogether loads the first delivery's payload and those that directly follow it in its
+// place, with a single read. Messages that were sent together are usually adjacent. It returns
+// how many deliveries it handled.
 func loadTogether(all []Delivery) (n int, err error) {
 	first := all[0].placed
 	if first == nil {
@@ -155,7 +156,7 @@ func loadTogether(all []Delivery) (n int, err error) {
 	return n, err
 }
 
-// Load is as [Result.Load].
+// Load is like [Result.Load].
 func (a *Answer) Load() error { return load(&a.Trace, &a.Envelope, &a.Payload, &a.placed) }
 
 // Unread returns the payloads that [Result.Load] could not read.
@@ -171,7 +172,7 @@ func (r *Result) Unread() (all []Stored) {
 	return all
 }
 
-// Unread is as [Result.Unread].
+// Unread is like [Result.Unread].
 func (a *Answer) Unread() []Stored {
 	if a.placed == nil {
 		return nil
@@ -189,7 +190,7 @@ func (r *Result) Supply(copies map[MessageID][]byte) {
 	}
 }
 
-// Supply is as [Result.Supply].
+// Supply is like [Result.Supply].
 func (a *Answer) Supply(copies map[MessageID][]byte) {
 	if a.placed != nil {
 		supply(&a.Trace, &a.Envelope, &a.Payload, &a.placed, copies[a.Messages[0].ID])
@@ -234,21 +235,22 @@ func (r *Result) Withhold() (unread, behind []Token) {
 	return unread, behind
 }
 
-// firstRead is how much a [PlaceReader] reads where it has not been yet.
+// firstRead is how much a [PlaceReader] reads when it starts at a new position.
 const firstRead = 32 << 10
 
-// PlaceReader reads payloads of a place: more at a time the longer they follow each other.
+// PlaceReader reads payloads from places. It reads further ahead the longer the reads are
+// sequential.
 type PlaceReader struct {
 	in   Place
 	at   int64
-	data []byte // from there on
+	data []byte // the buffered bytes, starting at the offset at
 }
 
 // Read returns a payload. The error is an [*UnreadError].
 func (r *PlaceReader) Read(p *Placed) (string, error) { return p.text(r.from(p)) }
 
 // Check returns a payload's bytes, which are valid until the next call. Unlike
-// [PlaceReader.Read], it does not tell the place of a failure.
+// [PlaceReader.Read], it does not notify the place of a failure.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)
 	if err := p.check(b, err); err != nil {

@@ -8,11 +8,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// pile is memory that stands for a disk.
+// pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut moves the payloads of a machine out of its memory, save every nth run, and every
-// nth that is elsewhere to another place.
+// moveOut moves every nth placed run to another place. It then spills the runs that are in
+// memory, except for every nth.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {
@@ -37,7 +37,7 @@ type brokenDisk struct{ error }
 
 func (b brokenDisk) ReadAt([]byte, int64) (int, error) { return 0, b.error }
 
-// TestDamagedPayloadIsNeverDelivered: neither to who receives it, nor into a snapshot.
+// A damaged payload reaches neither a consumer nor a snapshot.
 func TestDamagedPayloadIsNeverDelivered(t *testing.T) {
 	damaged := new(pile)
 	damaged.Reset("a payloae")
@@ -68,7 +68,7 @@ func TestDamagedPayloadIsNeverDelivered(t *testing.T) {
 	}
 }
 
-// TestPayloadSizes follows payloads out of memory, and a queue that goes with them.
+// PayloadSizes follows payloads as they are spilled, and as their queue is deleted.
 func TestPayloadSizes(t *testing.T) {
 	r := newRig(t)
 	r.create("q", nil)
@@ -86,7 +86,7 @@ func TestPayloadSizes(t *testing.T) {
 		}
 	}
 	want(601, 0)
-	moveOut(r.m, 2) // of 256, 256, 88 and 1, in the order of their times
+	moveOut(r.m, 2) // The runs have 256, 256, 88 and 1 messages, in time order.
 	want(257, 344)
 	for range 256 {
 		r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))

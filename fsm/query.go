@@ -1,16 +1,16 @@
 package fsm
 
-// QueueState is where a queue is in its life.
+// QueueState is the lifecycle state of a queue.
 type QueueState uint8
 
-// The states. Numbers are part of the snapshot format. A forced removal drops
-// the whole queue in its own log entry, so that no state of its own is needed.
+// The states. Numbers are part of the snapshot format. A forced deletion removes the whole
+// queue in one log entry, so it needs no state.
 const (
 	QueueActive   QueueState = 1
-	QueueDraining QueueState = 2 // no sends; goes with its last message
+	QueueDraining QueueState = 2 // accepts no sends, and is deleted after its last message
 )
 
-// MessageState is where a message is in its life, as a reader sees it.
+// MessageState is the state of a message, as a reader sees it.
 type MessageState uint8
 
 // The states. A message whose delay is over is visible.
@@ -20,7 +20,7 @@ const (
 	StateVisible     MessageState = 2
 	StatePending     MessageState = 3
 	StateFailed      MessageState = 4
-	StateUnavailable MessageState = 5 // payload unreadable: never, while payloads are in memory
+	StateUnavailable MessageState = 5 // the payload is unreadable; the machine itself never reports this
 )
 
 // QueueInfo describes a queue.
@@ -50,10 +50,10 @@ type Stats struct {
 	Delayed, Visible, Pending, Failed, Unavailable uint64
 	Totals                                         Totals
 	DedupKeys                                      uint64 // keys remembered now
-	OldestMs                                       int64  // creation of the oldest stored message, 0: none; in a sum the earliest
-	SampledAtMs                                    int64  // when all this was so; 0: a leader of an earlier version did not tell
-	StartedAtMs                                    int64  // what Totals count from: the queue's creation; in a sum the earliest
-	AsOf                                           Point  `json:",omitzero"` // of a queue: what all this was so at, for jobs
+	OldestMs                                       int64  // when the oldest stored message was created, or 0; a sum has the earliest
+	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
+	StartedAtMs                                    int64  // when the queue was created and Totals started; a sum has the earliest
+	AsOf                                           Point  `json:",omitzero"` // the point of these stats, for opening a job; not set in a sum
 
 	// These are set since [DeliveryOptions]. A time is 0 if there is none. A sum has the earliest
 	// of each time, but the latest LastReceiveMs.
@@ -80,18 +80,18 @@ type QueueStats struct {
 	Metadata Metadata `json:",omitzero"`
 }
 
-// MessageInfo describes a message without its payload. Times are Unix
-// milliseconds, 0 where they do not apply; ExpiresAtMs always does.
+// MessageInfo describes a message without its payload. Times are Unix milliseconds, and 0 if
+// they do not apply. ExpiresAtMs is always set.
 type MessageInfo struct {
 	ID               MessageID
 	State            MessageState
 	Retries          uint32
-	Moves            uint32 // for a handle
+	Moves            uint32 // needed to build a handle
 	CreatedAtMs      int64
-	VisibleAtMs      int64 // delayed, visible
-	LeaseExpiresAtMs int64 // pending, unless the lease never expires
+	VisibleAtMs      int64 // if delayed or visible
+	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
 	ExpiresAtMs      int64
-	FailedAtMs       int64   `json:",omitempty"` // failed, by the rules of [FailureCauses]
+	FailedAtMs       int64   `json:",omitempty"` // if failed since [FailureCauses]
 	Failure          Failure `json:",omitempty"`
 	Origin           *Origin `json:",omitempty"`
 	Reason           string  `json:",omitempty"` // the latest failure reason
@@ -102,8 +102,8 @@ type Failure uint8
 
 // The reasons. A message that failed by the rules before [FailureCauses] has none.
 const (
-	FailedByCall  Failure = 1 // its receiver said so
-	FailedByNack  Failure = 2 // it was given back, and had no retry left
+	FailedByCall  Failure = 1 // its consumer failed it
+	FailedByNack  Failure = 2 // it was nacked, and had no retry left
 	FailedByLease Failure = 3 // its lease ended, and it had no retry left
 
 	FailedByExpiry Failure = 4 // its retention ended: see [Settings.DeadLetterExpired]
@@ -112,8 +112,8 @@ const (
 // QueryKind says what a [Query] asks for.
 type QueryKind uint8
 
-// The queries. The comment names the fields of [Query] that each takes beside
-// Kind and Spool, and the field of [Answer] that holds what it found.
+// The queries. Each comment lists the fields of [Query] that the query takes besides Kind and
+// Spool, and after the arrow the fields of [Answer] that it sets.
 const (
 	QueryQueue    QueryKind = 1 // Queue -> Queues[0] without Stats
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
@@ -121,11 +121,11 @@ const (
 	QueryMessages QueryKind = 4 // Queue, State, Limit, AfterMessage -> Messages, More
 	QueryInspect  QueryKind = 5 // Token (handle) -> Messages[0], Payload
 
-	// Those of documents take no Spool.
+	// Queries on documents take no Spool.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
 	QueryDocuments QueryKind = 7 // Document, Limit, After -> Revision, Documents, More
 
-	// Those of spools are answered while a spool is suspended.
+	// Queries on spools work even while the spool is suspended.
 	QuerySpool  QueryKind = 8 // -> Spools[0]
 	QuerySpools QueryKind = 9 // no Spool; Match, Limit, After -> Spools, More
 
@@ -158,15 +158,15 @@ type Query struct {
 	Message MessageID   `json:",omitzero"`
 	Key     Fingerprint `json:",omitzero"`
 
-	// Abandoned says that nobody waits for the answer any more, which then lacks
-	// something. nil: somebody does.
+	// Abandoned reports whether the caller has stopped waiting. The query then ends early with
+	// an incomplete answer. It may be nil.
 	Abandoned func() bool `json:"-"`
 }
 
 func (q *Query) abandoned() bool { return q.Abandoned != nil && q.Abandoned() }
 
-// Needs is the lowest version whose nodes know the query with all that it asks for.
-// One of an earlier version would pass over a field, and answer what nobody asked.
+// Needs returns the lowest version that understands every part of the query. An earlier node
+// would ignore an unknown field, and answer a different query.
 func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
@@ -183,7 +183,7 @@ func (q *Query) Needs() Version {
 	return 0
 }
 
-// Answer is what a [Query] found. Code is CodeOK, or why nothing is here.
+// Answer is the result of a [Query]. Code is CodeOK, or the reason why the query failed.
 type Answer struct {
 	Code         Code
 	AppliedIndex uint64
@@ -195,27 +195,27 @@ type Answer struct {
 	IDs          IDSpace  `json:",omitzero"` // QueryQueue
 	StableID     StableID `json:",omitzero"` // QueryInspect, since [StableIDs]
 	Messages     []MessageInfo
-	Trace        TraceContext `json:",omitzero"` // as Payload
-	Envelope     Envelope     `json:",omitzero"` // as Payload
+	Trace        TraceContext `json:",omitzero"` // loaded together with Payload
+	Envelope     Envelope     `json:",omitzero"` // loaded together with Payload
 	Payload      string       // see [Answer.Load]
 	Revision     uint64       // see [Machine.Revision]
 	Documents    []DocumentInfo
 	Spools       []SpoolInfo
 	Jobs         []Job      `json:",omitempty"`
 	Found        []Found    `json:",omitempty"`
-	Next         string     `json:",omitempty"` // where there are more queues: the last that was looked into
+	Next         string     `json:",omitempty"` // the last queue that was searched, if more remain
 	Claim        *ClaimInfo `json:",omitempty"` // nil if the key is unknown
 
-	placed *Placed // where the payload is, if not here
+	placed *Placed // the payload's location, if it is not loaded
 }
 
-// DocumentInfo is a document, and what a channel remembers.
+// DocumentInfo describes a document and, for a channel, its claims.
 type DocumentInfo struct {
 	Name        string
 	Version     uint64
 	ChangedAtMs int64
 	Document    string
-	Claims      ClaimStats // of a channel
+	Claims      ClaimStats // set only for a channel
 }
 
 // ClaimInfo describes the claim on one of a channel's keys.
@@ -225,8 +225,8 @@ type ClaimInfo struct {
 	LapsesInMs int64 // 0 if the claim is settled or has lapsed
 }
 
-// Light reports whether the query costs little enough to be answered while the
-// machine is held. The others are for an [Image].
+// Light reports whether the query is cheap enough to run while the machine is locked. Other
+// queries must run on an [Image].
 func (q Query) Light() bool {
 	switch q.Kind {
 	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim:

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/tidwall/btree"
 
-// queue is a queue with everything in it. A machine changes only queues of its
-// own epoch; an image holds on to the others (see Machine.own).
+// queue holds a queue's settings, messages and indexes. A machine changes only queues of its
+// own epoch, because an image may hold the others (see Machine.own).
 type queue struct {
 	epoch       uint64
 	number      uint64
@@ -18,15 +18,15 @@ type queue struct {
 	nextMessage uint64
 	ids         IDSpace
 	rateMicros  int64 // see allowance
-	retentionMs int64 // in effect: the setting, or the spool's limit
+	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
 	totals      Totals
 
 	messages    messages
 	payloads    payloads
-	leases      timeline // pending messages by lease expiry, where they have one
+	leases      timeline // pending messages by lease expiry, if their lease expires
 	late        timeline // waiting messages whose retention starts after their creation, by that start
-	lateCount   int      // such messages in any state
-	soonest     uint64   // no message before this number is kept from its creation on
+	lateCount   int      // the number of messages in any state whose retention starts after their creation
+	soonest     uint64   // where firstKeptFromCreation resumes its search
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -37,7 +37,7 @@ type queue struct {
 	origins origins
 	births  births
 	keptIDs keptIDs
-	reasons *btree.Map[uint64, string] // by message, of those that have one
+	reasons *btree.Map[uint64, string] // failure reasons by message number
 	groups  groups
 	keyed   keyedLeases
 
@@ -55,7 +55,8 @@ type queue struct {
 	counted queueCounts
 }
 
-// queueCounts is what a queue has entered into sums outside of it.
+// queueCounts is what a queue last contributed to the sums and indexes of its spool and the
+// machine.
 type queueCounts struct {
 	messages, dataBytes, keys uint64
 	digest                    uint64
@@ -66,7 +67,7 @@ type queueCounts struct {
 	expiresMs                 int64 // in a queue with groups: the next end of retention, which may unblock one
 }
 
-// timed is a message, or a queue, that something happens to at a time.
+// timed pairs the number of a message or a queue with a time.
 type timed struct {
 	atMs   int64
 	number uint64
@@ -83,7 +84,7 @@ func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
-// newQueue returns an empty queue of the machine's.
+// newQueue returns an empty queue in the machine's epoch.
 func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64) *queue {
 	q := &queue{
 		epoch:       m.epoch,
@@ -161,10 +162,11 @@ func (q *queue) digest() uint64 {
 	return uint64(h)
 }
 
-// Every change of a message goes through insert, replace or remove, which keep
-// the indexes, the counts and the content digest.
+// Every change of a message goes through insert, replace or remove, which maintain the indexes,
+// the counts and the content digest.
 
-// insert adds a message, and what is stored of it or, if placed isn't nil, where that is.
+// insert adds a message with its stored text or, if placed is not nil, with the location of
+// that text.
 func (q *queue) insert(number uint64, x message, text string, placed *Placed, origin *Origin) {
 	if x.group != nil {
 		q.groups.add(number, &x)
@@ -180,7 +182,7 @@ func (q *queue) insert(number uint64, x message, text string, placed *Placed, or
 	q.index(number, x)
 }
 
-// replace returns the message as it is stored.
+// replace stores x in place of old, and returns the message as it was stored.
 func (q *queue) replace(number uint64, old, x message) message {
 	x = q.kept(old, x)
 	q.unindex(number, old)
@@ -195,8 +197,8 @@ func (q *queue) replace(number uint64, old, x message) message {
 	return x
 }
 
-// change is replace on behalf of a command rather than an expiry. It counts the change, so
-// that jobs can tell it from what their [Point] saw.
+// change is like replace, for a change by a command rather than an expiry. It counts the
+// change, so that jobs can tell whether it came after their [Point].
 func (q *queue) change(number uint64, old, x message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -205,7 +207,7 @@ func (q *queue) change(number uint64, old, x message) {
 	q.replace(number, old, x)
 }
 
-// remove deletes a message as of atMs, from when its successor in a group can be ready.
+// remove deletes a message. Its successor in a group can be ready from atMs on.
 func (q *queue) remove(number uint64, x message, atMs int64) {
 	if x.group != nil {
 		if head, successor := q.groups.remove(number, &x, atMs, &q.messages); successor.state == StateFailed {
@@ -261,7 +263,7 @@ func (q *queue) unindex(number uint64, x message) {
 	}
 }
 
-// remembered returns the claim of a key whose window is not over.
+// remembered returns the claim of a key whose window has not ended.
 func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 	c, ok := q.claims.get(key)
 	return c, ok && nowMs < c.atMs+q.windowMs()
@@ -269,9 +271,9 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
-// remember claims a free key for a message. A claim of the key that is over but not yet
-// swept stays until its turn comes. By the rules before [SparingSweeps] it went first,
-// with all that are older, which can be millions.
+// remember claims a free key for a message. An expired claim of the same key stays until the
+// sweep reaches it. Before [SparingSweeps] it was removed first, together with all older
+// claims, which can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
 		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {
@@ -291,7 +293,7 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		fromMs -= MaxOverlapMs // less than any window, so no expired key returns
+		fromMs -= MaxOverlapMs // This is less than any window, so no expired key comes back.
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {
@@ -306,7 +308,7 @@ func (m *Machine) resume(c *Command) Result {
 	return Result{}
 }
 
-// expireLease does what the end of a lease does.
+// expireLease applies the expiry of a message's lease.
 func (q *queue) expireLease(number uint64, x message) message {
 	after := q.afterLease(x)
 	if after.state == StateFailed {
@@ -315,8 +317,8 @@ func (q *queue) expireLease(number uint64, x message) message {
 	return q.replace(number, x, after)
 }
 
-// live returns a message as it is at nowMs, after whatever is due for it, and
-// whether anything was.
+// live applies any due expiry to a message, and returns the message as of nowMs. ok reports
+// whether it still exists, and noticed whether an expiry was applied.
 func (q *queue) live(number uint64, nowMs int64) (x message, ok, noticed bool) {
 	x, ok = q.messages.get(number)
 	switch {

@@ -1,6 +1,6 @@
 package fsm
 
-// retentionMs is the smaller of a queue's setting and its spool's limit.
+// retentionMs returns the smaller of a queue's setting and its spool's limit.
 func retentionMs(sp *spool, s *Settings) int64 {
 	seconds := s.RetentionSeconds
 	if limit := sp.caps.MaxRetentionSeconds; limit > 0 {
@@ -20,7 +20,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 		return r
 	}
 	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
-		m.sweepSpool(sp, nil) // a queue that has drained still counts until somebody looks
+		m.sweepSpool(sp, nil) // A drained queue still counts until it is swept.
 		if uint64(sp.queues.Len()) >= limit {
 			return Result{Code: CodeQueueLimit, Max: limit}
 		}
@@ -51,7 +51,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	}
 	next := c.Patch.apply(q.settings)
 	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired {
-		q.sweep(m.nowMs, never) // what was due by the old setting stays due
+		q.sweep(m.nowMs, never) // First apply what was due under the old setting.
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
 		q.clearKeys()

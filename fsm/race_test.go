@@ -2,6 +2,6 @@
 
 package fsm_test
 
-// many is what a large queue holds in tests. The race detector has nothing to
-// find in this package, and slows it down by ten times.
+// many is the number of messages in a large test queue. It is smaller here, because the race
+// detector slows this package down tenfold and has nothing to find in it.
 const many = 30_000

@@ -14,7 +14,8 @@ var (
 	owners        = []fsm.Owner{{1}, {2}, {3}}
 )
 
-// channelOp draws one of them, mostly of a channel that there is.
+// channelOp draws an operation on documents, claims or marks. If no channel exists, it usually
+// creates a document.
 func (a *author) channelOp(t *rapid.T) fsm.Op {
 	channels := fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 2}
 	if len(a.preview.Read(channels).Documents) == 0 && !seldom(t, "no channel", 4) {
@@ -29,7 +30,7 @@ func (a *author) channelOp(t *rapid.T) fsm.Op {
 	)
 }
 
-// channelCommand fills in what a command of documents and claims takes.
+// channelCommand fills in the fields of a command on documents or claims.
 func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	if c.Op != fsm.OpClaimAndSend && c.Op != fsm.OpMarkAndSend {
 		c.Spool = ""
@@ -80,7 +81,8 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// markFields are mostly those of a source's reader, at the mark or beside it.
+// markFields fills in the mark fields. They usually match the source's reader, with an offset
+// at or near the mark.
 func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	c.Source = oneOf(t, "source", keys[:2]...)
 	generation, next := a.preview.Mark(c.Name, c.Source)
@@ -103,7 +105,7 @@ func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// oddBound puts one bound of a claim where it may not be.
+// oddBound sets one field of a claim out of bounds.
 func oddBound(t *rapid.T, c *fsm.Command) {
 	switch {
 	case c.LapseMs != 0 && oneOf(t, "odd lapse", true, false):
@@ -115,7 +117,7 @@ func oddBound(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// documentListings are the queries that show every document and its claims.
+// documentListings returns the queries that show every document and its claims.
 func documentListings() []fsm.Query {
 	return []fsm.Query{
 		{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 10},
@@ -139,7 +141,7 @@ func documentQueries() (queries []fsm.Query) {
 	return queries
 }
 
-// claimStats are those of all channels.
+// claimStats returns the claim statistics of all channels.
 func claimStats(m *model.Model) (all []fsm.ClaimStats) {
 	for _, d := range m.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 1000}).Documents {
 		all = append(all, d.Claims)

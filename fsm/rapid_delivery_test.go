@@ -148,8 +148,8 @@ func addJobOptions(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// deliveryCommand draws a command from the life of messages. It seldom changes settings or
-// queues, so that groups, retries and moves get far.
+// deliveryCommand draws a command that sends, receives or settles messages. It seldom changes
+// settings or queues, so that groups, retries and moves reach deep states.
 func (a *author) deliveryCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b")}
 	if a.adapter && oneOf(t, "of an adapter", true, false) || seldom(t, "of an adapter", 20) {

@@ -10,15 +10,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// The generators draw from few and small values, so that commands meet: few
-// queues and keys, windows and leases of seconds, retention of a minute.
+// The generators draw from few and small values, so that commands interact. There are few
+// queues and keys, windows and leases last seconds, and retention lasts a minute.
 
 var (
 	queueNames = []string{"a", "b", "c:1"}
 	keys       = []fsm.Fingerprint{fsm.FingerprintOf("k1"), fsm.FingerprintOf("k2"), fsm.FingerprintOf("k3")}
 )
 
-// oneOf draws one of the values; a value given twice comes twice as often.
+// oneOf draws one of the values. A value that is given twice is drawn twice as often.
 func oneOf[T any](t *rapid.T, label string, values ...T) T {
 	return rapid.SampledFrom(values).Draw(t, label)
 }
@@ -28,17 +28,17 @@ func seldom(t *rapid.T, label string, n int) bool {
 	return rapid.IntRange(0, n-1).Draw(t, label) == n-1
 }
 
-// author draws commands that mean something in the state in which they are
-// applied. It previews them on a copy of the model.
+// author draws commands that are meaningful in the state to which they are applied. It previews
+// them on a copy of the model.
 type author struct {
 	preview *model.Model
-	seen    []fsm.Token // tokens of earlier, mostly stale
-	uids    []string    // of queues, living and gone
+	seen    []fsm.Token // earlier tokens, mostly stale
+	uids    []string    // the uids of existing and deleted queues
 
 	settled  []fsm.Command // repeatable settlements that succeeded
-	points   []fsm.Point   // of queues, as readers saw them
+	points   []fsm.Point   // the points of queues, as readers saw them
 	delivery bool          // concentrate on the features of version 27
-	adapter  bool          // and among them on those for protocol adapters
+	adapter  bool          // among those, concentrate on the features for protocol adapters
 }
 
 // batch draws a batch at nowMs.
@@ -151,7 +151,7 @@ func (a *author) plainCommand(t *rapid.T) fsm.Command {
 	return c
 }
 
-// spoolCommand is one about a spool itself.
+// spoolCommand draws a command that changes a spool itself.
 func (a *author) spoolCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op = oneOf(t, "spool op", fsm.OpCreateSpool, fsm.OpCreateSpool, fsm.OpUpdateSpool, fsm.OpDeleteSpool)
 	if c.Op != fsm.OpDeleteSpool {
@@ -166,8 +166,8 @@ func (a *author) spoolCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// op draws what to do. Where it needs a message in a state that none is in, it
-// is mostly what leads there.
+// op draws an operation. If that needs a message in a state that no message is in, op usually
+// picks an operation that leads to the state.
 func (a *author) op(t *rapid.T) fsm.Op {
 	op := oneOf(t, "op",
 		fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpSend,
@@ -198,12 +198,12 @@ func (a *author) op(t *rapid.T) fsm.Op {
 	return op
 }
 
-// sum are the spool's stats.
+// sum returns the spool's stats.
 func (a *author) sum() fsm.Stats {
 	return a.preview.Read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Limit: 1}).Sum
 }
 
-// traceContext draws what a message brings of its sender's trace.
+// traceContext draws a trace context, which may be empty.
 func traceContext(t *rapid.T) fsm.TraceContext {
 	return oneOf(t, "trace", fsm.TraceContext{}, fsm.TraceContext{}, aTrace(1), aTrace(2))
 }
@@ -226,7 +226,7 @@ func delay(t *rapid.T) uint32 {
 	return oneOf[uint32](t, "delay", 0, 0, 0, 1, 2, 61)
 }
 
-// caps draws caps that are mostly off or just about reached.
+// caps draws quotas that are mostly unlimited or almost reached.
 func (a *author) caps(t *rapid.T) fsm.Caps {
 	sum := a.sum()
 	near := func(label string, used uint64) uint64 {
@@ -300,7 +300,7 @@ func oddSetting(t *rapid.T, s *fsm.Settings) {
 	}
 }
 
-// uid draws what a delete takes: mostly none, else that of some queue.
+// uid draws the uid for a deletion. It is usually empty, and otherwise that of some queue.
 func (a *author) uid(t *rapid.T) string {
 	if len(a.uids) == 0 || oneOf(t, "any uid", true, true, false) {
 		return ""
@@ -308,8 +308,8 @@ func (a *author) uid(t *rapid.T) string {
 	return oneOf(t, "uid", a.uids...)
 }
 
-// token draws a token for the command: mostly one that names a message as it
-// is, of the sort and in the state that the command takes.
+// token draws a token for the command. It is usually current, of the right sort, and for a
+// message in the state that the command needs.
 func (a *author) token(t *rapid.T, op fsm.Op) fsm.Token {
 	var token fsm.Token
 	switch how := oneOf(t, "token", "fitting", "fitting", "fitting", "any", "seen"); {
@@ -333,7 +333,7 @@ func (a *author) token(t *rapid.T, op fsm.Op) fsm.Token {
 	return token
 }
 
-// living names a living message.
+// living draws a token for an existing message.
 func (a *author) living(t *rapid.T, op fsm.Op, fitting bool) fsm.Token {
 	sort, state := fsm.Lease, fsm.StatePending
 	switch {
@@ -358,8 +358,8 @@ func (a *author) living(t *rapid.T, op fsm.Op, fitting bool) fsm.Token {
 	return oneOf(t, "living", tokens...)
 }
 
-// clock draws the next batch's time: mostly a little later, often at a time
-// when something is due or a millisecond beside it, sometimes far off or back.
+// clock draws the next batch's time. It is usually a little later, often within a millisecond
+// of an expiry, and sometimes far ahead or behind.
 func clock(t *rapid.T, m *model.Model, nextDueMs int64) int64 {
 	nowMs := m.NowMs()
 	switch oneOf(t, "clock", "same", "same", "little", "little", "little", "soon", "soon", "soon", "soon", "due", "next", "far", "back") {
@@ -381,7 +381,7 @@ func clock(t *rapid.T, m *model.Model, nextDueMs int64) int64 {
 	}
 }
 
-// dueTimes are log time and the times at which something happens by itself.
+// dueTimes returns log time and the times at which the state changes without a command.
 func dueTimes(m *model.Model) []int64 {
 	times := []int64{m.NowMs()}
 	for _, name := range queueNames {

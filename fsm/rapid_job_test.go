@@ -10,10 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// jobCommand is one about a job, or has the next piece of one done.
+// jobCommand draws a command that opens, advances or stops a job.
 func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op = oneOf(t, "job op", fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpStopJob, fsm.OpAdoptRules)
-	if c.Op == fsm.OpAdoptRules { // without which there are no jobs
+	if c.Op == fsm.OpAdoptRules { // Jobs need an adopted version.
 		return fsm.AdoptRules(oneOf(t, "rules", fsm.Jobs, fsm.LastVersion), false)
 	}
 	c.Queue = queueName(t)
@@ -49,8 +49,8 @@ func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// TestMovesAreLikeTheModel has messages fail and go from queue to queue, which commands that
-// are drawn one by one hardly ever do.
+// This test makes messages fail and move between queues, which independently drawn commands
+// rarely achieve.
 func TestMovesAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)
@@ -86,7 +86,7 @@ func TestMovesAreLikeTheModel(t *testing.T) {
 	})
 }
 
-// The searches are for messages that are there, those that were, and none.
+// The searches cover existing messages, removed ones, and ones that never existed.
 
 func searchesByID() (queries []fsm.Query) {
 	for _, id := range []fsm.MessageID{{Queue: 1, Message: 1}, {Queue: 1, Message: 3}, {Queue: 2, Message: 1}, {Queue: 1}, {Queue: 99, Message: 1}} {

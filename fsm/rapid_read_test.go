@@ -25,7 +25,7 @@ func show(v any) string {
 // zeroField matches the fields that would only make a failure harder to read.
 var zeroField = regexp.MustCompile(`"\w+":(0|false|null|""|\[0(,0)*\]),`)
 
-// listings are the queries that show everything, and one page drawn.
+// listings returns the queries that show everything, plus the given page.
 func listings(page fsm.Query) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool, Limit: 1000},
@@ -45,8 +45,8 @@ func listings(page fsm.Query) []fsm.Query {
 	return append(queries, documentListings()...)
 }
 
-// lightQueries are those that can be answered on the live machine: every queue,
-// and its first messages by fresh and by wrong handles.
+// lightQueries returns queries that can run on the live machine. They cover every queue, and
+// its first messages with current and wrong handles.
 func lightQueries(m *model.Model) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "missing"},
@@ -75,8 +75,7 @@ func compareReads(t *rapid.T, name string, want *model.Model, queries []fsm.Quer
 	}
 }
 
-// readsDiffer says where the answers are not those of the model, "" for
-// nowhere.
+// readsDiffer describes the first answer that differs from the model's, or returns "".
 func readsDiffer(want *model.Model, queries []fsm.Query, read func(fsm.Query) fsm.Answer) string {
 	for _, q := range queries {
 		got := read(q)
@@ -110,7 +109,8 @@ func page(t *rapid.T) fsm.Query {
 	return q
 }
 
-// compareLightReads asks the live machine as of now and of a later time.
+// compareLightReads compares the live machine's reads with the model's, as of now and of a
+// later time.
 func compareLightReads(t *rapid.T, s *subject, m, later *model.Model) {
 	before, queries := s.m.Hash(), append(lightQueries(m), searchesByKey()...)
 	compareReads(t, s.name, m, queries, func(q fsm.Query) fsm.Answer { return s.m.Read(m.NowMs(), q) })
@@ -122,12 +122,12 @@ func compareLightReads(t *rapid.T, s *subject, m, later *model.Model) {
 	}
 }
 
-// receives are what receives from a queue would give now.
+// receives describes what receives from a queue would return now.
 type receives struct {
 	first    fsm.Code
-	received int     // until nothing comes, or enough
+	received int     // how many succeed in a row, up to a limit
 	grouped  bool    // the queue has groups
-	laterMs  []int64 // when a first receive would have another outcome, of the due times
+	laterMs  []int64 // the due times at which a first receive would have a different outcome
 }
 
 func receivesFrom(m *model.Model, queue string) receives {
@@ -152,9 +152,9 @@ func receivesFrom(m *model.Model, queue string) receives {
 	return r
 }
 
-// checkReceivable compares what a machine says of receives with receives that
-// the model makes. It may say that there is more than there is, or that it comes
-// earlier, where something is overdue, and never that there is less.
+// checkReceivable compares a machine's predictions with receives on the model. If an expiry is
+// overdue, the machine may predict too many messages or too early a time. It must never predict
+// too few.
 func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want receives) {
 	got := s.m.Receivable(fsm.DefaultSpool, queue, nowMs)
 	if got.Code != want.first && (got.Code != fsm.CodeOK || want.first != fsm.CodeEmpty) {
@@ -170,12 +170,12 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	}
 }
 
-// checkNextDue expects nothing to change by itself before the time that
-// NextDueMs names, save that delays end.
+// checkNextDue checks that nothing changes without a command before NextDueMs, except that
+// delays end.
 func checkNextDue(t *rapid.T, s *subject, m *model.Model) {
 	dueMs, ok := s.m.NextDueMs()
 	if ok && dueMs <= m.NowMs() {
-		return // by a change of settings in the last batch
+		return // A change of settings in the last batch made something overdue.
 	}
 	state := func(m *model.Model) (totals fsm.Totals, settled [4]uint64) {
 		a := m.Read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Limit: 1})

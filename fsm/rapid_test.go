@@ -15,21 +15,21 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// The properties here drive machines and the model with the same random
-// batches and compare whatever can be seen of them. -rapid.checks=N and
-// -rapid.steps=N make them run longer, -rapid.seed=N again.
+// These property tests drive machines and the model with the same random batches, and compare
+// everything observable. -rapid.checks=N and -rapid.steps=N make them run longer, and
+// -rapid.seed=N repeats a run.
 
-// noSweep is a limit that no batch's commands make up for.
+// noSweep is a sweep limit so low that no batch has enough commands to make it positive.
 const noSweep = -1 << 30
 
-// subject is a machine under test. Restoring keeps its way of sweeping.
+// subject is a machine under test. It keeps its sweep limit when it is restored.
 type subject struct {
 	name       string
 	m          *fsm.Machine
-	sweepLimit int  // 0: as it comes
+	sweepLimit int  // 0 for the default
 	quiet      bool // take no images
-	wired      bool // encode and decode what goes in and comes out
-	lean       int  // move payloads out of memory after each batch, save every nth run
+	wired      bool // encode and decode all commands and results
+	lean       int  // if positive, spill payloads after each batch; see moveOut
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -45,8 +45,8 @@ func (s *subject) take(m *fsm.Machine) {
 	}
 }
 
-// apply applies the batch as it comes out of the log, and returns the results
-// as they come out of an answer.
+// apply applies a batch and returns its results. If s.wired is set, both are encoded and
+// decoded on the way.
 func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
 	if b.NowMs >= 0 && s.wired {
 		var err error
@@ -77,8 +77,8 @@ func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
 	return decoded
 }
 
-// restored returns a copy of the machine by way of a snapshot, which verifies
-// the hash against one worked out from scratch.
+// restored copies the machine through a snapshot, which verifies its hash against one computed
+// from scratch.
 func (s *subject) restored(t *rapid.T) *fsm.Machine {
 	var buf bytes.Buffer
 	if err := snapshot.Write(&buf, s.m.Image()); err != nil {
@@ -91,22 +91,21 @@ func (s *subject) restored(t *rapid.T) *fsm.Machine {
 	return m
 }
 
-// savedImage is an image that is looked at later, or beside what the machine
-// does next.
+// savedImage is an image that is checked later, or concurrently with the machine's next steps.
 type savedImage struct {
 	of     *subject
-	differ func() string // where it is not as it should be
-	beside chan string   // what differ said, where it was started already
+	differ func() string // describes how the image differs from what is expected
+	beside chan string   // receives the result of differ, if that runs concurrently
 }
 
-// trial drives the model and the machines in step.
+// trial drives the model and the machines in lockstep.
 type trial struct {
 	model    *model.Model
 	author   author
 	index    uint64
-	main     *subject   // restarted from snapshots now and then, often imaged
-	twin     *subject   // the same, never restarted or imaged while it runs
-	subjects []*subject // all, with those that sweep differently
+	main     *subject   // sometimes restarted from a snapshot, and often imaged
+	twin     *subject   // like main, but never restarted or imaged while it runs
+	subjects []*subject // all machines, including those that sweep differently
 	images   []savedImage
 }
 
@@ -125,7 +124,8 @@ func newTrial(t *rapid.T) *trial {
 	return r
 }
 
-// firstCommands initialise a machine and create the queue "a". The send comes too early.
+// firstCommands returns commands that initialize a machine and create the queue "a". They
+// include a send that comes too early.
 func firstCommands() []fsm.Command {
 	return []fsm.Command{
 		{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "a"},
@@ -167,8 +167,8 @@ func (r *trial) apply(t *rapid.T, b fsm.Batch) {
 	}
 }
 
-// learnUIDs tells the model the uids of new queues, which no other queue has
-// had, and puts them where the model could not yet know them.
+// learnUIDs passes the uids of new queues to the model, and checks that they are unique. It
+// also fills them into the expected results.
 func (r *trial) learnUIDs(t *rapid.T, cs []fsm.Command, got, want []fsm.Result) {
 	for i, c := range cs {
 		if got[i].Queue == nil || want[i].Queue == nil {
@@ -191,7 +191,7 @@ func (r *trial) learnUIDs(t *rapid.T, cs []fsm.Command, got, want []fsm.Result) 
 	}
 }
 
-// restart replaces a machine by what its snapshot restores to.
+// restart replaces a machine with a copy restored from its snapshot.
 func (r *trial) restart(t *rapid.T) {
 	s := oneOf(t, "machine", r.subjects...)
 	if !s.quiet {
@@ -199,8 +199,8 @@ func (r *trial) restart(t *rapid.T) {
 	}
 }
 
-// image keeps an image of the machine as it is or as it would be, for later or
-// for another goroutine that looks at it from now on.
+// image saves an image of the machine, as of now or a later time. The image is checked later,
+// or concurrently by another goroutine.
 func (r *trial) image(t *rapid.T) {
 	s := oneOf(t, "machine", r.subjects...)
 	if s.quiet {
@@ -229,7 +229,7 @@ func reading(t *rapid.T, img *fsm.Image, want *model.Model) func() string {
 	return func() string { return readsDiffer(want, queries, img.Read) }
 }
 
-// writing expects an image to be written as its equal is now.
+// writing returns a check that img still encodes as equal does now.
 func writing(img, equal *fsm.Image) func() string {
 	var now bytes.Buffer
 	err := snapshot.Write(&now, equal)
@@ -245,7 +245,7 @@ func writing(img, equal *fsm.Image) func() string {
 	}
 }
 
-// readImage looks at an image taken earlier.
+// readImage checks an image that was taken earlier.
 func (r *trial) readImage(t *rapid.T) {
 	if len(r.images) == 0 {
 		return
@@ -264,7 +264,7 @@ func (r *trial) readImage(t *rapid.T) {
 	}
 }
 
-// check compares everything that can be seen.
+// check compares everything observable.
 func (r *trial) check(t *rapid.T) {
 	if r.main.m.Hash() != r.twin.m.Hash() {
 		t.Fatalf("hashes %x and %x after the same batches, one machine having been restored", r.main.m.Hash(), r.twin.m.Hash())
@@ -313,7 +313,7 @@ func TestMachineIsLikeTheModel(t *testing.T) {
 	})
 }
 
-// end looks at what is left to look at.
+// end checks the remaining images.
 func (r *trial) end(t *rapid.T) {
 	for len(r.images) > 0 {
 		r.readImage(t)
@@ -322,8 +322,8 @@ func (r *trial) end(t *rapid.T) {
 	r.check(t)
 }
 
-// bulk draws one or two kinds of commands, many of each, so that bounds and
-// chunks are crossed that a few commands never reach.
+// bulk draws many commands of one or two kinds, to cross limits and chunk boundaries that a few
+// commands never reach.
 func (r *trial) bulk(t *rapid.T) {
 	b := fsm.Batch{NowMs: r.model.NowMs() + oneOf[int64](t, "step", 0, 0, 1, 500, 1_000, 5_000, 10_000, 59_000)}
 	for range rapid.IntRange(1, 2).Draw(t, "kinds") {
@@ -333,8 +333,8 @@ func (r *trial) bulk(t *rapid.T) {
 			c.Op, c.Count, c.MaxBytes, n = fsm.OpReceiveMany, uint32(n+1), fsm.MaxPayloadBytes, 1
 		}
 		first, stride := rapid.IntRange(0, 599).Draw(t, "first"), oneOf(t, "stride", 1, 1, 7)
-		groups := 0 // that the sends are spread over
-		traced := 0 // every how many sends have a trace context, which needs the rules of today
+		groups := 0 // how many groups the sends are spread over
+		traced := 0 // Every nth send has a trace context, which needs an adopted version.
 		if oneOf(t, "adopt", false, false, true) {
 			b.Commands = append(b.Commands, fsm.AdoptRules(fsm.LastVersion, false))
 			traced = oneOf(t, "traced", 0, 1, 2)
@@ -373,7 +373,7 @@ func TestManyKeysAreLikeTheModel(t *testing.T) {
 	})
 }
 
-// TestNothingBeforeInit applies anything to a machine that has no secret.
+// TestNothingBeforeInit applies random commands to a machine that has not been initialized.
 func TestNothingBeforeInit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, like := fsm.New(), model.New()

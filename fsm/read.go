@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Read answers a query. A light one (see [Query.Light]) is answered as of
-// nowMs, on the live machine and beside other readers, since it changes
-// nothing. The others are for an [Image], in which nothing is overdue.
+// Read serves a query. A light query (see [Query.Light]) can run on the live machine as of
+// nowMs, concurrently with other readers, because it changes nothing. Other queries must run on
+// an [Image], in which no expiry is overdue.
 func (m *Machine) Read(nowMs int64, q Query) Answer {
 	nowMs = max(nowMs, m.nowMs)
 	a := Answer{AppliedIndex: m.index}
@@ -64,8 +64,8 @@ func (m *Machine) readQueue(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// readQueues serves the listing of queues and the one that also counts and sums
-// over the whole spool.
+// readQueues serves QueryQueues, and QueryStats, which also counts and sums over the whole
+// spool.
 func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
 	match, err := regexp.Compile(q.Match)
 	if err != nil || q.Limit < 1 {
@@ -158,7 +158,7 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// Add adds what another queue has.
+// Add adds another queue's stats to s.
 func (s *Stats) Add(o *Stats) {
 	s.Total += o.Total
 	s.DataBytes += o.DataBytes

@@ -10,8 +10,8 @@ import (
 const repeatWindowMs = RepeatWindowSeconds * 1000
 
 // receipts remembers the repeatable settlements and the keyed receives of the last
-// [RepeatWindowSeconds], each by a fingerprint of what was asked. They belong to no queue,
-// because the last ack removes a draining queue.
+// [RepeatWindowSeconds], each by a fingerprint of the request. They belong to no queue, because
+// the last ack removes a draining queue.
 type receipts struct {
 	claims  claims
 	sent    *btree.BTreeG[sentReceipt] // the messages that ack-and-sends appended

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// receiveWork bounds how many overdue messages the receives of a batch step over.
-// Beyond it they find nothing more for now, rather than stall everybody else. By the
-// rules before [SparingSweeps] each receive had as many.
+// receiveWork limits how many overdue messages the receives of one batch process. Beyond that
+// they find nothing for now, instead of stalling all other commands. Before [SparingSweeps],
+// the limit applied to each receive.
 const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
@@ -88,7 +88,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
-		untilMs = 0 // until the batch is complete, or it would contain a message twice
+		untilMs = 0 // The leases must not expire until the batch is complete, or it could contain a message twice.
 	}
 	var number uint64
 	var x message
@@ -171,11 +171,11 @@ func (q *queue) deliverable(nowMs int64) int {
 	return q.messages.visibleUngrouped(nowMs) + q.groups.ready.dueBy(nowMs)
 }
 
-// nextVisible returns the message that has been ready longest. What is
-// overdue on the way takes place, in the order of its time, and takes from work.
+// nextVisible returns the message that has been ready longest. On the way it applies overdue
+// expiries in time order, and each costs one unit of work.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
-		if q.groups.len() > 0 { // an expired head may hide the successor whose turn it is
+		if q.groups.len() > 0 { // An expired head may block the message that should be delivered next.
 			if number, x, _ := q.firstToExpire(); q.gone(x, nowMs) {
 				q.expireMessage(number, x, nowMs)
 				continue
@@ -204,10 +204,9 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	return 0, message{}, false
 }
 
-// allowance is the queue's delivery limit as a generic cell rate (GCRA), which
-// is a token bucket without a timer: rateMicros is when the bucket is full
-// again. It returns what a delivery now would make of it, and how long until
-// there is a token.
+// allowance evaluates the queue's rate limit with the generic cell rate algorithm (GCRA), a
+// token bucket that needs no timer. q.rateMicros is when the bucket is full again. allowance
+// returns its new value after a delivery at nowMs, and the wait until a token is available.
 func (q *queue) allowance(nowMs int64) (nextMicros, waitMicros int64) {
 	limit := q.settings.RecvRateLimit
 	if limit.Burst == 0 {
@@ -230,18 +229,18 @@ func (q *queue) tokens(nowMs int64) int {
 
 func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
 
-// Prospect is what a receive would find.
+// Prospect predicts the outcome of a receive.
 type Prospect struct {
-	Code     Code   // CodeOK where something is visible, CodeEmpty where nothing is, or the refusal
-	Visible  int    // about how many receives could succeed; it may count what has expired unnoticed
-	WakeAtMs int64  // CodeEmpty: when that changes without another command, 0 for never
-	Queue    uint64 // the queue's number, 0 where there is none
+	Code     Code   // CodeOK if a message is visible, CodeEmpty if none is, or the reason for a rejection
+	Visible  int    // roughly how many receives could succeed; may include expired messages that are not swept yet
+	WakeAtMs int64  // CodeEmpty: when the outcome can change without another command, or 0 for never
+	Queue    uint64 // the queue's number, or 0 if it does not exist
 
-	RetryAfterMs int64 // CodeRateLimited: for how long
+	RetryAfterMs int64 // CodeRateLimited: the wait for the next token
 	Failures     bool  // CodeEmpty: a receive with [Command.NoFailedState] would change something
 }
 
-// Receivable says what a receive would find at nowMs, without changing anything.
+// Receivable predicts what a receive would find at nowMs, without changing anything.
 func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect {
 	nowMs = max(nowMs, m.nowMs)
 	if code := m.SpoolState(spoolName); code != CodeOK {
@@ -259,7 +258,7 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 	}
 	visible := q.deliverable(nowMs) + q.leases.dueBy(nowMs)
 	if q.counted.expiresMs <= nowMs {
-		visible++ // one receive finds out which groups the expiries have unblocked
+		visible++ // One receive is needed to find the groups that the expiries have unblocked.
 	}
 	if visible > 0 {
 		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}
@@ -282,7 +281,7 @@ func (q *queue) emptyUntil(wakeAtMs int64) Prospect {
 	return Prospect{Code: CodeEmpty, WakeAtMs: wakeAtMs, Queue: q.number}
 }
 
-// peek returns the queue of that name to look at, not to change.
+// peek returns the named queue for reading. The caller must not change it.
 func (m *Machine) peek(spoolName, queueName string, nowMs int64) (*queue, bool) {
 	sp, ok := m.spools.Get(spoolName)
 	if !ok {

@@ -16,7 +16,7 @@ type keyedLeases struct {
 
 type keyedLease struct {
 	key      Fingerprint
-	position uint32 // in the response
+	position uint32 // the index in the response
 	number   uint64
 }
 
@@ -31,7 +31,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // a forgotten key was used again before its old leases were swept
+	return a.number < b.number // A forgotten key was used again before its old leases were swept.
 }
 
 func newKeyedLeases() keyedLeases {

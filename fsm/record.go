@@ -1,19 +1,19 @@
 package fsm
 
-// The records are what a saved machine consists of. Package snapshot turns
-// them into bytes and back; everything else the machine can derive.
+// A saved machine consists of the records in this file. Package snapshot encodes and decodes
+// them. The machine derives everything else.
 
 // HeaderRecord is the state that belongs to no spool.
 type HeaderRecord struct {
 	Index     uint64 // of the last applied log entry
 	NowMs     int64  // log time
-	NextQueue uint64 // the number of the next queue made
+	NextQueue uint64 // the number of the next queue to be created
 	Secret    Secret
-	ClusterID string   // "": OpInit has not been applied
+	ClusterID string   // empty until OpInit has been applied
 	Hash      uint64   // of the whole machine, see [Machine.Hash]
 	Revision  uint64   // see [Machine.Revision]
 	Rules     Version  // see [Machine.Rules]
-	Defaults  Settings // of a queue that is created without any, where Rules isn't 0
+	Defaults  Settings // the default settings of a new queue, if Rules is not 0
 	IDOffset  StableID // see [IDSpace]
 }
 
@@ -33,7 +33,7 @@ type QueueRecord struct {
 	State       QueueState
 	Settings    Settings
 	NextMessage uint64 // the number of the next message
-	RateMicros  int64  // when the delivery limit is next at rest, Unix microseconds
+	RateMicros  int64  // when the rate limit's bucket is full again, in Unix microseconds
 	Totals      Totals
 	Jobs        []Job // in the order in which they were opened
 
@@ -49,15 +49,15 @@ type MessageRecord struct {
 	Number          uint64
 	State           MessageState // StateVisible (also while delayed), StatePending or StateFailed
 	CreatedAtMs     int64
-	FirstVisibleMs  int64 // or from when retention counts since; 0: stored by the rules before [VisibleFirst]
-	DueMs           int64 // waiting: visible from; pending: the lease's expiry, 0 never; failed: since when, 0 not known
+	FirstVisibleMs  int64 // the start of retention; 0 if stored before [VisibleFirst]
+	DueMs           int64 // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	Moves           uint32
 	Retries         uint32
-	LeaseMaxRetries uint32  // pending: the retries at which an expiry fails the message; failed: its [Failure]
+	LeaseMaxRetries uint32  // pending: the retry limit that applies if the lease expires; failed: its [Failure]
 	Traced          bool    // the payload begins with a [TraceContext], in binary
-	Payload         string  // of [MaxTextBytes] at most
-	Placed          *Placed // where the payload is, if not here
-	Origin          *Origin // nil for most
+	Payload         string  // at most [MaxTextBytes] long
+	Placed          *Placed // the payload's location, if it is not in memory
+	Origin          *Origin // nil unless the message was moved after failing
 
 	// These are set since [DeliveryOptions].
 	Enveloped         bool   // an [Envelope] follows the trace context
@@ -66,7 +66,7 @@ type MessageRecord struct {
 	Change            uint64 // the queue's count of changes after the message's last one
 	FirstReceivedAtMs int64
 	Reason            string
-	Group             Fingerprint // zero: none
+	Group             Fingerprint // zero if ungrouped
 	UnblockedAtMs     int64       // the latest removal of a predecessor in its group, or 0
 	ReceiveKey        Fingerprint // pending: the key that it was granted under, or zero
 	Position          uint32      // its index in that grant
@@ -83,7 +83,7 @@ type MessageRecord struct {
 type ReceiptRecord struct {
 	Key  Fingerprint
 	AtMs int64
-	Sent MessageID // what an ack-and-send appended
+	Sent MessageID // the message that an ack-and-send appended
 }
 
 // ClaimRecord is one remembered key. A queue's claims are recorded in the
@@ -97,7 +97,8 @@ type ClaimRecord struct {
 	Attempts uint32
 }
 
-// DocumentRecord is a connector, a key of the API, or what a channel is configured by.
+// DocumentRecord is a saved document, such as a connector, an API key or a channel's
+// configuration.
 type DocumentRecord struct {
 	Name        string
 	Version     uint64
@@ -111,14 +112,14 @@ type ChannelRecord struct {
 	Totals ClaimTotals
 }
 
-// MarkRecord is how far a channel has read a source.
+// MarkRecord is a channel's position in a source.
 type MarkRecord struct {
 	Source     Fingerprint
 	Generation uint64
 	Next       uint64
 }
 
-// ChannelClaimRecord is a claim that was made in a channel's name.
+// ChannelClaimRecord is a channel's claim on a key.
 type ChannelClaimRecord struct {
 	Key          Fingerprint
 	Owner        Owner

@@ -14,14 +14,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// bound is the last command that the first release accepts of its kind, and the next.
+// bound pairs a command at a limit of the first release with one just beyond it.
 type bound struct {
 	name       string
 	at, beyond fsm.Command
 }
 
-// releasedBounds is all that can be said in numbers of what 72eb2f2 accepts. It never
-// changes: whatever is accepted beyond it needs a later version.
+// releasedBounds returns all numeric limits of release 72eb2f2. They never change, because
+// anything beyond them needs a later version.
 func releasedBounds() (bounds []bound) {
 	add := func(name string, base fsm.Command, at, beyond func(*fsm.Command)) {
 		b := bound{name, base, base}
@@ -85,8 +85,8 @@ func releasedBounds() (bounds []bound) {
 	return bounds
 }
 
-// TestReleasedBounds: what the release refuses, a cluster refuses that has adopted no
-// later version, and whoever proposes it knows that.
+// A cluster that has adopted no later version rejects what the first release rejects, and the
+// proposer can tell that in advance.
 func TestReleasedBounds(t *testing.T) {
 	try := func(c fsm.Command, v fsm.Version) fsm.Code {
 		r := newRig(t)
@@ -145,7 +145,7 @@ func TestReleasedCommands27(t *testing.T) {
 	}
 }
 
-// TestEachCommandNeedsItsVersion: what the release does not know has to say so.
+// Every command that the first release does not support must declare the version that it needs.
 func TestEachCommandNeedsItsVersion(t *testing.T) {
 	for _, named := range slices.Concat(queueCommands(), channelCommands(), spoolCommands()) {
 		if v := named.c.Needs(); v > fsm.BaseVersion {
@@ -160,14 +160,14 @@ func TestEachCommandNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// TestEachQueryNeedsItsVersion: the release passes over a field that it does not know.
+// Every later query must declare its version, because the first release ignores unknown fields.
 func TestEachQueryNeedsItsVersion(t *testing.T) {
 	known := []string{"Kind", "Spool", "Queue", "Names", "Match", "Limit", "After", "AfterMessage", "State", "Token", "Document", "Name"}
 	for i := range reflect.TypeFor[fsm.Query]().NumField() {
 		var q fsm.Query
 		field, of := reflect.ValueOf(&q).Elem().Field(i), reflect.TypeFor[fsm.Query]().Field(i)
 		if of.Tag.Get("json") == "-" {
-			continue // it does not travel
+			continue // This field is not transmitted.
 		}
 		for some := seeded.New(seeded.NewSource(1)); field.IsZero(); {
 			value, _ := quick.Value(field.Type(), some)
@@ -184,7 +184,7 @@ func TestEachQueryNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// TestReleasedLimits are those that depend on what is there already.
+// TestReleasedLimits pins the limits that depend on the existing state.
 func TestReleasedLimits(t *testing.T) {
 	for name, tt := range map[string]struct {
 		most    int
@@ -206,8 +206,8 @@ func TestReleasedLimits(t *testing.T) {
 	}
 }
 
-// TestGoldenSweep pins how far a batch gets with what is overdue: nodes that get
-// further than others have another state for a while.
+// TestGoldenSweep pins how many overdue expiries a batch processes. Nodes that differ in this
+// would temporarily have different states.
 func TestGoldenSweep(t *testing.T) {
 	m := fsm.New()
 	apply := func(nowMs int64, cs ...fsm.Command) {
@@ -225,7 +225,7 @@ func TestGoldenSweep(t *testing.T) {
 	golden(t, "sweep.golden", lines)
 }
 
-// TestGoldenBacklog pins how far commands get with more than a batch sweeps.
+// TestGoldenBacklog pins how many overdue expiries commands process beyond the batch's sweep.
 func TestGoldenBacklog(t *testing.T) {
 	m := fsm.New()
 	apply := func(nowMs int64, cs ...fsm.Command) {
@@ -250,9 +250,9 @@ func TestGoldenBacklog(t *testing.T) {
 	golden(t, "backlog.golden", lines)
 }
 
-// TestGoldenSession pins what the machine does of 30,000 commands that meet every
-// rule many times, in a cluster that has adopted nothing: a release has written logs
-// like this one, and each entry keeps its meaning.
+// TestGoldenSession pins the effect of 30,000 commands that exercise every rule many times, in
+// a cluster that has adopted no version. The first release wrote logs like this one, and each
+// entry must keep its meaning.
 func TestGoldenSession(t *testing.T) { golden(t, "session.golden", session(t, 0)) }
 
 // TestGoldenSession26 does the same for version 26, the version of 175251d. It also covers

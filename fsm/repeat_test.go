@@ -21,7 +21,7 @@ func TestAReceiveKeyReplaysItsLiveLeases(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	c := recvMany("q", 1)
 	c.ReceiveKey = fsm.FingerprintOf("r")
-	r.want(fsm.CodeEmpty, c) // which records nothing
+	r.want(fsm.CodeEmpty, c) // An empty receive does not record its key.
 	r.ok(send("q", "a"))
 	r.ok(send("q", "b"))
 	got := r.wantBatch(c, "a b")
@@ -35,7 +35,7 @@ func TestAReceiveKeyReplaysItsLiveLeases(t *testing.T) {
 	r.wantBatch(c, "b")
 	r.nowMs = got[1].LeaseExpiresAtMs
 	r.want(fsm.CodeReceiveKeySpent, c)
-	r.want(fsm.CodeEmpty, keyedRecv("dead", "r")) // keys belong to a queue
+	r.want(fsm.CodeEmpty, keyedRecv("dead", "r")) // Receive keys belong to one queue.
 }
 
 func TestAReceiveKeyLastsForItsWindowOrItsLease(t *testing.T) {

@@ -5,11 +5,11 @@ package fsm
 // size from the start. TestReserveCoversEveryState measures these figures.
 const (
 	chargedBytes   = 64 // the record and index entries of a message
-	untouchedBytes = 14 // what they take before its first change
+	untouchedBytes = 14 // their size before the message's first change
 	groupedBytes   = 24 // more for a grouped message, since it leaves gaps in its columns
 
-	// A queue's first leaves are mostly empty. So much more is charged for each queue, and for
-	// each of its first messages.
+	// A queue's first leaves are mostly empty. These extra amounts are therefore charged for
+	// each queue, and for each of its first messages.
 	queueBytes    = 2560
 	startBytes    = 128
 	startMessages = 16
@@ -28,11 +28,12 @@ func (q *queue) reserve() int64 {
 	return int64(max(0, charged-used))
 }
 
-// What a cluster that is almost out of memory still allows beyond its [Machine.Reserve].
+// These limits bound what a cluster that is almost out of memory still allows beyond its
+// [Machine.Reserve].
 const (
 	spareReceipts = 50_000
 	spareMessages = 10_000 // shared by all queues, for keyed leases and for moves
-	jobMessages   = 500    // a queue may have one job, and another for each so many messages
+	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
 // Ration returns how many messages a command may handle while a node is almost out of memory.
@@ -43,8 +44,9 @@ func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
 
-// RationExceptReceipts is [Machine.Ration] without a limit on receipts. It is for nodes that are short
-// of memory only because of the [Machine.Reserve]. Receipts may borrow that, because they soon expire.
+// RationExceptReceipts is like [Machine.Ration], without a limit on receipts. It is for nodes
+// that are short of memory only because of the [Machine.Reserve]. Receipts may borrow from the
+// reserve, because they expire soon.
 func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, true)
 }
@@ -83,8 +85,8 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	return MaxReceiveCount
 }
 
-// removes reports whether a settlement frees a message. That is about the memory of two receipts:
-// its own, and that of the receive before it.
+// removes reports whether a settlement frees a message. That frees about as much memory as two
+// receipts need: the settlement's own, and that of the receive before it.
 func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
 // spare returns what is left of a queue's share of spareMessages.

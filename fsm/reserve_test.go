@@ -16,7 +16,7 @@ const yearMs = 1000 * fsm.MaxRetentionSeconds
 type churn struct {
 	*load
 	random *rand.Rand
-	stepMs int64 // between entries
+	stepMs int64 // the time between entries
 	queues []string
 	tokens []fsm.Token
 }
@@ -53,8 +53,7 @@ func (c *churn) settleAll(command func() fsm.Command) {
 	}
 }
 
-// TestReserveCoversEveryState: the heap and the reserve together never grow beyond what they
-// were when the messages were accepted.
+// The sum of the heap and the reserve never exceeds its value when the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)
@@ -86,7 +85,7 @@ func TestReserveCoversEveryState(t *testing.T) {
 		reserved, grown := float64(c.m.Reserve()), 0.0
 		for _, step := range []struct {
 			name    string
-			command func() fsm.Command // nil: receive
+			command func() fsm.Command // nil means a receive
 		}{
 			{"leased", nil},
 			{"delayed", func() fsm.Command { return fsm.Command{Op: fsm.OpRelease, DelaySeconds: seconds(fsm.MaxDelaySeconds)} }},
@@ -167,8 +166,8 @@ func TestRationKeepsConsumersWorking(t *testing.T) {
 	want("a keyed receive after an ack", all, keyedRecv("q", "new"))
 }
 
-// TestAckAndSendLeavesLittleBehind: a full cluster accepts an ack-and-send of the same size, so a
-// message that fails among such messages must not keep the entries of its neighbors.
+// A full cluster accepts an ack-and-send of the same size. A message that fails among such
+// messages must therefore not keep the entries of its removed neighbors.
 func TestAckAndSendLeavesLittleBehind(t *testing.T) {
 	const n, failing = 2_000, 250
 	l := newLoad(t)

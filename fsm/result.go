@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// The outcomes of a proposal that never became a [Result]. Every failure of
-// agreement is exactly one of them.
+// These errors describe a proposal that produced no [Result]. Every failure of consensus
+// matches exactly one of them.
 var (
-	// ErrNotApplied: the command did not enter a log and never will.
+	// ErrNotApplied means that the command did not enter a log and never will.
 	ErrNotApplied = errors.New("not applied")
-	// ErrUnknown: the command may have been applied, or may yet be.
+	// ErrUnknown means that the command may have been applied, or may still be.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrClosed: this node is shutting down and the command entered no log.
+	// ErrClosed means that this node is shutting down and the command entered no log.
 	ErrClosed = errors.New("closed")
 )
 
@@ -49,9 +49,9 @@ func CauseOf(err error) string {
 	return "this node cannot process the request right now"
 }
 
-// BehindError is an [ErrNotApplied] of a command, or of a query, that some nodes do not
-// know: they run an earlier version. Without any, the cluster is about to adopt the
-// version that it needs.
+// BehindError is an [ErrNotApplied] for a command or query that some nodes do not support,
+// because they run an earlier version. If Nodes is empty, the cluster is about to adopt the
+// required version.
 type BehindError struct{ Nodes []string }
 
 func (e *BehindError) Error() string {
@@ -67,12 +67,12 @@ func (e *BehindError) Unwrap() error { return ErrNotApplied }
 // Code says what the machine decided. Numbers are part of the peer protocol.
 type Code uint8
 
-// The codes. Everything from CodeQueueNotFound on is a refusal: the command
-// changed nothing, apart from the items that [Result.Sent] lists and a collision of attempts.
+// The codes. Every code from CodeQueueNotFound on is a rejection. The command then changed
+// nothing, except for the items that [Result.Sent] lists and a recorded collision of attempts.
 const (
 	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // a keyed send whose key is remembered; ID is the original's. Or a claim of a settled key, a job that is open, or a repeated settlement
-	CodeEmpty          Code = 2 // a receive that found nothing visible, or no job that runs
+	CodeDuplicate      Code = 1 // A repeat of a keyed send (ID is the original's), of a settled claim, of opening a job, or of a settlement.
+	CodeEmpty          Code = 2 // a receive found no visible message, or no job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
 	CodeSpoolSuspended Code = 12
@@ -82,31 +82,37 @@ const (
 	CodeNotFailed      Code = 16
 	CodeDedupDisabled  Code = 17
 	CodeDedupInFlight  Code = 18 // from the leader's batcher, never from the machine
-	CodeDedupClaimed   Code = 19 // an ack-and-send whose key is remembered; ID is the holder's. Or a settled channel key with a different body
+	// An ack-and-send has a remembered key (ID is that key's message), or a settled channel key
+	// came with a different body.
+	CodeDedupClaimed   Code = 19
 	CodeStaleToken     Code = 20
 	CodeInvalidToken   Code = 21
 	CodeRateLimited    Code = 22 // RetryAfterMs is set
 	CodeSpoolFull      Code = 23 // Cap and Max are set
 	CodeRetentionLimit Code = 24 // Max is set
 	CodeQueueLimit     Code = 25 // Max is set
-	CodeInvalidCommand Code = 26 // out of bounds; handlers refuse such before they propose
+	CodeInvalidCommand Code = 26 // a field is out of bounds; handlers normally reject this before they propose
 	CodeNotInitialised Code = 27 // no OpInit yet
 
-	CodeDocumentNotFound Code = 28 // of claims: there is no such channel
-	CodeVersionConflict  Code = 29 // Version is the document's or the metadata's, 0 where there is none. Of marks: it is elsewhere
-	CodeDocumentLimit    Code = 30 // Max is set
-	CodeClaimInFlight    Code = 31 // another owner's claim; RetryAfterMs is when it lapses
-	CodeClaimLost        Code = 32 // the owner has no claim of the key, or none that can be released. Of marks: another one reads the source
-	CodeChannelFull      Code = 33 // the channel remembers as many keys as it may; Max is set
+	CodeDocumentNotFound Code = 28 // for claims: the channel does not exist
+	// Version is that of the document or metadata, or 0 if there is none. For marks: the mark
+	// is at another position.
+	CodeVersionConflict Code = 29
+	CodeDocumentLimit   Code = 30 // Max is set
+	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses
+	// The owner has no claim on the key, or none that can be released. For marks: another
+	// reader has taken over the source.
+	CodeClaimLost   Code = 32
+	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
 	CodeSpoolExists   Code = 34
-	CodeSpoolNotEmpty Code = 35 // it has queues, and is not deleted
+	CodeSpoolNotEmpty Code = 35 // the spool still has queues, so it cannot be deleted
 	CodeSpoolLimit    Code = 36 // Max is set
 
 	CodeJobNotFound    Code = 41
-	CodeJobExists      Code = 42 // another one has the id
-	CodeJobLimit       Code = 43 // all that the queue remembers run; Max is set
-	CodeTargetNotFound Code = 44 // there is no queue to move to
+	CodeJobExists      Code = 42 // a different job has the same id
+	CodeJobLimit       Code = 43 // the queue has the maximum number of running jobs; Max is set
+	CodeTargetNotFound Code = 44 // the target queue does not exist
 
 	CodeReceiveKeySpent   Code = 45 // the receive key was granted messages, and all their leases have ended
 	CodePredecessorFailed Code = 46 // from [Result.Item]: an earlier send of the command was refused
@@ -116,42 +122,42 @@ const (
 // Changed reports whether the command changed anything. A duplicate did not.
 func (c Code) Changed() bool { return c == CodeOK }
 
-// CapKind names a cap of a spool, for [CodeSpoolFull].
+// CapKind identifies a quota of a spool, for [CodeSpoolFull].
 type CapKind uint8
 
-// The caps that can be reached by a send.
+// The quotas that a send can exceed.
 const (
 	CapMessages  CapKind = 1
 	CapDataBytes CapKind = 2
 	CapDedupKeys CapKind = 3
 )
 
-// MessageID is the queue's number in the cluster and the message's in the
-// queue, both from 1.
+// MessageID identifies a message by its queue's number in the cluster and its own number in the
+// queue. Both start at 1.
 type MessageID struct {
 	Queue   uint64
 	Message uint64
 }
 
-// Result is the machine's answer to one command. Only the fields that the
-// code and the command call for are set.
+// Result is the machine's response to one command. Only the fields that apply to the command
+// and the code are set.
 type Result struct {
 	Code             Code
 	Cap              CapKind
 	Stored           bool      // CodeStaleToken, since [DeliveryOptions]: the message is still in its queue
 	Collision        bool      // a send was stored although its key is remembered; see [Command.Attempt]
-	ID               MessageID // OpMarkAndSend: none where the record was done before
-	Moves            uint32    // of the message, for its handle (sends) or its lease (receives)
+	ID               MessageID // OpMarkAndSend: zero if the record was already handled
+	Moves            uint32    // the message's count of state changes, for its handle (sends) or its lease (receives)
 	Retries          uint32
-	LeaseExpiresAtMs int64 // 0: never. Of OpClaim: when the claim lapses
-	CreatedAtMs      int64 // of a message that was received; 0: by the rules before [MessageTimes]
+	LeaseExpiresAtMs int64 // 0 if the lease never expires; for OpClaim, when the claim lapses
+	CreatedAtMs      int64 // when a received message was created; 0 before [MessageTimes]
 	RetryAfterMs     int64
-	Max              uint64       // of a refusal. OpMoveMark that takes a source over: where the mark is
-	Version          uint64       // OpPutDocument: of what was put. OpMoveMark that takes a source over: the generation
-	Trace            TraceContext // of a message that was received, as Payload
+	Max              uint64       // the limit that caused a rejection; for a takeover by OpMoveMark, the mark's position
+	Version          uint64       // OpPutDocument: the new version; for a takeover by OpMoveMark, the new generation
+	Trace            TraceContext // the trace context of a received message; loaded together with Payload
 	Payload          string       // see [Result.Load]
-	Queue            *QueueInfo   // OpCreateQueue, OpUpdateQueue; CodeQueueReplaced: the one that is there
-	Deliveries       []Delivery   // OpReceiveMany, at least one with CodeOK
+	Queue            *QueueInfo   // set by OpCreateQueue and OpUpdateQueue; for CodeQueueReplaced, the current queue
+	Deliveries       []Delivery   // OpReceiveMany: at least one if Code is CodeOK
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
 	// These are set since [DeliveryOptions].
@@ -163,16 +169,16 @@ type Result struct {
 	Sent     []Sent // OpSendInOrder: the accepted items; Code is that of the first refused one
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner of the key that is settled or in flight
 
-	placed *Placed // where the payload is, if not here
+	placed *Placed // the payload's location, if it is not loaded
 }
 
-// Delivery is one message of several that a command leased.
+// Delivery is one of the messages that a command leased.
 type Delivery struct {
 	ID                MessageID
 	StableID          StableID // since [StableIDs]
-	Moves             uint32   // for its lease
+	Moves             uint32   // needed to build its lease token
 	Retries           uint32
-	LeaseExpiresAtMs  int64 // 0: never
+	LeaseExpiresAtMs  int64 // 0 if the lease never expires
 	CreatedAtMs       int64 // see [Result]
 	FirstReceivedAtMs int64 // in this queue, since [DeliveryOptions]
 	Trace             TraceContext
@@ -184,8 +190,8 @@ type Delivery struct {
 	placed *Placed
 }
 
-// Outcome is what became of one command among several: its result, or an error
-// that is exactly one of [ErrNotApplied], [ErrUnknown] and [ErrClosed], wrapped.
+// Outcome is the outcome of one command among several. It holds either a result, or an error
+// that wraps exactly one of [ErrNotApplied], [ErrUnknown] and [ErrClosed].
 type Outcome struct {
 	Result Result
 	Err    error

@@ -1,13 +1,15 @@
 package fsm
 
-// Retention counts from when a message is first visible, so that no delay eats one;
-// after a release or a recovery with a delay, from the end of that. Before the rules of
-// [VisibleFirst] it counted from the creation, and then ended in the order of numbers.
-// That is still so for messages that were never delayed, which are nearly all; the
-// others have an order of their own.
+// Retention counts from the time at which a message first becomes visible, so that no message
+// expires during its delay. A release or a recovery with a delay restarts retention at the end
+// of that delay.
+//
+// Before [VisibleFirst], retention counted from creation, so messages expired in number order.
+// That still holds for messages that were never delayed, which are nearly all. The others have
+// separate indexes.
 
-// firstVisible is when the message was first visible, or will be. Of one that was stored
-// by earlier rules it is what can still be known.
+// firstVisible returns when the message first became visible, or will. For a message that was
+// stored under earlier rules, it returns the best available estimate.
 func (x message) firstVisible() int64 {
 	switch {
 	case x.firstVisibleMs != 0:
@@ -18,7 +20,8 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept is x, into which a message turns, kept for as long as that.
+// kept prepares x, the new state of the message was, for storing. It preserves the start of
+// retention, and clears the failure details that earlier rules did not record.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -64,7 +67,7 @@ func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, now
 	}
 }
 
-// expiresAtMs is when retention ends for x.
+// expiresAtMs returns when retention ends for x.
 func (q *queue) expiresAtMs(x message) int64 {
 	if q.rules < VisibleFirst {
 		return x.createdAtMs + q.retentionMs
@@ -72,7 +75,7 @@ func (q *queue) expiresAtMs(x message) int64 {
 	return x.firstVisible() + q.retentionMs
 }
 
-// gone reports whether retention has ended for x, noticed or not.
+// gone reports whether retention has ended for x, even if the sweep has not noticed yet.
 func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= nowMs }
 
 // current returns x as it is at nowMs, whether or not its expiries have been noticed. It reports
@@ -120,12 +123,13 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// keptIndexes order messages by the start of their retention. Together they have all whose
-// retention starts after their creation.
+// keptIndexes returns the indexes that order messages by the start of their retention. Together
+// they cover every message whose retention starts after its creation.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
 
-// firstKeptFromCreation steps over each delayed message once, since none ever becomes
-// one that was not. The untouched are all kept from their creation on.
+// firstKeptFromCreation returns the first message whose retention starts at its creation, as it
+// does for all untouched messages. It skips each delayed message only once, because the start
+// of retention never moves back.
 func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 	number, x, ok = q.messages.minUntouched()
 	q.messages.others.ascend(q.soonest, func(n uint64, y message) bool {
@@ -145,8 +149,8 @@ func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 // drained reports whether a draining queue has no message left at nowMs.
 func (q *queue) drained(nowMs int64) bool { return q.drainsAtMs() <= nowMs }
 
-// drainsAtMs is when a draining queue goes if nobody takes its messages, never for
-// others.
+// drainsAtMs returns when a draining queue is deleted if no consumer takes its messages. It
+// returns never for other queues.
 func (q *queue) drainsAtMs() int64 {
 	if q.state != QueueDraining {
 		return never
@@ -167,8 +171,8 @@ func (q *queue) drainsAtMs() int64 {
 	return last + q.retentionMs
 }
 
-// expireMessage does what the end of retention does, and reports whether the message is still
-// stored. A lease that ended before counts first.
+// expireMessage applies the end of a message's retention, and reports whether the message is
+// still stored. It first applies a lease expiry that came earlier.
 func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, bool) {
 	if x.leaseOver(q.expiresAtMs(x) - 1) {
 		x = q.expireLease(number, x)

@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestNoDelayEatsAMessage delays messages in every way for longer than they are kept.
+// This test delays messages in every possible way, for longer than their retention.
 func TestNoDelayEatsAMessage(t *testing.T) {
 	const delay, keep = 200, 60
 	r := newRig(t)
@@ -22,7 +22,7 @@ func TestNoDelayEatsAMessage(t *testing.T) {
 		return r.ok(recv(queue))
 	}
 
-	r.ok(delayed(send("q", "of the rules before"))) // kept too, once they are others
+	r.ok(delayed(send("q", "of the rules before"))) // A message sent under the old rules also survives, once the new ones are adopted.
 	r.ok(fsm.AdoptRules(fsm.VisibleFirst, false))
 	r.ok(withLease(fsm.OpAck, received("q")))
 	r.ok(delayed(send("q", "x")))

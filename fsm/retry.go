@@ -53,7 +53,7 @@ func (q *queue) retried(x message, atMs int64, why Failure) message {
 	return after
 }
 
-// afterLease returns x as the expiry of its lease leaves it.
+// afterLease returns x as it is after its lease has expired.
 func (q *queue) afterLease(x message) message { return q.kept(x, q.retried(x, x.dueMs, FailedByLease)) }
 
 // capturePolicy copies the queue's current retry policy into a leased message.

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newDeliveryRig has adopted version 27, and has the queues "dead" and "q".
+// newDeliveryRig returns a rig that has adopted version 27 and has the queues "dead" and "q".
 func newDeliveryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.DeliveryOptions, false))

@@ -1,6 +1,6 @@
 package fsm
 
-// freed is what the same log entry takes out of the spool before a send.
+// freed is what a command removes from the spool before it sends, as an ack-and-send does.
 type freed struct{ messages, dataBytes uint64 }
 
 func (m *Machine) send(sp *spool, c *Command) Result {
@@ -16,9 +16,10 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 	return r
 }
 
-// accept checks everything that can refuse a send, in the order that callers
-// may rely on: the queue, the window, the key, the queue's state, the caps. So who
-// repeats a send that landed hears so, whatever has become of the queue since.
+// accept checks everything that can reject a send. Callers may rely on the order: the queue
+// exists, deduplication is enabled, the key is new, the queue is not draining, and the quotas
+// allow the message. A retry of a stored send is therefore reported as a duplicate, even if the
+// queue has since filled up or started to drain.
 func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -43,7 +44,7 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	return q, r
 }
 
-// room says whether the spool's sums leave room for a send.
+// checkQuotas checks whether the spool's quotas allow a send.
 func (sp *spool) room(c *Command, less freed) Result {
 	full := func(kind CapKind, limit, with uint64) bool { return limit > 0 && with > limit }
 	caps := &sp.caps
@@ -58,7 +59,8 @@ func (sp *spool) room(c *Command, less freed) Result {
 	return Result{}
 }
 
-// storedText is what is stored for the command's message. A payload by itself is not copied.
+// storedText returns the text that is stored for the command's message. It does not copy a
+// payload that has no trace context or envelope.
 func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
 
 // enqueue appends the message of an accepted send and claims its key.
@@ -87,9 +89,8 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 	return Result{ID: MessageID{q.number, number}}
 }
 
-// ackAndSend acks a leased message and appends another, or does neither. The
-// lease comes first, so that a retry after a commit is stale and appends
-// nothing.
+// ackAndSend atomically acks a leased message and appends another. It checks the lease first,
+// so that a retry after a commit finds the lease stale and appends nothing.
 func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	from, x, code := m.leased(sp, c)
 	if code != CodeOK {

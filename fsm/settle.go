@@ -1,6 +1,6 @@
 package fsm
 
-// settle carries out the commands that name one message by a token.
+// settle applies the commands that identify one message by a token.
 func (m *Machine) settle(sp *spool, c *Command) Result {
 	if c.Op == OpAckAndSend {
 		return m.ackAndSend(sp, c)
@@ -101,14 +101,15 @@ func (m *Machine) refuseToken(code Code, x *message) Result {
 	return Result{Code: code, Stored: x.state != AnyState && m.rules >= DeliveryOptions}
 }
 
-// named returns the message that the command's token names and its queue, if it is stored. The
-// code is CodeOK only if the message has not moved.
+// named returns the message that the command's token identifies, and its queue, if it is
+// stored. The code is CodeOK only if the message has not changed state since the token was
+// issued.
 func (m *Machine) named(sp *spool, c *Command) (*queue, message, Code) {
 	if !c.Op.takes(c.Token.Sort) {
 		return nil, message{}, CodeInvalidToken
 	}
 	if q, ok := m.queues.Get(c.Token.Queue); ok && q.spool != sp.name {
-		if q.drained(m.nowMs) { // as if it were removed, which is its own spool's affair
+		if q.drained(m.nowMs) { // Treat the queue as deleted, but leave its removal to its own spool.
 			return nil, message{}, CodeStaleToken
 		}
 		return nil, message{}, CodeInvalidToken

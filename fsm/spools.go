@@ -2,10 +2,10 @@ package fsm
 
 import "regexp"
 
-// MaxSpools is how many there can be, the default one included.
+// MaxSpools is the maximum number of spools, including the default one.
 const MaxSpools = 1_000
 
-// CapField is a set of what there is to say of a spool, for [OpUpdateSpool].
+// CapField is a set of spool properties, for [OpUpdateSpool].
 type CapField uint8
 
 // The caps that an update can carry. The numbers are part of the log format.
@@ -20,7 +20,7 @@ const (
 	allCapFields = FieldMaxMessages | FieldMaxDataBytes | FieldMaxDedupKeys | FieldMaxQueues | FieldMaxRetention | FieldSuspended
 )
 
-// SpoolInfo describes a spool, and how much of its caps is used.
+// SpoolInfo describes a spool and its usage of its quotas.
 type SpoolInfo struct {
 	Name      string
 	Caps      Caps
@@ -29,8 +29,8 @@ type SpoolInfo struct {
 	Queues, Messages, DataBytes, DedupKeys uint64
 }
 
-// managesSpool reports whether the command is about a spool itself. Such are
-// taken while the spool is suspended, or it would stay so for ever.
+// managesSpool reports whether the command changes a spool itself. Such commands are accepted
+// while the spool is suspended, because it could otherwise never be resumed.
 func (op Op) managesSpool() bool {
 	switch op {
 	case OpSetCaps, OpCreateSpool, OpUpdateSpool, OpDeleteSpool:
@@ -75,11 +75,11 @@ func (m *Machine) createSpool(c *Command) Result {
 	return Result{Spool: m.spoolInfo(sp)}
 }
 
-// deleteSpool removes a spool that has no queues. Queues are removed one by one,
-// each by whoever means it.
+// deleteSpool removes a spool that has no queues. Queues must be deleted individually, to
+// prevent mistakes.
 func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 {
-		m.sweepSpool(sp, nil) // a queue that has drained still counts until somebody looks
+		m.sweepSpool(sp, nil) // A drained queue still counts until it is swept.
 	}
 	if sp.queues.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
@@ -91,7 +91,7 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 	limited := sp.caps.MaxRetentionSeconds != caps.MaxRetentionSeconds
 	if limited {
-		m.sweepSpool(sp, nil) // what was due by the old limit stays due
+		m.sweepSpool(sp, nil) // First apply what was due under the old limit.
 	}
 	sp.caps, sp.suspended = caps, suspended
 	if !limited {
@@ -105,7 +105,7 @@ func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 	}
 }
 
-// changeOf returns caps with what the command sets.
+// changeOf returns caps with the command's changes applied.
 func (c *Command) changeOf(caps Caps) Caps {
 	if c.CapFields&FieldMaxMessages != 0 {
 		caps.MaxMessages = c.Caps.MaxMessages
@@ -132,7 +132,7 @@ func (c *Command) suspends(already bool) bool {
 	return already
 }
 
-// spoolInfo describes a spool that may be changed, as of now.
+// spoolInfo sweeps a spool and describes it. The machine must own sp.
 func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 	m.sweepSpool(sp, nil)
 	return sp.info()

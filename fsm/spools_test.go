@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// of puts a command into a spool.
+// of returns the command addressed to the given spool.
 func of(spool string, c fsm.Command) fsm.Command {
 	c.Spool = spool
 	return c
@@ -33,7 +33,7 @@ func TestASpoolsLife(t *testing.T) {
 	r.want(fsm.CodeSpoolExists, of("a", fsm.Command{Op: fsm.OpCreateSpool}))
 	r.want(fsm.CodeSpoolExists, of(fsm.DefaultSpool, fsm.Command{Op: fsm.OpCreateSpool}))
 
-	// Queues of one name in two spools are two queues, and caps hold for one spool.
+	// Queues with the same name in two spools are separate, and quotas apply per spool.
 	r.create("q", nil)
 	r.ok(of("a", fsm.Command{Op: fsm.OpCreateQueue, Queue: "q"}))
 	first := r.ok(of("a", fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: "four"}))
@@ -51,12 +51,12 @@ func TestASpoolsLife(t *testing.T) {
 	r.want(fsm.CodeSpoolNotEmpty, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
 	r.ok(of("a", fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldSuspended}))
 
-	// A token is of its own spool only.
+	// A token is valid only in its own spool.
 	handle := fsm.Token{Sort: fsm.Handle, Queue: first.ID.Queue, Message: first.ID.Message}
 	r.want(fsm.CodeInvalidToken, fsm.Command{Op: fsm.OpDiscard, Token: handle})
 	r.ok(of("a", fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}))
 	r.want(fsm.CodeSpoolNotEmpty, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
-	r.nowMs += 345_600_000 // its message is over, and nobody has looked
+	r.nowMs += 345_600_000 // The message has expired, but has not been swept.
 	r.ok(of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
 	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpSend, Queue: "q"}))
 	r.want(fsm.CodeInvalidCommand, of(fsm.DefaultSpool, fsm.Command{Op: fsm.OpDeleteSpool}))
@@ -72,8 +72,7 @@ func TestSpoolsAreBounded(t *testing.T) {
 	}
 }
 
-// TestTokenOfAnotherSpool names a message of a queue that has drained, through a
-// spool that the queue is not in.
+// This test uses the token of a drained queue's message in a different spool.
 func TestTokenOfAnotherSpool(t *testing.T) {
 	m := started(t)
 	apply := func(nowMs int64, c fsm.Command) fsm.Result {

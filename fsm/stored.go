@@ -41,14 +41,15 @@ func (i *Image) Stored() iter.Seq[Stored] {
 	}
 }
 
-// StoredIn is [Image.Stored] for one place.
+// StoredIn is like [Image.Stored], for one place.
 func (i *Image) StoredIn(place Place) iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool { return r.place != place || q.storedIn(r, yield) })
 	}
 }
 
-// StoredInEach is [Image.StoredIn] for several places. It walks the extents once for all of them.
+// StoredInEach is like [Image.StoredIn], for several places. It walks the extents once for all
+// of them.
 func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	type extent struct {
 		q *queue
@@ -74,8 +75,8 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	return all
 }
 
-// StoredBetween is [Image.Stored] for the messages that were born from fromMs to toMs. It yields
-// their birth times too.
+// StoredBetween is like [Image.Stored], for the messages that were born from fromMs to toMs. It
+// yields their birth times too.
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
@@ -146,7 +147,7 @@ func (m *Machine) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	return text, placed, true
 }
 
-// Payload is [Machine.Payload].
+// Payload is like [Machine.Payload].
 func (i *Image) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	return i.m.Payload(want)
 }

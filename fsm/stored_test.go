@@ -11,7 +11,8 @@ type numberedPlace int
 
 func (numberedPlace) ReadAt([]byte, int64) (int, error) { return 0, fsm.ErrBadCopy }
 
-// TestPayloadsAreFoundByPlaceAndByBirth in a dead-letter queue with one extent for each message.
+// Payloads can be found by place and by birth in a dead-letter queue that has one extent per
+// message.
 func TestPayloadsAreFoundByPlaceAndByBirth(t *testing.T) {
 	m := fsm.New()
 	do := func(c fsm.Command) fsm.Result {

@@ -12,29 +12,29 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is how many numbers a succession leaves out, once or several times:
-// far more than any cluster has given that a node which was left behind does not
-// know of.
+// successionGap is the unit in which a restored cluster skips numbers. It is far more than the
+// old cluster can have issued after the restored state.
 const successionGap = 1_000_000_000
 
-// gapOf is the gap before the numbers of a new cluster. One state can be gone on from
-// twice, as a backup that is restored again; so the gap differs with the cluster's id.
+// gapOf returns how many numbers a new cluster skips. A backup can be restored twice, so the
+// gap depends on the cluster's id.
 func gapOf(clusterID string) uint64 {
 	return successionGap * (1 + uint64(digest(5).text(clusterID))%10_000)
 }
 
-// Succeed makes the machine that of a new cluster, which goes on from what is left
-// of another. The other may have gone further in ways that nobody knows any more,
-// and what it gave out must not come to mean something else here: tokens are void
-// under the new secret, leases end uncounted since nobody can settle them, uids of
-// queues are others, and the next numbers of queues, messages and versions leave a
-// gap.
+// Succeed prepares the state of an old cluster for a new one, after a restore or a recovery.
+// The old cluster may have continued beyond this state, and the ids and tokens that it issued
+// must not get a different meaning here.
+//
+// The new secret invalidates all tokens and changes the uids of queues. Leases end without
+// counting as retries, because no consumer can settle them. The next numbers of queues,
+// messages and document versions skip a gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
-	m.receipts = newReceipts() // their leases are void
+	m.receipts = newReceipts() // The leases that they refer to are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // 0 is what a snapshot says that older nodes can read
+	if m.revision > 0 { // Older nodes can read a snapshot only if the revision stays 0.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {
@@ -46,7 +46,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 		q.nextMessage += gap
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]
-			j.end(JobStopped, m.nowMs) // who goes on from a backup may want back what the job takes away
+			j.end(JobStopped, m.nowMs) // The operator may be restoring the backup to get back what the job removes.
 			q.jobs.update(i, j)
 		}
 		for lease, ok := q.pending.Min(); ok; lease, ok = q.pending.Min() {

@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestSuccessionWithoutDocuments keeps to what older nodes can read.
+// Without documents, the successor's state stays readable for older nodes.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})
@@ -15,8 +15,7 @@ func TestSuccessionWithoutDocuments(t *testing.T) {
 	}
 }
 
-// TestSuccession: what was stored and remembered stays, and nothing that the old
-// cluster gave out means anything in the new one.
+// A successor keeps the messages and keys, but accepts nothing that the old cluster issued.
 func TestSuccession(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.LeaseTimeoutSeconds = 10, 0 })
@@ -24,7 +23,7 @@ func TestSuccession(t *testing.T) {
 	first := r.ok(keyedSend("q", "k"))
 	r.ok(keyedSend("q", "other"))
 	r.ok(withLease(fsm.OpFail, r.ok(recv("q"))))
-	lease := r.ok(recv("q")) // never expires
+	lease := r.ok(recv("q")) // This lease never expires.
 	old, _ := r.m.Sealer()
 	uid := r.m.Image().Read(fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "q"}).Queues[0].UID
 	if got := r.states("q"); got != "1:failed/0 2:pending/0 " {
@@ -61,7 +60,7 @@ func TestSuccession(t *testing.T) {
 	if got := r.ok(connector).Version; got < put.Version+1_000_000_001 || (got-put.Version)%1_000_000_000 != 1 {
 		t.Errorf("the next version is %d, was %d", got, put.Version)
 	}
-	// It is saved and read like any other.
+	// The successor can be saved and restored like any other machine.
 	image = r.m.Image()
 	b := fsm.NewBuilder(image.Header())
 	fill(t, b, image)
@@ -75,7 +74,7 @@ func TestSuccession(t *testing.T) {
 	}
 }
 
-// TestTwoSuccessorsGiveDifferentNumbers: a backup can be restored again.
+// A backup can be restored twice, and the two clusters must not issue the same ids.
 func TestTwoSuccessorsGiveDifferentNumbers(t *testing.T) {
 	first := func(cluster string) fsm.MessageID {
 		r := newRig(t)
@@ -88,7 +87,7 @@ func TestTwoSuccessorsGiveDifferentNumbers(t *testing.T) {
 	}
 }
 
-// TestIDsInAGapAreNotReportedAsGone: the restore may have lost those messages.
+// An id in a gap is not reported as gone, because the restore may have lost that message.
 func TestIDsInAGapAreNotReportedAsGone(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	var acked []fsm.MessageID

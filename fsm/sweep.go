@@ -1,6 +1,6 @@
 package fsm
 
-// expiry is the next thing in a queue that falls due.
+// expiry is the next timed event in a queue.
 type expiry struct {
 	atMs int64
 	kind expiryKind
@@ -8,7 +8,7 @@ type expiry struct {
 
 type expiryKind uint8
 
-// In the order in which they take place at equal times.
+// Expiries with equal times are applied in this order.
 const (
 	retentionEnds expiryKind = iota
 	leaseEnds
@@ -16,7 +16,7 @@ const (
 	attemptWindowEnds
 )
 
-// nextDue is the earliest expiry in the queue, at never where there is none.
+// nextDue returns the earliest expiry in the queue. Its time is never if there is none.
 func (q *queue) nextDue() expiry {
 	next := expiry{atMs: never}
 	if _, x, ok := q.firstToExpire(); ok {
@@ -38,8 +38,7 @@ func (q *queue) nextDue() expiry {
 	return next
 }
 
-// sweep takes care of at most limit due expiries, the most overdue queues
-// first, and returns how many it did.
+// sweep applies at most limit due expiries in time order, and returns how many it applied.
 func (q *queue) sweep(nowMs int64, limit int) int {
 	done := 0
 	for ; done < limit; done++ {
@@ -64,8 +63,8 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 	return done
 }
 
-// sweep takes care of at most limit due expiries, in the most overdue queues and
-// channels first.
+// sweep applies at most limit due expiries, beginning with the most overdue queues and
+// channels.
 func (m *Machine) sweep(limit int) {
 	for limit > 0 {
 		queue, channel := m.nextDue()
@@ -80,8 +79,8 @@ func (m *Machine) sweep(limit int) {
 	}
 }
 
-// nextDue are the queue and the channel of which something is due first, at
-// never where there is none.
+// nextDue returns the queue and the channel with the earliest expiry. The time is never if
+// there is none.
 func (m *Machine) nextDue() (timed, dueChannel) {
 	queue, some := m.due.Min()
 	if !some {
@@ -101,7 +100,7 @@ func (m *Machine) sweepChannel(name string, limit int) int {
 	return max(done, 1)
 }
 
-// sweepQueue returns how many expiries it took care of, at least 1.
+// sweepQueue sweeps one queue, and returns how many expiries it applied, but at least 1.
 func (m *Machine) sweepQueue(number uint64, limit int) int {
 	q, _ := m.queues.Get(number)
 	sp, _ := m.spools.Get(q.spool)
@@ -111,9 +110,10 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 	return max(done, 1)
 }
 
-// sweepSpool takes care of what is due in a spool until that is enough, nil for
-// everything, so that its sums are exact. Only a spool that seems full needs that, and
-// no expiry costs twice. By the rules before [SparingSweeps] nothing less was enough.
+// sweepSpool applies a spool's due expiries until enough reports true. If enough is nil, it
+// applies all of them, which makes the spool's usage exact. A send needs this only if the spool
+// seems full, and each expiry is processed only once. Before [SparingSweeps], all due expiries
+// were always applied.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	step := sweepBase
 	if enough == nil || m.rules < SparingSweeps {
@@ -133,8 +133,8 @@ func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	}
 }
 
-// NextDueMs is when the next expiry is due, so that somebody should apply a
-// batch at or after it even without traffic.
+// NextDueMs returns when the next expiry is due. The leader should propose a batch at or after
+// that time, even without traffic.
 func (m *Machine) NextDueMs() (dueMs int64, ok bool) {
 	queue, channel := m.nextDue()
 	if dueMs = min(queue.atMs, channel.atMs, m.receipts.nextDueMs()); dueMs == never {

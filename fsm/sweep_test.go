@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestOneCommandAfterAnOutage: of the many expiries that are due then, a command takes care
-// of no more than it has to, since every node does it at the same moment.
+// After an outage, a command applies only as many of the due expiries as it needs, because
+// every node would stall at the same moment.
 func TestOneCommandAfterAnOutage(t *testing.T) {
 	const n = 5_000
 	r := newRig(t)
@@ -47,7 +47,7 @@ func TestOneCommandAfterAnOutage(t *testing.T) {
 	r.want(fsm.CodeDuplicate, keyedSend("q", string(rune(n-1))))
 }
 
-// TestReadBesideABacklog: who looks at a queue does not wait for what is due in another.
+// Reading one queue does not wait for the overdue expiries of another.
 func TestReadBesideABacklog(t *testing.T) {
 	const n = 100
 	r := newRig(t)

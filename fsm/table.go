@@ -4,7 +4,7 @@ import "slices"
 
 const (
 	pageLeaves = 128
-	// Two neighbors are merged if they have no more rows, or leaves, than this together.
+	// Two neighbors are merged if they have at most mergeAt rows, or leaves, together.
 	mergeAt = 96
 )
 
@@ -14,10 +14,10 @@ const (
 // copied before they change. The zero value is an empty table.
 type table[R row, V comparable] struct {
 	epoch  uint64
-	shared bool // pages is also that of an image
+	shared bool // the pages slice is shared with an image
 	pages  []part[page[R, V]]
 	rows   int
-	bytes  int // of all leaves
+	bytes  int // the size of all leaves
 }
 
 type page[R row, V comparable] struct {
@@ -27,7 +27,7 @@ type page[R row, V comparable] struct {
 
 // part is a page or a leaf. Only the last leaf of an empty table has no rows.
 type part[T any] struct {
-	from rowKey // no key in it is lower. This does not hold for the first part of a list
+	from rowKey // a lower bound of its keys, except in the first part of a list
 	rows int
 	to   *T
 }
@@ -151,7 +151,7 @@ func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
 	return ref, false
 }
 
-// own returns a leaf that may be changed, as may its page.
+// own returns a leaf that may be changed. Its page may then be changed too.
 func (t *table[R, V]) own(p, l int) *leaf[R, V] {
 	at := &t.ownPage(p).leaves[l]
 	if at.to.epoch != t.epoch {
@@ -206,7 +206,7 @@ func (t *table[R, V]) set(r *R, ref V) {
 	t.bytes += into.bytes()
 }
 
-// repack is set for a row that needs wider columns or another leaf.
+// repack is like set, for a row that needs wider columns or another leaf.
 func (t *table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
 	left := t.leaf(p, l)
 	var u unpacked[R, V]
@@ -265,7 +265,7 @@ func (t *table[R, V]) remove(k rowKey) {
 	case from.len() == 0 && t.rows > 0:
 		t.dropLeaf(p, l)
 		return
-	case from.wastes(from.len()) && p+l > 0: // the first leaf is usually on its way out
+	case from.wastes(from.len()) && p+l > 0: // The first leaf is usually about to be consumed anyway.
 		from.resize(from.len())
 	}
 	t.bytes += from.bytes()

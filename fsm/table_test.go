@@ -12,7 +12,7 @@ type testRow struct {
 	ref int
 }
 
-// plainTable is a table beside the sorted rows that it must hold.
+// plainTable pairs a table with the sorted rows that it must hold.
 type plainTable struct {
 	table[[8]uint64, int]
 	want []testRow

@@ -18,7 +18,7 @@ func FingerprintOf(key string) Fingerprint {
 	return Fingerprint(sum[:16])
 }
 
-// TokenSort tells leases from handles.
+// TokenSort distinguishes leases from handles.
 type TokenSort uint8
 
 // The sorts. Numbers are part of the token format.
@@ -27,8 +27,9 @@ const (
 	Handle TokenSort = 2
 )
 
-// Token names a message as it is after a number of moves. A lease names a
-// delivery, a handle any state; both go stale with the next move.
+// Token identifies a message after a given number of state changes, which Moves counts. A lease
+// identifies a delivery, and a handle a message in any state. Both become stale with the next
+// state change.
 type Token struct {
 	Sort    TokenSort
 	Moves   uint32
@@ -36,8 +37,8 @@ type Token struct {
 	Message uint64
 }
 
-// ErrInvalidToken says that a string is no token of this cluster, or one of
-// another sort.
+// ErrInvalidToken reports that a string is not a token of this cluster, or is of the wrong
+// sort.
 var ErrInvalidToken = errors.New("invalid token")
 
 const (
@@ -47,9 +48,8 @@ const (
 
 var tokenEncoding = base64.RawURLEncoding.Strict()
 
-// Sealer turns tokens into opaque strings and back. The strings carry a
-// truncated HMAC-SHA256 under the cluster's secret, so that nobody can make or
-// alter one.
+// Sealer converts tokens to opaque strings and back. The strings carry a truncated HMAC-SHA256
+// under the cluster's secret, so that clients cannot forge or alter them.
 type Sealer struct{ secret Secret }
 
 // Seal returns the string form of t.
@@ -63,13 +63,13 @@ func (s Sealer) Seal(t Token) string {
 	return tokenEncoding.EncodeToString(append(b, mac[:tokenMACBytes]...))
 }
 
-// Open returns the token that text stands for, or [ErrInvalidToken] where it
-// is none of this cluster or not of the sort wanted.
+// Open decodes a token. It returns [ErrInvalidToken] if text is not a token of this cluster, or
+// not of the given sort.
 func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 	if len(text) > tokenEncoding.EncodedLen(maxTokenBytes) {
 		return Token{}, ErrInvalidToken
 	}
-	b, err := tokenEncoding.DecodeString(text) // passes over line ends, so that the length is compared
+	b, err := tokenEncoding.DecodeString(text) // The decoder ignores newlines, so the length is checked too.
 	if err != nil || len(text) != tokenEncoding.EncodedLen(len(b)) || len(b) <= tokenMACBytes || b[0] != byte(sort) {
 		return Token{}, ErrInvalidToken
 	}

@@ -2,7 +2,7 @@ package fsm
 
 import "math/bits"
 
-// touched are the messages of a queue that were delayed or received, by number.
+// touched holds the messages of a queue that were delayed or received, by number.
 type touched struct {
 	table[messageRow, *Fingerprint]
 }

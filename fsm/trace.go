@@ -5,22 +5,22 @@ import (
 	"strings"
 )
 
-// TraceContext says which span of somebody's trace a message comes from, as the W3C's Trace
-// Context has it. The zero value is none. The machine only keeps it: in front of the payload, where
-// it takes nothing of messages that have none.
+// TraceContext identifies the span that sent a message, as defined by W3C Trace Context. The
+// zero value means none. The machine only stores it. It is kept in front of the payload, so
+// messages without one pay nothing for it.
 type TraceContext struct {
-	binary string // the trace's id, the span's id and the flags, in traceBytes
+	binary string // the trace id, the span id and the flags, traceBytes in total
 }
 
 const (
 	traceBytes = 16 + 8 + 1
 	spanAt     = 16
 	flagsAt    = 24
-	knownFlags = 3 // sampled, and a random id
+	knownFlags = 3 // the sampled and random-trace-id flags
 )
 
-// ParseTraceContext reads a traceparent header. One that is malformed is none, as its standard
-// demands.
+// ParseTraceContext parses a traceparent header. It returns the zero value for a malformed one,
+// as the standard requires.
 func ParseTraceContext(traceparent string) TraceContext {
 	const plain = len("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 	s := traceparent
@@ -33,7 +33,7 @@ func ParseTraceContext(traceparent string) TraceContext {
 	if err != nil || strings.ToLower(digits) != digits {
 		return TraceContext{}
 	}
-	b = b[1:] // the version
+	b = b[1:] // Skip the version.
 	if [16]byte(b[:spanAt]) == [16]byte{} || [8]byte(b[spanAt:flagsAt]) == [8]byte{} {
 		return TraceContext{}
 	}
@@ -41,7 +41,7 @@ func ParseTraceContext(traceparent string) TraceContext {
 	return TraceContext{string(b)}
 }
 
-// String is the traceparent header, "" for none.
+// String returns the traceparent header, or "" for the zero value.
 func (t TraceContext) String() string {
 	if t.binary == "" {
 		return ""
@@ -52,10 +52,10 @@ func (t TraceContext) String() string {
 	return string(hex.AppendEncode(b, []byte(t.binary[flagsAt:])))
 }
 
-// MarshalText is as [TraceContext.String].
+// MarshalText is like [TraceContext.String].
 func (t TraceContext) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// UnmarshalText is as [ParseTraceContext].
+// UnmarshalText is like [ParseTraceContext].
 func (t *TraceContext) UnmarshalText(text []byte) error {
 	*t = ParseTraceContext(string(text))
 	return nil

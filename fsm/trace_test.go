@@ -7,8 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestParseTraceContext: what the W3C's Trace Context takes is passed on in its version 00, and all
-// else is none.
+// A valid W3C traceparent is passed on as version 00. Anything else gives the zero value.
 func TestParseTraceContext(t *testing.T) {
 	const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	plain := "00-" + id + "-" + span + "-01"

@@ -1,30 +1,30 @@
 package fsm
 
-// untouched are the messages of a queue that were sent without a delay, and to which
-// nothing has happened since: nearly all of a backlog. Their numbers and times ascend
-// together, and what else there is to know of them is the same for all, so that they
-// are kept in columns, and need no place in any order but that of their numbers.
+// untouched holds the messages of a queue that were sent without a delay and have not changed
+// since, which is nearly all of a backlog. Their numbers and times ascend together, and their
+// other state is identical. They are therefore stored in columns, and need no index besides
+// their number order.
 //
-// The columns are in chunks. One that an image may hold is of an earlier epoch, and is
-// replaced before it changes.
+// The columns are divided into chunks. A chunk that an image may hold has an earlier epoch, and
+// is copied before it changes.
 type untouched struct {
 	epoch uint64
 	count int
-	full  ascending[chunk] // all but the last, by the number that each counts from
-	last  *chunk           // the only one that can be empty
+	full  ascending[chunk] // all chunks but the last, keyed by their base numbers
+	last  *chunk           // the only chunk that can be empty
 }
 
 func newUntouched(epoch uint64) untouched {
 	return untouched{epoch: epoch, last: noChunk}
 }
 
-// isUntouched reports whether a message could be one of them.
+// isUntouched reports whether a message can be stored in untouched.
 func (x *message) isUntouched() bool {
 	return x.state == StateVisible && x.dueMs == x.createdAtMs && x.moves == 0 && x.retries == 0 && x.leaseMaxRetries == 0 &&
 		(x.firstVisibleMs == 0 || x.firstVisibleMs == x.createdAtMs)
 }
 
-// fork returns messages that can change while u stays as it is.
+// fork returns a copy that can change while u stays as it is.
 func (u *untouched) fork(epoch uint64) untouched {
 	c := *u
 	c.epoch, c.full = epoch, u.full.fork()
@@ -34,7 +34,7 @@ func (u *untouched) fork(epoch uint64) untouched {
 // push adds a message after all others.
 func (u *untouched) push(number uint64, x *message) {
 	k := u.last
-	room := min(max(2*k.len(), leastRoom), chunkMessages) // after a full chunk comes another
+	room := min(max(2*k.len(), leastRoom), chunkMessages) // The chunk after a full one starts at full capacity.
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
 		u.full.set(k.number, k)
@@ -45,7 +45,7 @@ func (u *untouched) push(number uint64, x *message) {
 	u.count++
 }
 
-// remove reports whether the message was there.
+// remove removes a message, and reports whether it was there.
 func (u *untouched) remove(number uint64) bool {
 	was := u.chunk(number)
 	i, ok := was.find(number)
@@ -79,7 +79,7 @@ func (u *untouched) get(number uint64) (x message, ok bool) {
 	return x, ok
 }
 
-// chunk returns the only one that can hold a number.
+// chunk returns the only chunk that can hold a number.
 func (u *untouched) chunk(number uint64) *chunk {
 	if number < u.last.number || u.last.len() == 0 {
 		if k := u.full.floor(number); k != nil {
@@ -112,7 +112,7 @@ func (u *untouched) max() (number uint64, x message, ok bool) {
 	return number, x, true
 }
 
-// ascend yields the messages from a number on. It reports whether it came to the end.
+// ascend yields the messages from a number on. It reports whether it reached the end.
 func (u *untouched) ascend(from uint64, yield func(uint64, message) bool) bool {
 	for _, e := range u.full.from(min(from, u.chunk(from).number)) {
 		if !e.value.ascend(from, yield) {

@@ -1,8 +1,8 @@
 package fsm
 
-// valid reports whether a command's fields are within their bounds. Handlers
-// refuse what is not with a better explanation; this keeps the state sound
-// whoever proposes.
+// valid reports whether a command's fields are within their bounds. Handlers reject invalid
+// requests with better errors. This check keeps the state sound regardless of what proposed the
+// command.
 func (c *Command) valid() bool {
 	has, options := fieldsOf(c.Op), c.options()
 	switch {
@@ -42,8 +42,9 @@ func (c *Command) valid() bool {
 	return true
 }
 
-// validMark leaves room behind every offset. Who takes a source over does not know yet where
-// its mark is.
+// validMark reports whether a command's mark fields are valid. The offset must not overflow
+// when it is advanced. A takeover must name no position, because the new reader does not know
+// the mark yet.
 func (c *Command) validMark() bool {
 	return c.Offset <= maxOffset && (c.Generation > 0 || c.Op == OpMoveMark && c.After == 0 && c.Offset == 0)
 }

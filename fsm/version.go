@@ -1,37 +1,38 @@
 package fsm
 
-// Version numbers what a log can hold and what the machine makes of it. Nodes tell
-// each other the last one that they know, and nothing enters a log that one of its
-// members can't read.
+// Version numbers the content that a log can hold and the rules by which the machine applies
+// it. Nodes announce the latest version that they support, and nothing enters the log unless
+// every member can read it.
 type Version uint8
 
 const (
-	// BaseVersion is that of a cluster which has adopted none. Up to it, a version is
-	// the number of its last command, and each command can be used by itself.
+	// BaseVersion is the version of a cluster that has adopted none. Up to it, a version is the
+	// number of its last command, and each command becomes usable without adoption.
 	BaseVersion = Version(OpDeleteSpool)
 
-	// LastVersion is the last that this program knows: one more than that of the
-	// latest release, as soon as anything has come since, and all of that shares it.
+	// LastVersion is the latest version that this program supports. The first change after a
+	// release raises it by one, and all further changes share that number until the next
+	// release.
 	LastVersion Version = 28
 )
 
-// What the machine does differently, or accepts beyond what it did, with the version
-// from which on it does. A cluster that has adopted none goes on as before:
+// These constants name the changes to the machine's rules, each with the version that
+// introduced it. A cluster keeps the old behavior until it adopts that version:
 //
 //	if m.rules >= WideSettings {
 const (
 	WideSettings    Version = 26 // leases and retention of up to a year, 65,535 retries
-	LaterDefaults   Version = 26 // of queues, in clusters that are founded with it: see [AdoptRules]
+	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped with it; see [AdoptRules]
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
 	MessageTimes    Version = 26 // a delivery says when its message was created
-	ChannelSettings Version = 26 // TLS, SASL and several topics of Kafka, headers for keys, secrets in steps and signatures
-	SparingSweeps   Version = 26 // a command takes care of no more expiries than it has to
-	Marks           Version = 26 // how far a channel has read a source is in the log
-	FailureCauses   Version = 26 // a failed message says since when it has failed, and why
-	Jobs            Version = 26 // work on many messages of a queue, a search for one, and where a moved one had failed
-	TraceContexts   Version = 26 // a message has its sender's
-	KeysInFiles     Version = 26 // that a node has a revoked key in its file
-	Histories       Version = 26 // nodes ask each other what queues were like
+	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, keys from headers, secrets in steps, and signatures
+	SparingSweeps   Version = 26 // a command applies only as many expiries as it needs
+	Marks           Version = 26 // a channel's position in a source is stored in the log
+	FailureCauses   Version = 26 // a failed message records when and why it failed
+	Jobs            Version = 26 // bulk jobs, message searches, and the origin of a moved message
+	TraceContexts   Version = 26 // a message carries its sender's trace context
+	KeysInFiles     Version = 26 // a revoked API key's document records that a node has the key in its file
+	Histories       Version = 26 // nodes can request the history of queue stats from each other
 	Pauses          Version = 26 // a queue can be paused
 
 	// DeliveryOptions adds attributes, lease lengths, backoff, failure reasons, receive keys,
@@ -49,7 +50,7 @@ const (
 	// of the later messages of its group too.
 	ExpiryOptions Version = 28
 
-	// LeasedSkips makes a redrive of all states count the leased messages that it passes over.
+	// LeasedSkips makes a redrive of all states count the leased messages that it skips.
 	LeasedSkips Version = 28
 
 	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. An
@@ -75,7 +76,7 @@ const (
 	VisibilityTimeouts Version = 28
 )
 
-// laterOps has the version that brought each command since [BaseVersion].
+// laterOps maps each command after [BaseVersion] to the version that introduced it.
 var laterOps = [...]Version{
 	OpAdoptRules: 26,
 	OpResume:     26,
@@ -134,11 +135,11 @@ func (op Op) needs() Version {
 	case int(op) < len(laterOps) && laterOps[op] > 0:
 		return laterOps[op]
 	}
-	return LastVersion + 1 // no version knows it yet
+	return LastVersion + 1 // No known version has this command.
 }
 
-// AdoptRules returns the command by which a cluster adopts a version. One that is
-// being founded takes on the defaults that queues have from that version on.
+// AdoptRules returns the command by which a cluster adopts a version. A cluster that is being
+// bootstrapped also takes that version's queue defaults.
 func AdoptRules(v Version, founding bool) Command {
 	c := Command{Op: OpAdoptRules, Rules: v}
 	if founding && v >= LaterDefaults {
@@ -147,13 +148,13 @@ func AdoptRules(v Version, founding bool) Command {
 	return c
 }
 
-// adoptRules has the machine act by the rules of a version from here on. Two leaders
-// may have proposed it.
+// adoptRules switches the machine to the rules of a version. A repeat changes nothing, since
+// two leaders may both have proposed it.
 func (m *Machine) adoptRules(c *Command) Result {
 	if c.Rules <= m.rules {
 		return Result{}
 	}
-	m.sweep(never) // what was due by the old rules stays due
+	m.sweep(never) // First apply what was due under the old rules.
 	startsIDs := m.rules < StableIDs && c.Rules >= StableIDs
 	if startsIDs {
 		m.idOffset = m.secret.IDOffset()
@@ -172,15 +173,15 @@ func (m *Machine) adoptRules(c *Command) Result {
 	return Result{}
 }
 
-// valid reports whether a command is within the bounds of the rules that the cluster
-// has adopted, so that what was refused once is refused by every later version.
+// valid reports whether a command is valid under the rules that the cluster has adopted. A
+// later binary therefore rejects the same old entries as the one that first applied them.
 func (m *Machine) valid(c *Command) bool {
 	return c.valid() && (c.Op == OpAdoptRules || c.Needs() <= max(BaseVersion, m.rules))
 }
 
-// Rules is the version that the cluster has adopted, 0 for none.
+// Rules returns the version that the cluster has adopted, or 0 for none.
 func (m *Machine) Rules() Version { return m.rules }
 
-// Upgraded reports whether the cluster was founded before [LaterDefaults], and so keeps the
-// defaults of the first release.
+// Upgraded reports whether the cluster was bootstrapped before [LaterDefaults], and so keeps
+// the defaults of the first release.
 func (m *Machine) Upgraded() bool { return m.defaults == DefaultSettings() }

@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestRules has a cluster of old adopt a version, and one founded with it.
+// TestRules compares an upgraded cluster that adopts a version with one that is bootstrapped
+// with it.
 func TestRules(t *testing.T) {
 	settingsOf := func(r fsm.Result) fsm.Settings { return r.Queue.Settings }
 	wide := fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 43_201}}
@@ -36,7 +37,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestLaterBatch: what a later version wrote is never taken for damage.
+// A batch from a later version is never mistaken for damage.
 func TestLaterBatch(t *testing.T) {
 	for name, c := range map[string][]byte{
 		"a command":       {1, byte(fsm.LastOp) + 1},

@@ -2,7 +2,7 @@ package fsm
 
 import "encoding/binary"
 
-// The parts of a result that travel only where they are set.
+// These flags mark the parts of a result, which are encoded only if they are set.
 const (
 	resultID byte = 1 << iota
 	resultLease
@@ -14,7 +14,8 @@ const (
 	resultSpool
 )
 
-// AppendResult appends the encoding of r, as a leader answers a forward.
+// AppendResult appends the encoding of r, which a leader sends in response to a forwarded
+// command.
 func AppendResult(dst []byte, r *Result) []byte {
 	var parts byte
 	extended := r.extended()
@@ -79,7 +80,7 @@ func AppendResult(dst []byte, r *Result) []byte {
 	return dst
 }
 
-// What is added to the moves of a message where more follows.
+// These flags are added to a message's encoded Moves if further fields follow.
 const (
 	andCreation     = 1 << 32
 	andSendersTrace = 1 << 33
@@ -196,8 +197,8 @@ func (d *decoder) deliveries() []Delivery {
 	return all
 }
 
-// expect fails where a part is present but empty, so that every value has one
-// encoding.
+// expect fails the decoder unless ok is true. It rejects parts that are present but empty, so
+// that every value has one encoding.
 func (d *decoder) expect(ok bool) {
 	if !ok {
 		d.fail()

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestWithhold takes a damaged message out of a result, with the rest of its group.
+// Withhold removes a damaged message from a result, together with the rest of its group.
 func TestWithhold(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))

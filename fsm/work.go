@@ -136,7 +136,7 @@ func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number 
 	return tasks, number
 }
 
-// NextWork is [Machine.NextTasks] for jobs only, whether or not a rate limit holds them back.
+// NextWork is like [Machine.NextTasks], for jobs only. It ignores their rate limits.
 func (m *Machine) NextWork(after uint64) (work Command, number uint64, ok bool) {
 	number = m.nextWorking(after, func(q *queue) bool {
 		if ok = q.jobs.running > 0; ok {

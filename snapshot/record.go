@@ -15,12 +15,12 @@ const (
 	recordMessage = 3
 	recordClaim   = 4
 
-	recordChannel      = 5 // from here on version 2
+	recordChannel      = 5 // This and the following kinds need version 2.
 	recordChannelClaim = 6
 	recordConnector    = 7
 	recordAPIKey       = 8
 
-	recordMark = 9 // of a channel, from version 3 on
+	recordMark = 9 // a channel's mark, from version 3 on
 
 	recordReceipt = 10 // from version 4 on
 
@@ -34,10 +34,10 @@ const (
 	settingsV5 fsm.Version = 28
 )
 
-// counts are what the end block carries.
+// counts are the numbers of records, which the end block stores.
 type counts struct {
 	spools, queues, messages, claims   uint64
-	channels, channelClaims, documents uint64 // documents: those that are no channel's
+	channels, channelClaims, documents uint64 // documents excludes channels
 	marks, receipts                    uint64
 }
 
@@ -99,10 +99,10 @@ func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
 	return appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
 }
 
-// withJobs is added to the state of a queue whose jobs follow. Version 3 has such.
+// withJobs is a flag in a queue's state: the queue's jobs follow. It needs version 3.
 const withJobs = 16
 
-// paused is added to the state of a queue that is. Version 3 has such.
+// paused is a flag in a queue's state: the queue is paused. It needs version 3.
 const paused = 32
 
 func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
@@ -136,27 +136,27 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	return dst
 }
 
-// keptFrom is added to the state of a message that says from when its retention counts.
-// Version 3 has such.
+// keptFrom is a flag in a message's state: the record has the start of its retention. It needs
+// version 3.
 const keptFrom = 16
 
-// elsewhere is added to the state of a message whose payload is in another file.
+// elsewhere is a flag in a message's state: the payload is in another file.
 const elsewhere = 32
 
-// traced is added to the state of a message whose payload begins with its trace context. Version 3
-// has such.
+// traced is a flag in a message's state: the payload begins with a trace context. It needs
+// version 3.
 const traced = 64
 
-// moved is added to the state of a message that had failed in another queue, and says where.
-// Version 3 has such.
+// moved is a flag in a message's state: the message failed in another queue, and the record has
+// its origin. It needs version 3.
 const moved = 128
 
-// born is added to the state of a message whose birth or kept id is recorded, from version 5 on.
+// born is a flag in a message's state: the record has its birth or kept id. It needs version 5.
 const born = 8
 
 func isBorn(m *fsm.MessageRecord) bool { return m.Birth != fsm.Birth{} || m.KeptID != fsm.StableID{} }
 
-// appendMessage adds a message, and where its payload is if that is not in it.
+// appendMessage appends a message with its payload, or with the location of that payload.
 func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uint32) []byte {
 	dst = append(dst, recordMessage)
 	dst = appendUvarints(dst, m.Number)
@@ -257,11 +257,10 @@ func appendEnd(dst []byte, n counts, version uint32) []byte {
 
 var errRecord = errors.New("a record is not valid for its kind")
 
-// decoder reads the fields of records. After the first failure it reads zeros;
-// the failure shows in err.
+// decoder reads the fields of records. After the first failure it sets err and returns zeros.
 type decoder struct {
 	b       []byte
-	version uint32 // of the format
+	version uint32 // the format version
 	files   *numbered
 	err     error
 
@@ -273,7 +272,7 @@ func (d *decoder) fail() {
 	d.b = nil
 }
 
-// fixed returns the next n bytes, not copied.
+// fixed returns the next n bytes without copying them.
 func (d *decoder) fixed(n uint64) []byte {
 	if n > uint64(len(d.b)) {
 		d.fail()
@@ -529,7 +528,7 @@ func (d *decoder) counts() counts {
 	return n
 }
 
-// end returns the failure, which includes bytes left over.
+// end returns the first error. Leftover bytes are an error too.
 func (d *decoder) end() error {
 	if len(d.b) > 0 {
 		d.fail()

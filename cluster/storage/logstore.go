@@ -42,7 +42,7 @@ type checkedLog struct {
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
 	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
-	standIn                        atomic.Pointer[raft.Log]          // for a damaged last entry, until Raft has started; see GetLog
+	standIn                        atomic.Pointer[raft.Log]          // replaces a damaged last entry until Raft has started; see GetLog
 	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
 	writeFailure                   atomic.Pointer[error]             // the error of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot

@@ -84,7 +84,7 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 	}
 }
 
-// adopt begins to act by the rules of a later version.
+// adopt switches to the rules of a later version.
 func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	if c.Rules < 26 || !wellFormedPatch(c.Patch, c.Rules) || c.Patch.Set >= fsm.FieldPaused {
 		return refuse(fsm.CodeInvalidCommand)
@@ -134,8 +134,8 @@ func (m *Model) resume(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// keepFromVisible has retention count from when each message is first visible, as far
-// as is known.
+// keepFromVisible makes retention count from the time at which each waiting message becomes
+// visible.
 func (m *Model) keepFromVisible() {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -162,7 +162,8 @@ func (m *Model) freezeIDs() {
 	}
 }
 
-// hide delays a message. No delay eats one.
+// hide starts a delayed message's retention at the end of its delay, so that it cannot expire
+// during the delay.
 func (m *Model) hide(msg *message, seconds uint32) {
 	if m.rules >= 26 && seconds > 0 {
 		msg.keptFromMs = m.nowMs + int64(seconds)*1000
@@ -352,7 +353,8 @@ func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 	return fsm.Result{Sent: sent}
 }
 
-// target finds the queue of a send and checks that it takes it, but for the caps.
+// target returns the queue of a send, or the reason why that queue rejects it. It does not
+// check quotas.
 func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	q := m.queueNamed(c.Queue)
 	switch {
@@ -370,8 +372,8 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	return q, fsm.Result{}
 }
 
-// full checks the caps as they would stand after the send, without the message
-// that goes in the same command.
+// full checks the quotas as they would stand after the send. It does not count without, the
+// message that the same command removes.
 func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	messages, dataBytes, keys := uint64(1), uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
 	for _, q := range m.queues {
@@ -422,8 +424,7 @@ func (m *Model) add(q *queue, c *fsm.Command) fsm.Result {
 	return fsm.Result{ID: fsm.MessageID{Queue: q.number, Message: q.messagesMade}}
 }
 
-// settle is every command that takes a token and ends or prolongs what it
-// names.
+// settle applies the commands that end or renew a lease, or discard a message, by its token.
 func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Lease && !(c.Op == fsm.OpDiscard && c.Token.Sort == fsm.Handle) {
 		return refuse(fsm.CodeInvalidToken)
@@ -500,9 +501,9 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// revive returns a failed message to its queue, at the position that it has in its group. From
-// version 28 on, a restart of retention covers the messages behind it. A job leaves those behind
-// its next message for when it gets there.
+// revive returns a failed message to its queue, at its old position in its group. From version
+// 28 on, a restart of retention also covers the later messages of the group. A job stops that
+// restart at the next message that it will recover itself.
 func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""

@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// attempt applies a keyed send that says which attempt of its call it is.
+// attempt applies a keyed send that carries an attempt number.
 func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	q := m.queueNamed(c.Queue)
 	if q == nil {
@@ -36,7 +36,7 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// forgetsAtMs is when a key's window ends.
+// forgetsAtMs returns the end of a key's window.
 func (q *queue) forgetsAtMs(c claim) int64 {
 	seconds := int64(q.settings.DedupWindowSeconds)
 	if len(c.attempts) > 0 {

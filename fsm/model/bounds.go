@@ -82,9 +82,9 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 		c.Late || c.Attempt > 0 || c.Metadata != nil
 }
 
-// wellFormedPatch is about the settings of a queue, whose bounds are wide from version
-// 26 on, which brought the pause too. Version 27 added the settings for retries, and
-// version 28 the one for expiry.
+// wellFormedPatch reports whether a patch of queue settings is within bounds. Version 26
+// widened the bounds and added pausing, version 27 added the retry settings, and version 28 the
+// expiry setting.
 func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	wide := rules >= 26
 	lease, retries, retention := uint64(43_200), uint64(1_000), uint64(1_209_600)
@@ -110,7 +110,7 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 		(noRate || within(fsm.FieldRecvRateLimit, rate.Burst, 1, 1_000_000))
 }
 
-// wellFormedUnspooled is wellFormed for commands of documents, claims and marks.
+// wellFormedUnspooled is like wellFormed, for commands on documents, claims and marks.
 func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 	if !name.MatchString(c.Name) {
 		return false

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// document is a channel, a connector or a key of the API. Only a channel has claims.
+// document is a channel, a connector or an API key. Only a channel has claims.
 type document struct {
 	kind        fsm.DocumentKind
 	name        string
@@ -27,7 +27,7 @@ type channelClaim struct {
 	settled      bool
 }
 
-// over reports whether nothing is known of the claim any more.
+// over reports whether the claim is due to be forgotten.
 func (c channelClaim) over(nowMs int64) bool {
 	return c.windowEndsMs <= nowMs && (c.settled || c.lapsesAtMs <= nowMs)
 }
@@ -43,7 +43,7 @@ func (m *Model) catchUpClaims() {
 	}
 }
 
-// ClaimTimes are the times at which a claim lapses or is over.
+// ClaimTimes returns the times at which a claim lapses or its window ends.
 func (m *Model) ClaimTimes() (times []int64) {
 	for _, d := range m.documents {
 		for _, c := range d.claims {
@@ -124,12 +124,12 @@ func (m *Model) deleteDocument(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// find returns the place of a key's claim, -1 for none.
+// find returns the index of a key's claim, or -1.
 func (d *document) find(key fsm.Fingerprint) int {
 	return slices.IndexFunc(d.claims, func(c channelClaim) bool { return c.key == key })
 }
 
-// admit says whether an owner may claim a key.
+// admit checks whether an owner may claim a key.
 func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	i := d.find(c.Key)
 	if i < 0 {
@@ -152,7 +152,7 @@ func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// take makes an admitted claim.
+// take records a claim that admit has allowed.
 func (m *Model) take(d *document, c *fsm.Command, lapseMs int64) *channelClaim {
 	i := d.find(c.Key)
 	switch {
@@ -211,7 +211,7 @@ func (m *Model) claimAndSend(c *fsm.Command) fsm.Result {
 	return m.sendOnce(d, c)
 }
 
-// sendOnce adds a message under a key that is remembered, if it has one.
+// sendOnce adds a message. If the command has a window, it also claims and settles the key.
 func (m *Model) sendOnce(d *document, c *fsm.Command) fsm.Result {
 	keyed := c.WindowSeconds > 0
 	if r := m.admit(d, c); keyed && r.Code != fsm.CodeOK {
@@ -241,7 +241,7 @@ func (m *Model) documentsOf(kind fsm.DocumentKind) (all []*document) {
 	return all
 }
 
-// Document answers QueryDocument.
+// Document serves QueryDocument.
 func (m *Model) Document(q fsm.Query) fsm.Answer {
 	d := m.documentNamed(q.Document, q.Name)
 	if d == nil {
@@ -250,7 +250,7 @@ func (m *Model) Document(q fsm.Query) fsm.Answer {
 	return fsm.Answer{Revision: m.revision, Documents: []fsm.DocumentInfo{d.info()}}
 }
 
-// readClaim answers QueryClaim.
+// readClaim serves QueryClaim.
 func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
 	d := m.documentNamed(fsm.ChannelDocument, q.Name)
 	if d == nil {
@@ -269,7 +269,7 @@ func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
 	return a
 }
 
-// Documents answers QueryDocuments.
+// Documents serves QueryDocuments.
 func (m *Model) Documents(q fsm.Query) fsm.Answer {
 	a := fsm.Answer{Revision: m.revision}
 	for _, d := range m.documentsOf(q.Document) {

@@ -1,13 +1,11 @@
-// Package model is what the queue means, written down as plainly as possible:
-// slices, linear scans, and at every batch and command everything is worked
-// out anew. It is the yardstick that tests hold the real machine against, so it
-// shares nothing with it but the types of commands, results and answers, and
-// knows no index, sweep, encoding or hash.
+// Package model is a reference implementation of the state machine, written as plainly as
+// possible. It uses slices and linear scans, and recomputes everything for each batch and
+// command. Tests compare the real machine with it, so the two share only the types of commands,
+// results and answers. The model has no index, sweep, encoding or hash.
 //
 // These invariants hold:
 //
-//   - After [Model.Apply] every expiry due by log time has been done, in the
-//     order of its time.
-//   - Nothing here calls a rule of package fsm: bounds, settings and defaults
-//     are written out again.
+//   - After [Model.Apply], every expiry that is due by log time has been applied, in time
+//     order.
+//   - The model calls no rule of package fsm. It repeats the bounds, settings and defaults.
 package model

@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// wellFormedJob reports whether there is such a job: what has not failed can't be
-// recovered, what is leased is left alone, and nothing moves to where it is.
+// wellFormedJob reports whether a job's options are valid. Only failed messages can be
+// recovered, no job selects leased messages by state, and a move needs a different target
+// queue.
 func wellFormedJob(c *fsm.Command) bool {
 	some := c.State == fsm.AnyState || c.State == fsm.StateDelayed || c.State == fsm.StateVisible || c.State == fsm.StateFailed
 	if c.Action != fsm.ActionMove && (c.ToOrigin || c.PerSecond > 0) || c.Action != fsm.ActionRecover && c.RestartRetention {
@@ -105,7 +106,7 @@ func (m *Model) stopJob(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// work does a piece of the queue's first job that runs.
+// work advances the queue's first running job.
 func (m *Model) work(c *fsm.Command) fsm.Result {
 	q := m.queueNamed(c.Queue)
 	if q == nil {
@@ -135,13 +136,12 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 		j.Status, j.EndedAtMs = fsm.JobDone, m.nowMs
 	}
 	if j.ToOrigin {
-		return fsm.Result{} // it has no single target
+		return fsm.Result{} // A redrive has no single target.
 	}
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
 
-// piece does what a job asks to its next messages, at most count, and reports whether
-// those were all.
+// piece applies a job to at most count of its next messages, and reports whether none are left.
 func (m *Model) piece(j *fsm.Job, q, to *queue, count int) (all bool) {
 	for _, msg := range slices.Clone(q.messages) {
 		if msg.number <= j.Through || msg.number > j.AsOf.Last.Message {
@@ -162,7 +162,7 @@ func (m *Model) piece(j *fsm.Job, q, to *queue, count int) (all bool) {
 	return true
 }
 
-// handle does what a job asks to one message. It reports false if the rate limit forbids that.
+// handle applies a job to one message. It reports false if the rate limit forbids that.
 func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 	if j.ToOrigin {
 		to = m.originOf(q, msg)
@@ -204,7 +204,7 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {
-		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // which skips it
+		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // A redrive skips a leased message.
 	}
 	switch {
 	case leased, msg.change > j.AsOf.Changes:
@@ -214,7 +214,7 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	case msg.visibleAtMs <= j.AsOf.AtMs:
 		return j.State == fsm.StateVisible
 	}
-	// It was delayed at the point, unless it has come back since.
+	// The message was delayed at the job's point, unless a later retry delayed it.
 	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed
 }
@@ -257,7 +257,7 @@ func (q *queue) nextDeadLetter() (next *message) {
 	return next
 }
 
-// move appends a message to another queue as a new one, which waits for no longer than it did.
+// move appends a message to another queue as a new message. It keeps any remaining delay.
 func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	from.totals.Discarded++
 	from.remove(msg, m.nowMs)
@@ -296,7 +296,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	})
 }
 
-// Jobs answers QueryJobs.
+// Jobs serves QueryJobs.
 func (m *Model) Jobs(query fsm.Query) fsm.Answer {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
@@ -315,7 +315,7 @@ func (m *Model) Jobs(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// Find answers QueryFind and QueryFindKey.
+// Find serves QueryFind and QueryFindKey.
 func (m *Model) Find(query fsm.Query) fsm.Answer {
 	var a fsm.Answer
 	looks, last := 0, ""
@@ -354,7 +354,7 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// findStable answers QueryFindStable. A message that is nowhere is gone from the queue that it was sent to.
+// findStable serves QueryFindStable. It reports a missing message as gone from its original queue.
 func (m *Model) findStable(query fsm.Query) (a fsm.Answer) {
 	want := fsm.StableID(query.Message)
 	for _, q := range m.queues {

@@ -6,13 +6,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// mark is where a source of records goes on, and who reads it.
+// mark holds the next offset of a source, and the generation that may read it.
 type mark struct {
 	source           fsm.Fingerprint
 	generation, next uint64
 }
 
-// markOf returns a source's mark, which is made where there is none.
+// markOf returns a source's mark, and creates it if necessary.
 func (d *document) markOf(source fsm.Fingerprint) *mark {
 	i := slices.IndexFunc(d.marks, func(x mark) bool { return x.source == source })
 	if i < 0 {
@@ -22,7 +22,7 @@ func (d *document) markOf(source fsm.Fingerprint) *mark {
 	return &d.marks[i]
 }
 
-// Mark tells the generation that reads a source, 0 for none, and where it goes on.
+// Mark returns the generation that reads a source, or 0, and the source's next offset.
 func (m *Model) Mark(channel string, source fsm.Fingerprint) (generation, next uint64) {
 	if d := m.documentNamed(fsm.ChannelDocument, channel); d != nil {
 		x := d.markOf(source)
@@ -60,7 +60,7 @@ func (m *Model) markAndSend(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeClaimLost)
 	}
 	if c.Offset < x.next {
-		return fsm.Result{} // done before
+		return fsm.Result{} // The record was already handled.
 	}
 	if x.next != c.After {
 		return refuse(fsm.CodeVersionConflict)

@@ -6,27 +6,26 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Model is the spools with their queues, the documents with their claims, and
-// log time.
+// Model holds the spools with their queues, the documents with their claims, and log time.
 type Model struct {
 	nowMs       int64
 	initialised bool
 	secret      fsm.Secret
-	*spool      // that the command or query is about; nil: there is none of that name
+	*spool      // the spool of the current command or query; nil if it does not exist
 	spools      []*spool
 	queuesMade  uint64
-	documents   []*document // of every kind
+	documents   []*document // all kinds of documents
 	revision    uint64
 	receipts    []receipt
 	rules       fsm.Version
-	defaults    fsm.Settings // of a queue that is created without any
+	defaults    fsm.Settings // the default settings of a new queue
 }
 
 type spool struct {
 	name      string
 	caps      fsm.Caps
 	suspended bool
-	queues    []*queue // those that exist, in the order of their creation
+	queues    []*queue // in creation order
 }
 
 type queue struct {
@@ -38,7 +37,7 @@ type queue struct {
 	settings     fsm.Settings
 	fullAtMicros int64 // when the rate limit's bucket is full again
 	totals       fsm.Totals
-	messages     []*message // those that exist, in the order of their creation
+	messages     []*message // in creation order
 	messagesMade uint64
 	ids          fsm.IDSpace
 	claims       []claim
@@ -54,17 +53,17 @@ type message struct {
 	number      uint64
 	createdAtMs int64
 	state       fsm.MessageState // StateVisible also while delayed
-	visibleAtMs int64            // StateVisible
-	keptFromMs  int64            // what retention counts from
-	leaseEndMs  int64            // StatePending; 0: never
-	leasedUnder fsm.Settings     // StatePending: the settings that apply if the lease expires
+	visibleAtMs int64            // for StateVisible
+	keptFromMs  int64            // the start of retention
+	leaseEndMs  int64            // for StatePending; 0 if the lease never expires
+	leasedUnder fsm.Settings     // for StatePending: the settings that apply if the lease expires
 	moves       uint32
 	retries     uint32
 	payload     string
 	trace       fsm.TraceContext
-	failedAtMs  int64 // StateFailed; 0: by the rules before version 26
+	failedAtMs  int64 // for StateFailed; 0 under the rules before version 26
 	failure     fsm.Failure
-	origin      *fsm.Origin  // of a moved one that had failed
+	origin      *fsm.Origin  // set if the message was moved here after failing
 	stableID    fsm.StableID // from version 28 on
 
 	envelope          fsm.Envelope
@@ -84,7 +83,7 @@ type claim struct {
 	message uint64
 	atMs    int64
 
-	attempts []uint8 // that were applied; empty for an ordinary key
+	attempts []uint8 // the attempt numbers that were applied; empty for an ordinary key
 	collided bool    // an attempt number came twice
 }
 
@@ -96,7 +95,7 @@ func New() *Model {
 	}
 }
 
-// enter makes the spool of that name the one that is spoken of.
+// enter selects the spool for the following command or query.
 func (m *Model) enter(name string) {
 	m.spool = nil
 	for _, s := range m.spools {
@@ -106,7 +105,7 @@ func (m *Model) enter(name string) {
 	}
 }
 
-// NowMs is log time.
+// NowMs returns log time.
 func (m *Model) NowMs() int64 { return m.nowMs }
 
 // LearnUID tells the model the uid that the machine has given to a queue.
@@ -152,7 +151,7 @@ func (s *spool) copy() *spool {
 	return &c
 }
 
-// catchUp does everything that is due by log time.
+// catchUp applies every expiry that is due by log time.
 func (m *Model) catchUp() {
 	for _, m.spool = range m.spools {
 		m.catchUpQueues()
@@ -219,8 +218,8 @@ func (m *Model) queueNamed(name string) *queue {
 	return nil
 }
 
-// named finds the message that a token names. Its code is CodeOK only where
-// the token names the message as it is.
+// named finds the message of a token. It returns CodeOK only if the message has not changed
+// state since the token was issued.
 func (m *Model) named(t fsm.Token) (*queue, *message, fsm.Code) {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -243,13 +242,13 @@ func (m *Model) named(t fsm.Token) (*queue, *message, fsm.Code) {
 	return nil, nil, fsm.CodeStaleToken
 }
 
-// refuseToken is the result of a command whose token does not name a message as it is.
+// refuseToken returns the result of a command whose token is invalid or stale.
 func (m *Model) refuseToken(code fsm.Code, t fsm.Token) fsm.Result {
 	_, msg := m.stored(t)
 	return fsm.Result{Code: code, Stored: code == fsm.CodeStaleToken && msg != nil && m.rules >= 27}
 }
 
-// stored finds the message of a token, however often it has moved.
+// stored finds the message of a token, even if the token is stale.
 func (m *Model) stored(t fsm.Token) (*queue, *message) {
 	for _, q := range m.queues {
 		for _, msg := range q.messages {
@@ -310,7 +309,7 @@ func (m *Model) changed(q *queue, msg *message) {
 	msg.change, msg.retriedAtMs = q.changes, 0
 }
 
-// remove deletes a message as of atMs, from when it no longer blocks its group.
+// remove deletes a message. It stops blocking its group at atMs.
 func (q *queue) remove(msg *message, atMs int64) {
 	for _, later := range q.successors(msg) {
 		later.unblockedAtMs = max(later.unblockedAtMs, atMs)

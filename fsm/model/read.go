@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Read answers a query as of log time. AppliedIndex is not set.
+// Read serves a query as of log time. It does not set AppliedIndex.
 func (m *Model) Read(q fsm.Query) fsm.Answer {
 	m.enter(q.Spool)
 	switch {
@@ -47,7 +47,7 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 	}
 }
 
-// Queue answers QueryQueue.
+// Queue serves QueryQueue.
 func (m *Model) Queue(query fsm.Query) fsm.Answer {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
@@ -69,7 +69,7 @@ func (m *Model) listing(q *queue, query fsm.Query) fsm.QueueStats {
 	return item
 }
 
-// Queues answers QueryQueues.
+// Queues serves QueryQueues.
 func (m *Model) Queues(query fsm.Query) fsm.Answer {
 	var a fsm.Answer
 	for _, q := range m.queuesByName() {
@@ -81,7 +81,7 @@ func (m *Model) Queues(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// Stats answers QueryStats.
+// Stats serves QueryStats.
 func (m *Model) Stats(query fsm.Query) fsm.Answer {
 	a := fsm.Answer{QueueCount: uint64(len(m.queues)), Sum: fsm.Stats{SampledAtMs: m.nowMs, StartedAtMs: m.nowMs}}
 	for _, q := range m.queuesByName() {
@@ -94,7 +94,7 @@ func (m *Model) Stats(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// Messages answers QueryMessages.
+// Messages serves QueryMessages.
 func (m *Model) Messages(query fsm.Query) fsm.Answer {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
@@ -111,7 +111,7 @@ func (m *Model) Messages(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// Inspect answers QueryInspect.
+// Inspect serves QueryInspect.
 func (m *Model) Inspect(query fsm.Query) fsm.Answer {
 	if query.Token.Sort != fsm.Handle {
 		return fsm.Answer{Code: fsm.CodeInvalidToken}

@@ -177,16 +177,16 @@ func (q *queue) successors(msg *message) (later []*message) {
 	return later
 }
 
-// rateWaitMs is how long until the queue's rate limit has a token, in whole
-// milliseconds rounded up, 0 where it has one.
+// rateWaitMs returns the time until the queue's rate limit has a token, rounded up to
+// milliseconds, or 0 if it has one now.
 func (m *Model) rateWaitMs(q *queue) int64 {
 	limit := q.settings.RecvRateLimit
 	if limit.Burst == 0 {
 		return 0
 	}
 	interval, nowMicros := int64(limit.IntervalMicros), m.nowMs*1000
-	// The bucket lacks a token for every interval until it is full; it has one
-	// to give where it lacks no more than all but one.
+	// The bucket lacks one token for each interval until it is full. It has a token if it lacks
+	// at most Burst-1.
 	lackMicros := max(q.fullAtMicros, nowMicros) - nowMicros
 	waitMicros := lackMicros - interval*(int64(limit.Burst)-1)
 	if waitMicros <= 0 {

@@ -8,7 +8,7 @@ import (
 
 const repeatWindowMs = 120_000
 
-// grant is what a receive key was given.
+// grant records the leases that were granted under a receive key.
 type grant struct {
 	key    fsm.Fingerprint
 	atMs   int64

@@ -63,7 +63,7 @@ func (m *Model) deleteSpool() fsm.Result {
 	return fsm.Result{}
 }
 
-// Spools answers QuerySpools.
+// Spools serves QuerySpools.
 func (m *Model) Spools(query fsm.Query) fsm.Answer {
 	var a fsm.Answer
 	for _, s := range m.spools {

@@ -77,7 +77,7 @@ func TestRelieve(t *testing.T) {
 }
 
 // Payloads stay in memory if the disk fails.
-func TestADiskThatFails(t *testing.T) {
+func TestPayloadsStayInMemoryIfTheDiskFails(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 1000)), open(t)
 	before := m.PayloadSizes()
 	if err := os.WriteFile(s.dir, nil, 0o600); err != nil { // A file blocks the directory's path.
@@ -89,7 +89,7 @@ func TestADiskThatFails(t *testing.T) {
 }
 
 // No reference keeps a spilled payload in memory, regardless of later sends.
-func TestWhatIsMovedTakesNoMemory(t *testing.T) {
+func TestSpilledPayloadsTakeNoMemory(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 4096)), open(t)
 	live := func() uint64 {
 		var stats runtime.MemStats

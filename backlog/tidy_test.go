@@ -131,7 +131,7 @@ func TestCompactionWorksInSteps(t *testing.T) {
 }
 
 // One damaged payload does not keep the other files on disk.
-func TestCompactionPassesOverDamage(t *testing.T) {
+func TestCompactionSkipsDamagedPayloads(t *testing.T) {
 	m, s := interleaved(t)
 	c, step := NewCompactor(s), Step{LivePercent: 50, Bytes: most}
 	if err := os.WriteFile(sparse(liveBytes(m.Image()), step)[0].path, make([]byte, 1<<20), 0o600); err != nil {

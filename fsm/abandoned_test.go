@@ -7,7 +7,7 @@ import (
 )
 
 // An abandoned read stops at the next name, because matching a name can be expensive.
-func TestReadsStop(t *testing.T) {
+func TestAbandonedReadsStop(t *testing.T) {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}, {Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"}}})
 	for _, kind := range []fsm.QueryKind{fsm.QueryQueues, fsm.QuerySpools} {

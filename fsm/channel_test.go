@@ -59,7 +59,7 @@ func TestAClaimIsInFlightUntilItLapses(t *testing.T) {
 	r.want(fsm.CodeClaimInFlight, by(alice, fsm.OpClaim))
 }
 
-func TestAnOwnerKnowsItsOwnClaimAndItsTimeStartsAnew(t *testing.T) {
+func TestAnOwnerCanRenewItsClaim(t *testing.T) {
 	r := newChannelRig(t)
 	r.ok(by(alice, fsm.OpClaim))
 	r.nowMs += lapseMs - 1
@@ -71,7 +71,7 @@ func TestAnOwnerKnowsItsOwnClaimAndItsTimeStartsAnew(t *testing.T) {
 	}
 }
 
-func TestASettledKeyIsADuplicateForEverybodyUntilItsWindowEnds(t *testing.T) {
+func TestASettledKeyIsADuplicateUntilItsWindowEnds(t *testing.T) {
 	r := newChannelRig(t)
 	r.ok(by(alice, fsm.OpClaim))
 	r.nowMs += 1_000
@@ -136,7 +136,7 @@ func remove(name string) fsm.Command {
 	return fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: name}
 }
 
-func TestALapsedClaimThatNobodyTookCanBeSettledWithinItsWindow(t *testing.T) {
+func TestALapsedClaimCanBeSettledWithinItsWindow(t *testing.T) {
 	r := newChannelRig(t)
 	r.ok(by(alice, fsm.OpClaim))
 	r.nowMs += windowMs - 1
@@ -222,7 +222,7 @@ func TestAClaimAndSendThatIsRefusedAppendsAndClaimsNothing(t *testing.T) {
 	}
 }
 
-func TestAChannelRemembersNoMoreThanItMay(t *testing.T) {
+func TestAChannelEnforcesItsKeyLimit(t *testing.T) {
 	r := newChannelRig(t)
 	claim := func(key string, owner fsm.Owner, op fsm.Op) fsm.Command {
 		c := by(owner, op)
@@ -281,7 +281,7 @@ func TestEveryClaimIsAccountedFor(t *testing.T) {
 	}
 }
 
-func TestTheSweepOfClaimsIsBoundedAndNobodyNoticesHowFarItGot(t *testing.T) {
+func TestTheClaimSweepIsBoundedAndChangesNoResult(t *testing.T) {
 	r := newChannelRig(t)
 	const claims = 5_000
 	var cs []fsm.Command
@@ -313,7 +313,7 @@ func TestTheSweepOfClaimsIsBoundedAndNobodyNoticesHowFarItGot(t *testing.T) {
 	}
 }
 
-func TestADocumentIsChangedOnlyAsTheVersionThatIsMeant(t *testing.T) {
+func TestADocumentChangesOnlyIfItsVersionMatches(t *testing.T) {
 	r := newRig(t)
 	versioned := func(c fsm.Command, version uint64) fsm.Command {
 		c.Version = version
@@ -361,7 +361,7 @@ func TestDocumentsAreBounded(t *testing.T) {
 	r.ok(connector)
 }
 
-func TestAClaimWithoutBoundsIsRefused(t *testing.T) {
+func TestAnOutOfBoundsClaimIsRejected(t *testing.T) {
 	for name, change := range map[string]func(*fsm.Command){
 		"no window":       func(c *fsm.Command) { c.WindowSeconds = 0 },
 		"endless window":  func(c *fsm.Command) { c.WindowSeconds = fsm.MaxClaimWindowSeconds + 1 },

@@ -7,7 +7,7 @@ import (
 
 const (
 	chunkMessages = 256 // With this many, the columns match the allocator's size classes.
-	leastRoom     = 4
+	minCapacity   = 4
 )
 
 // chunk stores messages in columns, as offsets from its first message. The index i in its
@@ -50,7 +50,7 @@ func (k *chunk) push(number uint64, x *message) {
 
 // withCapacity returns a chunk of the given epoch with capacity for another message. That is k
 // itself if possible, and otherwise a copy.
-func (k *chunk) roomy(epoch uint64, room int) *chunk {
+func (k *chunk) withCapacity(epoch uint64, room int) *chunk {
 	switch full := len(k.numbers) == cap(k.numbers); {
 	case k.epoch != epoch, full && k.gone < k.len():
 		return k.copy(epoch, room)
@@ -63,10 +63,10 @@ func (k *chunk) roomy(epoch uint64, room int) *chunk {
 
 // fitting returns k, or a smaller copy if most of its capacity is unused.
 func (k *chunk) fitting(epoch uint64) *chunk {
-	if room := cap(k.numbers); room <= leastRoom || k.len() >= room/4 {
+	if room := cap(k.numbers); room <= minCapacity || k.len() >= room/4 {
 		return k
 	}
-	return k.copy(epoch, max(k.len(), leastRoom))
+	return k.copy(epoch, max(k.len(), minCapacity))
 }
 
 // copy returns a chunk with the remaining messages of k and the given capacity.

@@ -72,7 +72,7 @@ func TestKeysFarApart(t *testing.T) {
 }
 
 // These keys share a prefix, as keys chosen by an attacker could.
-func TestKeysAlike(t *testing.T) {
+func TestKeysWithACommonPrefix(t *testing.T) {
 	m := started(t)
 	const n, apartMs = 200, 1000
 	send := func(i byte, nowMs int64) fsm.Result {
@@ -170,7 +170,7 @@ func TestAChangedWindowForgetsAllKeys(t *testing.T) {
 	}
 }
 
-func TestAHitIsAHitWhereTheSpoolIsFull(t *testing.T) {
+func TestAFullSpoolStillReportsDuplicates(t *testing.T) {
 	for name, caps := range map[string]fsm.Caps{
 		"messages": {MaxMessages: 1}, "dataBytes": {MaxDataBytes: 1}, "dedupKeys": {MaxDedupKeys: 1},
 	} {

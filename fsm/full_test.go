@@ -86,7 +86,7 @@ func TestGrows(t *testing.T) {
 }
 
 // The identity of the full node survives the encoding of a forwarded result.
-func TestRefusalTravels(t *testing.T) {
+func TestAFullNodeIsNamedInForwardedResults(t *testing.T) {
 	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk}
 	r := want.Refusal()
 	got, err := fsm.DecodeResults(fsm.AppendResult(nil, &r), 1)

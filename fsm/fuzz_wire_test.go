@@ -103,7 +103,7 @@ func FuzzDecodeResults(f *testing.F) {
 }
 
 // The decoders must not allocate for lengths and counts that exceed their input.
-func TestDecodersAreFrugal(t *testing.T) {
+func TestDecodersBoundTheirAllocations(t *testing.T) {
 	uvarint := func(v uint64) []byte { return binary.AppendUvarint(nil, v) }
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	ack := fsm.AppendCommands(nil, []fsm.Command{{Op: fsm.OpAck}})[1:]
@@ -129,16 +129,16 @@ func TestDecodersAreFrugal(t *testing.T) {
 		for range 1 + rnd.IntN(3) {
 			altered[rnd.IntN(len(altered))] = byte(rnd.Uint32())
 		}
-		checkFrugal(t, "altered batch", altered)
+		checkAllocations(t, "altered batch", altered)
 	}
 	for name, data := range inputs {
-		checkFrugal(t, name, data)
+		checkAllocations(t, name, data)
 	}
 }
 
-// checkFrugal checks that decoding allocates at most a multiple of the input's size. A command
+// checkAllocations checks that decoding allocates at most a multiple of the input's size. A command
 // of four bytes takes a few hundred when decoded.
-func checkFrugal(t *testing.T, name string, data []byte) {
+func checkAllocations(t *testing.T, name string, data []byte) {
 	t.Helper()
 	bound := uint64(200*len(data) + 16<<10)
 	for decoder, decode := range map[string]func() error{

@@ -216,7 +216,7 @@ func checkDecoded(t *testing.T, batch fsm.Batch) {
 }
 
 // This test fails if a new command or field is missing from the golden files.
-func TestGoldenCommandsAreAll(t *testing.T) {
+func TestGoldenCommandsAreComplete(t *testing.T) {
 	ops := map[fsm.Op]bool{}
 	set := map[string]bool{"Since": true} // Since is not written to the log.
 	for _, named := range everyCommand() {

@@ -63,7 +63,7 @@ func (r *rig) oneOfEach() {
 	r.wantStates("q", "1:failed/0 2:pending/0 3:visible/0 4:delayed/0 ")
 }
 
-func TestJobsTakeTheirState(t *testing.T) {
+func TestJobsSelectMessagesByState(t *testing.T) {
 	for _, tt := range []struct {
 		c    fsm.Command
 		left string
@@ -85,7 +85,7 @@ func TestJobsTakeTheirState(t *testing.T) {
 
 // A job takes the messages that were in its state at its point, regardless of when it was
 // opened or reaches them.
-func TestWhatCameSinceStays(t *testing.T) {
+func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()
 	r.ok(recv("q")) // 3 is pending too

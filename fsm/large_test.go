@@ -80,7 +80,7 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 
 // Messages that become visible together need no work. Leases and keys that expire together are
 // swept gradually, and commands meanwhile see them as expired.
-func TestManyFallDueAtOnce(t *testing.T) {
+func TestManySimultaneousExpiries(t *testing.T) {
 	r := newRig(t)
 	fillLarge(r, "q", 10)
 	r.want(fsm.CodeEmpty, recv("q"))

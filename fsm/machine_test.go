@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestWhatIsOverDoesNotFillASpool(t *testing.T) {
+func TestExpiredStateDoesNotCountTowardQuotas(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.RetentionSeconds = 10, 60 })
 	r.create("other", nil)
@@ -81,7 +81,7 @@ func TestTheRetryBoundOfALease(t *testing.T) {
 
 // A lease is either settled or expires, exactly once. This holds however close the two are, and
 // whether or not the sweep came first.
-func TestALeaseIsSettledOrEnds(t *testing.T) {
+func TestALeaseIsEitherSettledOrExpires(t *testing.T) {
 	settled := map[fsm.Op]string{
 		fsm.OpAck: "", fsm.OpDiscard: "", fsm.OpFail: "1:failed/1 ",
 		fsm.OpNack: "1:visible/2 ", fsm.OpRelease: "1:visible/1 ", fsm.OpRenew: "1:pending/1 ",
@@ -110,7 +110,7 @@ func TestALeaseIsSettledOrEnds(t *testing.T) {
 	}
 }
 
-func TestHandlesGoStaleWithEveryMove(t *testing.T) {
+func TestEveryStateChangeMakesHandlesStale(t *testing.T) {
 	moves := map[string]func(r *rig){
 		"delivered": func(r *rig) { r.ok(recv("q")) },
 		"acked":     func(r *rig) { r.ok(withLease(fsm.OpAck, r.ok(recv("q")))) },
@@ -195,7 +195,7 @@ func TestRemoval(t *testing.T) {
 	r.want(fsm.CodeQueueNotFound, send("q", "x"))
 }
 
-func TestADrainingQueueGoesWhenItsLastMessageExpires(t *testing.T) {
+func TestADrainingQueueIsDeletedWhenItsLastMessageExpires(t *testing.T) {
 	r := newRig(t)
 	r.create("q", nil)
 	r.ok(send("q", "x"))

@@ -40,7 +40,7 @@ func (r *rig) messages(want uint64) {
 	}
 }
 
-func TestARecordIsStoredOnceHoweverOftenItComes(t *testing.T) {
+func TestARepeatedRecordIsStoredOnce(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
 	r.ok(record(g, 0, 5)) // Offsets may have gaps.
@@ -54,7 +54,7 @@ func TestARecordIsStoredOnceHoweverOftenItComes(t *testing.T) {
 	r.takeOver(7)
 }
 
-func TestNoRecordIsPassedOver(t *testing.T) {
+func TestNoRecordIsSkipped(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
 	r.ok(record(g, 0, 0))
@@ -65,7 +65,7 @@ func TestNoRecordIsPassedOver(t *testing.T) {
 	r.messages(3)
 }
 
-func TestWhoWasReplacedStoresNothing(t *testing.T) {
+func TestAReplacedReaderStoresNothing(t *testing.T) {
 	r := newMarkRig(t)
 	before := r.takeOver(0)
 	r.ok(record(before, 0, 0))
@@ -94,7 +94,7 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 }
 
 // A record that repeats a settled key advances the mark. One whose key is in flight does not.
-func TestAKeyIsHeldAgainstRecordsToo(t *testing.T) {
+func TestRecordsAreDeduplicatedByKey(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
 	keyed := func(after, offset uint64) fsm.Command {
@@ -119,7 +119,7 @@ func TestARecordThatItsQueueRefusesMovesNoMark(t *testing.T) {
 	r.takeOver(0)
 }
 
-func TestMarksGoWithTheirChannel(t *testing.T) {
+func TestDeletingAChannelDeletesItsMarks(t *testing.T) {
 	r := newMarkRig(t)
 	r.ok(record(r.takeOver(0), 0, 0))
 	r.ok(put("in", `{"changed":true}`))

@@ -61,7 +61,7 @@ func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 		t.Fatalf("message %d did not come, nor %d more", numbers[0], len(numbers)-1)
 	}
 	for _, e := range m.untouched.full.from(0) {
-		if k := e.value; k.len() == 0 || cap(k.numbers) > max(leastRoom, 4*k.len()+3) {
+		if k := e.value; k.len() == 0 || cap(k.numbers) > max(minCapacity, 4*k.len()+3) {
 			t.Fatalf("the chunk from %d on has %d messages, and room for %d", e.number, k.len(), cap(k.numbers))
 		}
 	}
@@ -95,7 +95,7 @@ func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 
 // This test compares messages with a map. It also checks the copies that images hold, which may
 // change too.
-func TestMessagesAreAsPlainOnes(t *testing.T) {
+func TestMessagesAreLikeAMap(t *testing.T) {
 	type pair struct {
 		messages
 		plain plainMessages

@@ -137,7 +137,7 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 		p.last = noRun
 	}
 	if was.place == nil {
-		p.size.InMemory -= was.bytes + uint64(was.left)*besideText
+		p.size.InMemory -= was.bytes + uint64(was.left)*textOverhead
 		p.size.Placed += was.bytes
 	}
 	return true

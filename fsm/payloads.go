@@ -83,7 +83,7 @@ type run struct {
 var noRun = new(run)
 
 // textOverhead is the approximate overhead of a payload in memory.
-const besideText = 24
+const textOverhead = 24
 
 func newPayloads(epoch uint64) payloads {
 	return payloads{epoch: epoch, last: noRun}
@@ -109,7 +109,7 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	r.after, r.texts = append(r.after, uint16(number-r.first)), append(r.texts, text)
 	r.left++
 	r.bytes += uint64(len(text))
-	p.size.InMemory += uint64(len(text)) + besideText
+	p.size.InMemory += uint64(len(text)) + textOverhead
 	p.last = r
 }
 
@@ -139,7 +139,7 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 	r.bytes -= uint64(x.text())
 	if r.place == nil {
 		r.texts[r.index(number)] = ""
-		p.size.InMemory -= uint64(x.text()) + besideText
+		p.size.InMemory -= uint64(x.text()) + textOverhead
 	} else {
 		p.size.Placed -= uint64(x.text())
 	}

@@ -38,7 +38,7 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 		}
 		all += uint64(len(want))
 	}
-	if beside := p.size.InMemory + p.size.Placed - all; p.size.Placed != placedBytes || beside > besideText*uint64(len(plain)) {
+	if beside := p.size.InMemory + p.size.Placed - all; p.size.Placed != placedBytes || beside > textOverhead*uint64(len(plain)) {
 		t.Fatalf("the sizes are %+v for %d payloads of %d bytes", p.size, len(plain), all)
 	}
 	for _, e := range p.full.from(0) {
@@ -49,7 +49,7 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 }
 
 // This test compares payloads with a map. It also checks the copies that images hold.
-func TestPayloadsAreAsPlainOnes(t *testing.T) {
+func TestPayloadsAreLikeAMap(t *testing.T) {
 	type pair struct {
 		payloads
 		plain plainPayloads

@@ -76,7 +76,7 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 		c.Queue, c.DelaySeconds, c.Payload, c.Trace = queueName(t), delay(t), oneOf(t, "payload", "", "x", "yy"), traceContext(t)
 	}
 	if seldom(t, "odd bound", 40) {
-		oddBound(t, &c)
+		breakClaimBound(t, &c)
 	}
 	return c
 }
@@ -105,8 +105,8 @@ func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// oddBound sets one field of a claim out of bounds.
-func oddBound(t *rapid.T, c *fsm.Command) {
+// breakClaimBound sets one field of a claim out of bounds.
+func breakClaimBound(t *rapid.T, c *fsm.Command) {
 	switch {
 	case c.LapseMs != 0 && oneOf(t, "odd lapse", true, false):
 		c.LapseMs = oneOf[uint32](t, "odd", 0, fsm.MaxClaimLapseMs+1)

@@ -267,13 +267,13 @@ func patch(t *rapid.T) fsm.Patch {
 		p.To.Paused = oneOf(t, "paused", true, false)
 	}
 	if seldom(t, "odd setting", 40) {
-		oddSetting(t, &p.To)
+		breakSettingBound(t, &p.To)
 	}
 	return p
 }
 
-// oddSetting puts one setting beyond its bounds.
-func oddSetting(t *rapid.T, s *fsm.Settings) {
+// breakSettingBound puts one setting beyond its bounds.
+func breakSettingBound(t *rapid.T, s *fsm.Settings) {
 	switch rapid.IntRange(0, 10).Draw(t, "odd") {
 	case 0:
 		s.LeaseTimeoutSeconds = 43_201

@@ -53,7 +53,7 @@ func TestAReceiveKeyLastsForItsWindowOrItsLease(t *testing.T) {
 	}
 }
 
-func TestAReceiptAnswersOnlyTheSameSettlement(t *testing.T) {
+func TestAReceiptMatchesOnlyTheSameSettlement(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	r.ok(send("q", "x"))
 	got := r.ok(recv("q"))

@@ -7,7 +7,7 @@ import (
 )
 
 // This test delays messages in every possible way, for longer than their retention.
-func TestNoDelayEatsAMessage(t *testing.T) {
+func TestNoMessageExpiresDuringItsDelay(t *testing.T) {
 	const delay, keep = 200, 60
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.RetentionSeconds, s.LeaseTimeoutSeconds = keep, 0 })

@@ -36,16 +36,16 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	if q.state == QueueDraining {
 		return nil, Result{Code: CodeQueueDeleting}
 	}
-	r := sp.room(c, less)
+	r := sp.checkQuotas(c, less)
 	if r.Code != CodeOK {
-		m.sweepSpool(sp, func() bool { return sp.room(c, less).Code == CodeOK })
-		r = sp.room(c, less)
+		m.sweepSpool(sp, func() bool { return sp.checkQuotas(c, less).Code == CodeOK })
+		r = sp.checkQuotas(c, less)
 	}
 	return q, r
 }
 
 // checkQuotas checks whether the spool's quotas allow a send.
-func (sp *spool) room(c *Command, less freed) Result {
+func (sp *spool) checkQuotas(c *Command, less freed) Result {
 	full := func(kind CapKind, limit, with uint64) bool { return limit > 0 && with > limit }
 	caps := &sp.caps
 	switch {

@@ -22,7 +22,7 @@ func (r *rig) spool(name string) fsm.SpoolInfo {
 	return a.Spools[0]
 }
 
-func TestASpoolsLife(t *testing.T) {
+func TestSpoolLifecycle(t *testing.T) {
 	r := newRig(t)
 	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxQueues}))
 	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))

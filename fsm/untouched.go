@@ -34,13 +34,13 @@ func (u *untouched) fork(epoch uint64) untouched {
 // push adds a message after all others.
 func (u *untouched) push(number uint64, x *message) {
 	k := u.last
-	room := min(max(2*k.len(), leastRoom), chunkMessages) // The chunk after a full one starts at full capacity.
+	room := min(max(2*k.len(), minCapacity), chunkMessages) // The chunk after a full one starts at full capacity.
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
 		u.full.set(k.number, k)
 		k = noChunk
 	}
-	u.last = k.roomy(u.epoch, room)
+	u.last = k.withCapacity(u.epoch, room)
 	u.last.push(number, x)
 	u.count++
 }

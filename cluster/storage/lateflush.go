@@ -133,9 +133,9 @@ func (l *lateFlush) Close() {
 	}
 }
 
-// putOff schedules an fsync of the file for after the current write. It reports false if no
+// deferSync schedules an fsync of the file for after the current write. It reports false if no
 // write with a deferred fsync is in progress.
-func (l *lateFlush) putOff(file types.WritableFile) bool {
+func (l *lateFlush) deferSync(file types.WritableFile) bool {
 	f := l.current.Load()
 	if f == nil {
 		return false
@@ -207,7 +207,7 @@ func (s *lateFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 	}
 	f, err := create()
 	if IsNoSpace(err) {
-		f, err = &roomlessFile{create: create}, nil
+		f, err = &placeholderFile{create: create}, nil
 	}
 	return s.file(f, s.late.refused(err))
 }
@@ -240,20 +240,20 @@ type lateFile struct {
 
 // Sync implements types.WritableFile.
 func (f *lateFile) Sync() error {
-	if f.late.putOff(f.WritableFile) {
+	if f.late.deferSync(f.WritableFile) {
 		return nil
 	}
 	return f.WritableFile.Sync()
 }
 
-// roomlessFile is a placeholder for a file that could not be created because the disk was full.
-type roomlessFile struct {
+// placeholderFile is a placeholder for a file that could not be created because the disk was full.
+type placeholderFile struct {
 	types.WritableFile // nil until the file has been created
 	create             func() (types.WritableFile, error)
 }
 
 // WriteAt implements types.WritableFile.
-func (f *roomlessFile) WriteAt(b []byte, off int64) (int, error) {
+func (f *placeholderFile) WriteAt(b []byte, off int64) (int, error) {
 	if f.WritableFile == nil {
 		made, err := f.create()
 		if err != nil {
@@ -265,7 +265,7 @@ func (f *roomlessFile) WriteAt(b []byte, off int64) (int, error) {
 }
 
 // ReadAt implements types.WritableFile.
-func (f *roomlessFile) ReadAt(b []byte, off int64) (int, error) {
+func (f *placeholderFile) ReadAt(b []byte, off int64) (int, error) {
 	if f.WritableFile == nil {
 		return 0, io.EOF
 	}
@@ -273,7 +273,7 @@ func (f *roomlessFile) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // Close implements types.WritableFile.
-func (f *roomlessFile) Close() error {
+func (f *placeholderFile) Close() error {
 	if f.WritableFile == nil {
 		return nil
 	}

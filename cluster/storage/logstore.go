@@ -313,7 +313,7 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	toEnd := maxIndex >= last
 	base := s.base.Load()
 	// The WAL can still read removed entries of its last segment, so first must be checked too.
-	if toEnd && minIndex <= first && first <= base.Index && s.goesOn(base) {
+	if toEnd && minIndex <= first && first <= base.Index && s.continuesFrom(base) {
 		return nil // Raft would remove entries that this node has acknowledged.
 	}
 	if !toEnd && s.needed != nil && s.needed(minIndex, maxIndex) {
@@ -344,9 +344,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	return nil
 }
 
-// goesOn reports whether the log holds the last entry of a snapshot, and therefore continues
+// continuesFrom reports whether the log holds the last entry of a snapshot, and therefore continues
 // it.
-func (s *checkedLog) goesOn(from *raft.SnapshotMeta) bool {
+func (s *checkedLog) continuesFrom(from *raft.SnapshotMeta) bool {
 	var l raft.Log
 	return s.Read(from.Index, &l) == nil && l.Term == from.Term
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A sealed segment stays readable after its writer is released.
-func TestACompleteSegment(t *testing.T) {
+func TestASealedSegmentStaysReadable(t *testing.T) {
 	staged := new(stagedEntries)
 	filer := segmentFiler{Filer: segment.NewFiler(t.TempDir(), fs.New()), staged: staged}
 	info := types.SegmentInfo{ID: 1, BaseIndex: 5, MinIndex: 5, Codec: 1, SizeLimit: 64 << 10}

@@ -93,7 +93,7 @@ func position(t *testing.T, path string, data []byte) int64 {
 }
 
 // The log accepts new entries after a torn write, wherever that write was cut off.
-func TestALogIsWrittenOnAfterItsLastWriteBrokeOff(t *testing.T) {
+func TestALogAcceptsWritesAfterATornWrite(t *testing.T) {
 	t.Parallel()
 	// This data looks like raft-wal's entry and commit frames.
 	frames := bytes.Repeat([]byte{1, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 1, 0, 0, 0}, 300)

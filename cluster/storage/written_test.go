@@ -15,7 +15,7 @@ func (unflushed) Sync() error { return errors.New("flushed at once") }
 
 // An update of the segment list waits for the pending fsync. It does not wait if nothing was
 // written yet, because the write may then be waiting for the list.
-func TestTheListOfSegmentsWaitsForTheFlush(t *testing.T) {
+func TestTheSegmentListWaitsForTheFsync(t *testing.T) {
 	late := &lateFlush{fault: newDiskFault(nil, nil)}
 	file := &lateFile{unflushed{}, late}
 	f := late.begin(7)
@@ -37,7 +37,7 @@ func TestTheListOfSegmentsWaitsForTheFlush(t *testing.T) {
 	}()
 	late.end(f)
 	<-listed
-	if late.putOff(file) {
+	if late.deferSync(file) {
 		t.Error("a flush was put off after the write")
 	}
 }

@@ -183,7 +183,7 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
 	}
-	if expiresToNowhere(m.defaults, c.Patch) {
+	if lacksExpiryTarget(m.defaults, c.Patch) {
 		return refuse(fsm.CodeNoDeadLetterQueue)
 	}
 	if limit := m.caps.MaxQueues; limit > 0 && uint64(len(m.queues)) >= limit {
@@ -226,7 +226,7 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
 	}
-	if expiresToNowhere(q.settings, c.Patch) {
+	if lacksExpiryTarget(q.settings, c.Patch) {
 		return refuse(fsm.CodeNoDeadLetterQueue)
 	}
 	if c.Metadata != nil {
@@ -253,8 +253,8 @@ func (m *Model) lacksDeadLetterQueue(p fsm.Patch) bool {
 	return p.Set&fsm.FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue != "" && m.queueNamed(p.To.DeadLetterQueue) == nil
 }
 
-// expiresToNowhere reports whether a patch asks to dead-letter expired messages without a queue for them.
-func expiresToNowhere(s fsm.Settings, p fsm.Patch) bool {
+// lacksExpiryTarget reports whether a patch asks to dead-letter expired messages without a queue for them.
+func lacksExpiryTarget(s fsm.Settings, p fsm.Patch) bool {
 	change(&s, p)
 	return p.Set&fsm.FieldDeadLetterExpired != 0 && p.To.DeadLetterExpired && s.DeadLetterQueue == ""
 }

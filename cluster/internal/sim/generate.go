@@ -17,7 +17,7 @@ const plannedTime = 70 * time.Second
 // repeat one often enough to expose a bug ("swarm testing", Groce et al., 2012).
 func Generate(seed uint64) Schedule {
 	d := newDice(seed, 0)
-	g := &generator{dice: d, moments: someOf(d, moments), faults: someOf(d, faults)}
+	g := &generator{dice: d, eventSteps: someOf(d, eventSteps), faults: someOf(d, faults)}
 	g.Setup = Setup{
 		Seed: seed, Voters: oneOf(d, 1, 2, 3, 3, 3, 3, 4, 5, 5),
 		Link:      oneOf(d, 50*time.Microsecond, time.Millisecond, 5*time.Millisecond, 15*time.Millisecond),
@@ -27,7 +27,7 @@ func Generate(seed uint64) Schedule {
 	}
 	if g.Bolt = d.oneIn(6); !g.Bolt && d.oneIn(3) { // A backlog builds up in payload files.
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
-		g.moments, g.faults = append(g.moments[:1], someOf(d, storageMoments)...), append(g.faults[:1], someOf(d, storageFaults)...)
+		g.eventSteps, g.faults = append(g.eventSteps[:1], someOf(d, storageEventSteps)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
 	for g.planned < plannedTime {
 		g.round()
@@ -50,8 +50,8 @@ func someOf[T any](d *dice, choices []T) (some []T) {
 type generator struct {
 	Schedule
 	*dice
-	moments, faults []func(*generator)
-	planned         time.Duration
+	eventSteps, faults []func(*generator)
+	planned            time.Duration
 }
 
 // write appends steps, which are separated by semicolons.
@@ -80,7 +80,7 @@ func (g *generator) victim() string { return g.pick("it", "it", "it", "leader", 
 func (g *generator) round() {
 	g.write("wait %v", g.span(time.Second))
 	for range 1 + g.below(3) {
-		oneOf(g.dice, g.moments...)(g)
+		oneOf(g.dice, g.eventSteps...)(g)
 		for range 1 + g.below(2) {
 			oneOf(g.dice, g.faults...)(g)
 		}
@@ -101,7 +101,7 @@ func (g *generator) round() {
 }
 
 // eventSteps each cause an event and wait for it.
-var moments = []func(*generator){
+var eventSteps = []func(*generator){
 	func(g *generator) { g.write("await ack %s 2s", g.pick("any", "follower")) },
 	func(g *generator) {
 		g.write("await %s %s 2s", g.pick("write", "fsync"), g.pick("leader", "follower"))
@@ -167,7 +167,7 @@ var faults = []func(*generator){
 }
 
 // storageEventSteps each leave one node with copies that the others may then lose.
-var storageMoments = []func(*generator){
+var storageEventSteps = []func(*generator){
 	func(g *generator) { // A follower returns for a snapshot, with entries in its log that it never applied.
 		g.write("kill follower; flood; flip others; %s others", g.pick("flip", "flip", "delete-file"))
 		g.write("%s; flood; %s", g.pick("move", "wait 1ms"), g.pick("start it; await snapshot it 4s", "wait 1ms"))

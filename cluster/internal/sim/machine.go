@@ -78,7 +78,7 @@ func (m *machine) heal() {
 	}
 }
 
-func (m *machine) afflict(change func(*conditions)) {
+func (m *machine) injectFault(change func(*conditions)) {
 	c := m.conditions()
 	change(&c)
 	m.faults.Store(&c)
@@ -167,7 +167,7 @@ func (m *machine) start() {
 	m.last, m.unsynced = p, p.disk.pageCache()
 	if err != nil {
 		p.end(false)
-		m.judgeExit(err, "does not start")
+		m.checkExit(err, "does not start")
 		return
 	}
 	m.current.Store(p)
@@ -176,17 +176,17 @@ func (m *machine) start() {
 		case err := <-p.Failed():
 			if p.alive() {
 				p.end(false)
-				m.judgeExit(err, "has exited")
+				m.checkExit(err, "has exited")
 			}
 		case <-p.ended:
 		}
 	}()
 }
 
-// judgeExit reports a violation unless a node exited for an accepted reason. These are a
+// checkExit reports a violation unless a node exited for an accepted reason. These are a
 // requested removal, a snapshot that Raft can load only at startup, and a disk fault whose
 // error says to start the node again.
-func (m *machine) judgeExit(err error, what string) {
+func (m *machine) checkExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
 	removed := errors.Is(err, storage.ErrRemoved) && !retired && m.run.removalAsked(m)

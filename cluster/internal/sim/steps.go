@@ -68,7 +68,7 @@ func fault(f func(*machine, Step)) func(*run, Step) {
 }
 
 func condition(f func(*conditions, Step)) func(*run, Step) {
-	return fault(func(m *machine, s Step) { m.afflict(func(c *conditions) { f(c, s) }) })
+	return fault(func(m *machine, s Step) { m.injectFault(func(c *conditions) { f(c, s) }) })
 }
 
 var targetWords = []string{"all", "any", "leader", "follower", "it", "others"}
@@ -181,7 +181,7 @@ func (r *run) hasWrongClock() bool {
 // skewClock makes one clock wrong, unless another is wrong already or there is only one voter.
 func skewClock(m *machine, s Step) {
 	if m.run.count(voter) >= 2 && !m.run.hasWrongClock() {
-		m.afflict(func(c *conditions) { c.clock = s.Duration })
+		m.injectFault(func(c *conditions) { c.clock = s.Duration })
 	}
 }
 

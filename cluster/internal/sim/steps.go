@@ -2,8 +2,11 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/spoolraft/spoolraft/cluster"
 )
 
 // verb is a kind of step.
@@ -238,7 +241,11 @@ func (r *run) transfer(to *machine) {
 			r.log.Info("transfer to "+to.name, "error", err)
 		})
 	default:
-		if _, err := p.Transfer(context.Background(), to.name); err != nil || time.Since(begun) > r.maxTransferTime() {
+		_, err := p.Transfer(context.Background(), to.name)
+		// A node may begin to repair earlier damage at any time, and cannot lead until it has finished.
+		refusal, refused := errors.AsType[*cluster.Refusal](err)
+		repairing := refused && refusal.Reason == cluster.RefusedBehind && r.report.Events["damage"] > 0
+		if err != nil && !repairing || time.Since(begun) > r.maxTransferTime() {
 			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
 		}
 		r.calm = false // The other nodes need a moment to learn of it.

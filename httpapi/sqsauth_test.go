@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -152,15 +152,41 @@ func TestSQSFindsASpoolByItsAccount(t *testing.T) {
 	}
 
 	r.ok("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 1))
-	unknown := strings.Replace(arn, account, "123456789012", 1)
-	r.want("ResourceNotFoundException", r.request("StartMessageMoveTask", `"SourceArn":"`+unknown+`"`))
-	r.want(wire.QueueDoesNotExist.Code, r.request("GetQueueUrl", `"QueueName":"dead","QueueOwnerAWSAccountId":"123456789012"`))
-	for _, foreign := range []string{arn, unknown} {
-		r.want("AccessDenied", r.request("StartMessageMoveTask", `"SourceArn":"`+foreign+`"`, as("key-of-default")...))
-		r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+","+policyTo(foreign, 1)))
-		r.want("InvalidParameterValue", r.request("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`","DestinationArn":"`+strings.Replace(foreign, "dead", "q", 1)+`"`))
-	}
+	r.want("AccessDenied", r.request("StartMessageMoveTask", `"SourceArn":"`+arn+`"`, as("key-of-default")...))
+	r.want("AccessDenied", r.request("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`"`, as("key-of-two-spools")...))
+	r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+","+policyTo(arn, 1)))
+	r.want("InvalidParameterValue", r.request("SetQueueAttributes", `"QueueUrl":"/team/dead",`+policyTo(arnOf("dead"), 1)))
+	r.want("InvalidParameterValue", r.request("StartMessageMoveTask", `"SourceArn":"`+arnOf("dead")+`","DestinationArn":"`+strings.Replace(arn, "dead", "q", 1)+`"`))
 	allowed := strings.Replace(arn, "dead", "q", 1)
 	r.ok("SetQueueAttributes", urlOf("dead")+`,"Attributes":{"RedriveAllowPolicy":"{\"redrivePermission\":\"byQueue\",\"sourceQueueArns\":[\"`+allowed+`\"]}"}`)
 	r.want("InvalidParameterValue", r.request("SetQueueAttributes", toQueue+","+policyTo(arnOf("dead"), 2)))
+}
+
+func TestSQSIgnoresAMadeUpAccount(t *testing.T) {
+	r := newSQSRig(t, withKeys(t))
+	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-the-shop-spool spools=shop"), false); err != nil {
+		t.Fatal(err)
+	}
+	wantStatus(t, do(r.Server, "PUT", "/v1/spools/shop", "", "Authorization", "Bearer all-key"), 201)
+	for _, c := range []struct{ key, account, path string }{
+		{"key-of-the-shop-spool", "000000000000", "/shop/"},
+		{"key-of-the-shop-spool", "123456789012", "/shop/"},
+		{"all-key", "123456789012", "/000000000000/"},
+		{"all-key", "queue", "/000000000000/"},
+	} {
+		as := []string{"X-Amz-Security-Token", c.key}
+		source, dead := "source-"+c.account, "dead-"+c.account
+		prefix := "arn:aws:sqs:us-east-1:" + c.account + ":"
+		allow := `{"redrivePermission":"byQueue","sourceQueueArns":["` + prefix + source + `"]}`
+		r.ok("CreateQueue", fmt.Sprintf(`"QueueName":%q,"Attributes":{"RedriveAllowPolicy":%q}`, dead, allow), as...)
+		for range 2 {
+			r.ok("CreateQueue", `"QueueName":"`+source+`",`+policyTo(prefix+dead, 1), as...)
+		}
+		url := r.ok("GetQueueUrl", `"QueueName":"`+source+`","QueueOwnerAWSAccountId":"`+c.account+`"`, as...).QueueURL
+		policy := r.ok("GetQueueAttributes", `"QueueUrl":"`+url+`","AttributeNames":["All"]`, as...).Attributes["RedrivePolicy"]
+		if !strings.HasSuffix(url, c.path+source) || !strings.Contains(policy, prefix+dead) {
+			t.Errorf("%v: the queue %s has the policy %s", c, url, policy)
+		}
+		r.ok("StartMessageMoveTask", `"SourceArn":"`+prefix+dead+`","DestinationArn":"`+prefix+source+`"`, as...)
+	}
 }

@@ -44,7 +44,7 @@ func TestEveryActionAtEveryNode(t *testing.T) {
 }
 
 func manageQueue(q, dead *queue) {
-	equal(q, "URL", do(q, q.GetQueueUrl, &sqs.GetQueueUrlInput{QueueName: &q.name, QueueOwnerAWSAccountId: &strings.Split(*q.arn(), ":")[4]}).QueueUrl, q.url)
+	equal(q, "URL", do(q, q.GetQueueUrl, &sqs.GetQueueUrlInput{QueueName: &q.name, QueueOwnerAWSAccountId: new("123456789012")}).QueueUrl, q.url)
 	equal(q, "queues", do(q, q.ListQueues, &sqs.ListQueuesInput{QueueNamePrefix: &q.name}).QueueUrls[0], *q.url)
 	equal(q, "sources", do(q, q.ListDeadLetterSourceQueues, &sqs.ListDeadLetterSourceQueuesInput{QueueUrl: dead.url}).QueueUrls, []string{*q.url})
 	q.set("MessageRetentionPeriod", "86400")

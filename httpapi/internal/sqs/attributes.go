@@ -210,15 +210,14 @@ func (c *Call) attributesOf(q queue) map[string]string {
 }
 
 // sameAttribute compares two normalized values. Policies are compared by their meaning.
-func (c *Call) sameAttribute(name, a, b string) bool {
+func sameAttribute(name, a, b string) bool {
 	switch {
 	case a == b:
 		return true
 	case name == attrRedrive:
 		policy, ok := parseRedrive(a)
 		other, _ := parseRedrive(b)
-		target := c.queueOfARN(policy.arn)
-		return ok && target != "" && target == c.queueOfARN(other.arn) && policy.receives == other.receives
+		return ok && policy.target() == other.target() && policy.receives == other.receives
 	case strings.HasSuffix(name, "Policy"):
 		var x, y any
 		return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)

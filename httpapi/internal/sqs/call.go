@@ -96,8 +96,10 @@ func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
 }
 
 // read runs a linearizable query in the call's spool.
-func (c *Call) read(q fsm.Query) (fsm.Answer, *wire.Error) {
-	q.Spool = c.Spool
+func (c *Call) read(q fsm.Query) (fsm.Answer, *wire.Error) { return c.readIn(c.Spool, q) }
+
+func (c *Call) readIn(spool string, q fsm.Query) (fsm.Answer, *wire.Error) {
+	q.Spool = spool
 	answer, err := c.adapter.Broker.Read(c.ctx, q)
 	if err != nil {
 		return answer, wire.Unavailable(fsm.CauseOf(err))

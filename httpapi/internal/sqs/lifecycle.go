@@ -66,7 +66,7 @@ func (c *Call) compare(q queue, attributes, tags map[string]string) *wire.Error 
 	}
 	current := c.attributesOf(q)
 	for _, name := range slices.Sorted(maps.Keys(attributes)) {
-		if !c.sameAttribute(name, attributes[name], current[name]) {
+		if !sameAttribute(name, attributes[name], current[name]) {
 			return wire.QueueNameExists.Errorf("A queue already exists with the same name and a different value for attribute %s. Nothing was changed. Use SetQueueAttributes to change it.", name)
 		}
 	}

@@ -66,7 +66,7 @@ func (c *Call) enter(address string) (name string, err *wire.Error) {
 	return name, err
 }
 
-func (c *Call) locateName() *wire.Error {
+func (c *Call) locateName() (err *wire.Error) {
 	creates := c.Action.Access == Admin
 	if path := c.queuePath(); path != "" {
 		if creates || c.Action.subject == noQueue {
@@ -79,15 +79,13 @@ func (c *Call) locateName() *wire.Error {
 	if c.Action.subject == noQueue {
 		return nil
 	}
-	if owner := c.Request.QueueOwnerAWSAccountID; owner != "" && !creates {
-		if err := c.enterAccount(owner); err != nil {
-			return err
-		}
-	}
 	name := c.Request.QueueName
 	switch c.Queue = nativeName(name); {
 	case c.Queue != "":
-		return nil
+		if owner := c.Request.QueueOwnerAWSAccountID; owner != "" && !creates {
+			c.Spool, err = c.ownerOf(owner, c.Queue)
+		}
+		return err
 	case name == "":
 		return missing("QueueName")
 	case creates:
@@ -97,7 +95,7 @@ func (c *Call) locateName() *wire.Error {
 	return errNoQueue
 }
 
-func (c *Call) locateARN(arn string) *wire.Error {
+func (c *Call) locateARN(arn string) (err *wire.Error) {
 	if arn == "" {
 		return missing("SourceArn")
 	}
@@ -105,18 +103,46 @@ func (c *Call) locateARN(arn string) *wire.Error {
 	if account, c.Queue = parseARN(arn); c.Queue == "" {
 		return invalid("The SourceArn %s is not the ARN of a queue", wire.Quote(arn))
 	}
-	return asResource("SourceArn", c.enterAccount(account))
+	c.Spool, err = c.ownerOf(account, c.Queue)
+	return err
 }
 
-// enterAccount selects the spool that an account or a name stands for. A restricted API key does
-// not learn which other accounts exist.
+// ownerOf returns the spool that an ARN or a request means by the account of a queue. Programs
+// often make an account up, and then mean the call's spool. The account of the default spool is
+// also the usual made-up one, so it stands for that spool only if the queue exists there.
+func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
+	switch {
+	case isAccountOf(c.Spool, account):
+		return c.Spool, nil
+	case account == defaultAccount:
+		spool = fsm.DefaultSpool
+		_, err = c.readIn(spool, fsm.Query{Kind: fsm.QueryQueue, Queue: queue})
+	default:
+		spool, err = c.findSpool(account)
+	}
+	if err == errNoQueue {
+		return c.Spool, nil
+	}
+	return spool, err
+}
+
+// queueOfARN returns the native name of an ARN's queue, or "" unless that is in the call's spool.
+func (c *Call) queueOfARN(arn string) (string, *wire.Error) {
+	account, native := parseARN(arn)
+	if native == "" {
+		return "", nil
+	}
+	if spool, err := c.ownerOf(account, native); err != nil || spool != c.Spool {
+		return "", err
+	}
+	return native, nil
+}
+
+// enterAccount selects the spool that a queue URL names by its account or its name.
 func (c *Call) enterAccount(account string) (err *wire.Error) {
 	switch {
 	case !fsm.ValidName(account):
 		return errNoQueue
-	case account == defaultAccount:
-		c.Spool = fsm.DefaultSpool
-		return nil
 	case len(account) != len(defaultAccount) || strings.Trim(account, "0123456789") != "":
 		c.Spool = account
 		return nil

@@ -124,7 +124,10 @@ func (c *Call) nextTaskID(source queue) (string, *wire.Error) {
 }
 
 func (c *Call) moveDestination() (string, *wire.Error) {
-	to := c.queueOfARN(c.Request.DestinationArn)
+	to, err := c.queueOfARN(c.Request.DestinationArn)
+	if err != nil {
+		return "", err
+	}
 	if to == "" || to == c.Queue {
 		return "", invalid("The DestinationArn %s is not the ARN of another queue in the source's account, %s", wire.Quote(c.Request.DestinationArn), accountOf(c.Spool))
 	}

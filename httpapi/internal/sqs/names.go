@@ -112,14 +112,6 @@ func parseARN(arn string) (account, native string) {
 // from one into the other, so it may be the spool's account or its name.
 func isAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
-// queueOfARN returns the native name of an ARN's queue, or "" unless that is in the call's spool.
-func (c *Call) queueOfARN(arn string) string {
-	if account, native := parseARN(arn); isAccountOf(c.Spool, account) {
-		return native
-	}
-	return ""
-}
-
 // Subject returns the spool and the native queue name that a request seems to be about, without
 // knowing its API key. The queue is "" if the request names none.
 func (c *Call) Subject() (spool, queue string) {

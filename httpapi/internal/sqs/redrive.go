@@ -3,7 +3,6 @@ package sqs
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -20,6 +19,13 @@ const (
 type redrive struct {
 	arn      string // of the target
 	receives uint32
+}
+
+// target returns the native name of the dead-letter queue. The account is checked only when the
+// policy is set.
+func (r redrive) target() string {
+	_, native := parseARN(r.arn)
+	return native
 }
 
 // decodePolicy reads a JSON object that has no members but the given ones.
@@ -54,10 +60,13 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 		return nil
 	}
 	policy, ok := parseRedrive(text)
-	name := c.queueOfARN(policy.arn)
-	switch {
-	case !ok:
+	if !ok {
 		return invalid("The RedrivePolicy must be a JSON object with deadLetterTargetArn, the ARN of a queue, and maxReceiveCount, from 1 to %d", maxReceiveCount)
+	}
+	name, err := c.queueOfARN(policy.arn)
+	switch {
+	case err != nil:
+		return err
 	case name == "":
 		return invalid("The RedrivePolicy is invalid: the dead-letter queue must be in this queue's account, %s", accountOf(c.Spool))
 	}
@@ -69,9 +78,11 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 		return err
 	case isFIFO(name) != isFIFO(c.Queue):
 		return invalid("The RedrivePolicy is invalid: a queue and its dead-letter queue must both be standard or both be FIFO")
-	case !c.isAllowedBy(target.meta.text(attrRedriveAllow)):
-		return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", queueName(name))
-	case name == c.Queue: // a message that moves to its own queue is retried forever
+	}
+	if err := c.checkAllowedBy(target); err != nil {
+		return err
+	}
+	if name == c.Queue { // a message that moves to its own queue is retried forever
 		return c.setRedrive("", patch)
 	}
 	patch.Set |= fsm.FieldMaxRetries
@@ -84,7 +95,7 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 func (c *Call) redriveOf(q queue) redrive {
 	s := &q.Settings
 	written, _ := parseRedrive(q.meta.text(attrRedrive))
-	switch target := c.queueOfARN(written.arn); {
+	switch target := written.target(); {
 	case s.DeadLetterQueue == "" && target == q.Name:
 		return written
 	case s.DeadLetterQueue == "" || s.UnlimitedRetries:
@@ -105,7 +116,7 @@ func (r redrive) String() string {
 }
 
 // isOwnTarget reports whether a queue's policy names that queue.
-func (c *Call) isOwnTarget(q queue) bool { return c.queueOfARN(c.redriveOf(q).arn) == q.Name }
+func (c *Call) isOwnTarget(q queue) bool { return c.redriveOf(q).target() == q.Name }
 
 var allowPolicySyntax = syntax{func(value string) (string, bool) {
 	_, _, ok := parseAllowPolicy(value)
@@ -133,7 +144,16 @@ func parseAllowPolicy(text string) (all bool, sources []string, ok bool) {
 	return permission == "allowAll", nil, len(sources) == 0 && (permission == "allowAll" || permission == "denyAll")
 }
 
-func (c *Call) isAllowedBy(policy string) bool {
-	all, sources, _ := parseAllowPolicy(policy)
-	return all || slices.ContainsFunc(sources, func(arn string) bool { return c.queueOfARN(arn) == c.Queue })
+// checkAllowedBy checks that the call's queue may use target as its dead-letter queue.
+func (c *Call) checkAllowedBy(target queue) *wire.Error {
+	all, sources, _ := parseAllowPolicy(target.meta.text(attrRedriveAllow))
+	if all {
+		return nil
+	}
+	for _, arn := range sources {
+		if name, err := c.queueOfARN(arn); err != nil || name == c.Queue {
+			return err
+		}
+	}
+	return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", queueName(target.Name))
 }

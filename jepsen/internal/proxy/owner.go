@@ -90,13 +90,17 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 	defer f.Close()
 	for s := bufio.NewScanner(f); s.Scan(); {
-		fields := strings.Fields(s.Text())
-		if len(fields) < 10 {
+		// Splitting every line is too slow under the race detector. Dials would time out, and
+		// each would add another line.
+		_, line, _ := strings.Cut(s.Text(), ": ")
+		own, line, _ := strings.Cut(line, " ")
+		peer, line, _ := strings.Cut(line, " ")
+		key := socket{own, peer}
+		if _, ok := wanted[key]; !ok {
 			continue
 		}
-		key := socket{fields[1], fields[2]}
-		if _, ok := wanted[key]; ok {
-			wanted[key] = fields[9]
+		if fields := strings.Fields(line); len(fields) > 6 {
+			wanted[key] = fields[6]
 		}
 	}
 }

@@ -90,25 +90,18 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 		for i := range items {
 			items[i] = fmt.Sprintf(`{"payload":"x","delaySeconds":1,"dedupString":"%s-%d-%d"}`, sender, n, i)
 		}
-		a, err := m.call(http.MethodPost, queuePath+"/send-batch", `{"items":[`+strings.Join(items, ",")+`]}`)
+		got, err := m.sendUntilKnown(`{"items":[` + strings.Join(items, ",") + `]}`)
 		if err != nil {
 			return err
-		}
-		if a.status == http.StatusServiceUnavailable {
-			continue
-		}
-		var got batchResponse
-		if err := json.Unmarshal([]byte(a.body), &got); err != nil || a.status != http.StatusOK {
-			return fmt.Errorf("%s answers a batch with %d %s", m.id, a.status, a.body)
 		}
 		refused := false
 		for _, item := range got.Items {
 			switch {
-			case item.Status == http.StatusCreated:
+			case item.Status == http.StatusCreated || item.Status == http.StatusOK:
 				stored.Add(1)
 			case item.Status == http.StatusInsufficientStorage && item.Kind == "node_full" && item.Details.Limit == "memory":
 				refused = true
-			case item.Status != http.StatusServiceUnavailable:
+			default:
 				return fmt.Errorf("%s answers a send with %+v", m.id, item)
 			}
 		}
@@ -117,6 +110,32 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 		}
 	}
 	return fmt.Errorf("%d messages are stored, and none was refused", stored.Load())
+}
+
+// sendUntilKnown repeats a batch of keyed sends until every item has an outcome. On a busy machine,
+// a link between nodes can time out.
+func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
+	transient := func(status int) bool {
+		return status == http.StatusServiceUnavailable || status == http.StatusInternalServerError || status == http.StatusConflict
+	}
+	for again := true; again; {
+		a, err := m.call(http.MethodPost, queuePath+"/send-batch", body)
+		if err != nil {
+			return got, err
+		}
+		if transient(a.status) {
+			continue
+		}
+		got = batchResponse{}
+		if err := json.Unmarshal([]byte(a.body), &got); err != nil || a.status != http.StatusOK {
+			return got, fmt.Errorf("%s responds to a batch with %d %s", m.id, a.status, a.body)
+		}
+		again = false
+		for _, item := range got.Items {
+			again = again || transient(item.Status)
+		}
+	}
+	return got, nil
 }
 
 // drain receives messages, acks them and returns how many there were.

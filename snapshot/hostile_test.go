@@ -149,7 +149,7 @@ func TestForgedSnapshots(t *testing.T) {
 		}, "a record of kind 5"},
 		{"receipt in version 3", func(f *forge, n counts) {
 			spools, _ := emptyBody()
-			*f = *newForge(3).block(blockHeader, header).block(blockRecords, appendReceipt(spools, fsm.ReceiptRecord{}))
+			*f = *newForge(3).block(blockHeader, appendHeader(nil, emptyMachine().Image().Header(), 3)).block(blockRecords, appendReceipt(spools, fsm.ReceiptRecord{}))
 		}, "a record of kind 10"},
 		{"receipt from the future", func(f *forge, n counts) { f.block(blockRecords, appendReceipt(nil, fsm.ReceiptRecord{AtMs: 1})) }, "a receipt is out of order"},
 		{"queue after a receipt", func(f *forge, n counts) {

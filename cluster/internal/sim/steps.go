@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -241,7 +242,8 @@ func (r *run) transfer(to *machine) {
 			r.log.Info("transfer to "+to.name, "error", err)
 		})
 	default:
-		_, err := p.Transfer(context.Background(), to.name)
+		// A follower would also wait for its link to the new leader, which may still be dialing.
+		_, err := cmp.Or(r.leader(), p).Transfer(context.Background(), to.name)
 		// A node may begin to repair earlier damage at any time, and cannot lead until it has finished.
 		refusal, refused := errors.AsType[*cluster.Refusal](err)
 		repairing := refused && refusal.Reason == cluster.RefusedBehind && r.report.Events["damage"] > 0

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing/synctest"
+	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -168,7 +169,21 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 		return nil, 0, err
 	}
 	var b bytes.Buffer
-	if _, err := backup.WriteTo(&b); err != nil {
+	written := make(chan error, 1)
+	go func() {
+		_, err := backup.WriteTo(&b)
+		written <- err
+	}()
+	// A crashed node would keep looking for each of its payloads, but its client has lost the connection.
+	for done := false; !done; {
+		select {
+		case err = <-written:
+			done = true
+		case <-time.After(time.Second):
+			err, done = errCrashed, !p.alive()
+		}
+	}
+	if err != nil {
 		return nil, 0, err
 	}
 	state, err := snapshot.Read(&b)

@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/tidwall/btree"
-
 // Limits of [Command.Attempt].
 const (
 	MaxAttempt = 16
@@ -27,12 +25,12 @@ type invocations struct {
 	claims claims
 	// seen holds the sets other than firstAttempt, by the number of the key's message. The
 	// chunks of claims cannot hold them, because images share those.
-	seen    *btree.Map[uint64, attemptSet]
+	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }
 
 func newInvocations() invocations {
-	return invocations{claims: newClaims(), seen: new(btree.Map[uint64, attemptSet])}
+	return invocations{claims: newClaims(), seen: newTreeMap[uint64, attemptSet]()}
 }
 
 // fork returns a copy that can change while v stays as it is.

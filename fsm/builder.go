@@ -3,8 +3,6 @@ package fsm
 import (
 	"errors"
 	"fmt"
-
-	"github.com/tidwall/btree"
 )
 
 // Builder restores a machine from records. They must come in this order: the header, the
@@ -26,7 +24,7 @@ var errNoQueue = errors.New("a message or deduplication key comes before the fir
 // NewBuilder returns a builder for a machine with the given header.
 func NewBuilder(h HeaderRecord) *Builder {
 	m := New()
-	m.spools = new(btree.Map[string, *spool])
+	m.spools = newTreeMap[string, *spool]()
 	m.index, m.nowMs, m.nextQueue, m.secret, m.clusterID = h.Index, h.NowMs, h.NextQueue, h.Secret, h.ClusterID
 	m.revision, m.idOffset = h.Revision, h.IDOffset
 	if h.Rules > 0 {

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"encoding/binary"
-
-	"github.com/tidwall/btree"
-)
+import "encoding/binary"
 
 // Bounds of a claim, inclusive.
 const (
@@ -80,8 +76,8 @@ func lessKey(a, b Fingerprint) bool {
 // channelClaims holds the claims of a channel. Their windows differ and restart at settlement,
 // so a separate tree orders them by their ends.
 type channelClaims struct {
-	byKey   *btree.BTreeG[channelClaim]
-	byEnd   *btree.BTreeG[claimEnd]
+	byKey   tree[channelClaim]
+	byEnd   tree[claimEnd]
 	open    uint64
 	content uint64 // sum of the claims' digests
 	totals  ClaimTotals

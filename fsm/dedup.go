@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"slices"
-
-	"github.com/tidwall/btree"
-)
+import "slices"
 
 // claim is a remembered deduplication key, with its message's number and the time of the send.
 type claim struct {
@@ -29,7 +25,7 @@ type claims struct {
 }
 
 func newClaims() claims {
-	return claims{log: claimLog{chunks: new(btree.Map[uint64, *claimChunk])}, places: newPlaces(0)}
+	return claims{log: claimLog{chunks: newTreeMap[uint64, *claimChunk]()}, places: newPlaces(0)}
 }
 
 // fork returns a copy that can change while c stays as it is. The copy for an image has no
@@ -124,7 +120,7 @@ func (c *claims) restamp(fromMs, toMs int64) {
 // chunks. That is safe because each copy reads only up to its own tail, and only one of them
 // may push.
 type claimLog struct {
-	chunks     *btree.Map[uint64, *claimChunk] // keyed by the position of their first claim
+	chunks     treeMap[uint64, *claimChunk] // keyed by the position of their first claim
 	last       *claimChunk
 	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }
@@ -175,11 +171,8 @@ func (l *claimLog) cut(place uint64) {
 }
 
 // chunk returns the chunk that holds a position.
-func (l *claimLog) chunk(place uint64) (chunk *claimChunk) {
-	l.chunks.Descend(place, func(_ uint64, k *claimChunk) bool {
-		chunk = k
-		return false
-	})
+func (l *claimLog) chunk(place uint64) *claimChunk {
+	_, chunk, _ := l.chunks.Floor(place)
 	return chunk
 }
 
@@ -200,10 +193,9 @@ func (l *claimLog) pop() {
 // span returns the chunk that holds a position, and the first position after that chunk.
 func (l *claimLog) span(place uint64) (k *claimChunk, end uint64) {
 	end = l.tail
-	l.chunks.Ascend(place+1, func(next uint64, _ *claimChunk) bool {
+	if next, _, ok := l.chunks.Ceiling(place + 1); ok {
 		end = min(end, next)
-		return false
-	})
+	}
 	return l.chunk(place), end
 }
 

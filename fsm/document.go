@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/tidwall/btree"
-
 // Limits of documents. Every node keeps all documents in memory.
 const (
 	MaxDocumentBytes = 64 << 10
@@ -83,7 +81,7 @@ func (m *Machine) deleteDocument(c *Command) Result {
 }
 
 // plain returns the map of documents for any kind except channels, which have more state.
-func (m *Machine) plain(kind DocumentKind) *btree.Map[string, document] {
+func (m *Machine) plain(kind DocumentKind) treeMap[string, document] {
 	switch kind {
 	case APIKeyDocument:
 		return m.apiKeys

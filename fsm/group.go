@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/tidwall/btree"
-
 // groups tracks the ordered groups of a queue. Only the head of a group, its lowest-numbered
 // message, can start a delivery, so receives never look at blocked messages.
 type groups struct {
@@ -12,12 +10,12 @@ type groups struct {
 	// unblocked holds, by message, the latest time at which a predecessor was removed. A removed
 	// message passes its entry on to its successor. Taking the maximum makes the result
 	// independent of the order in which expiries are noticed.
-	unblocked *btree.Map[uint64, int64]
+	unblocked treeMap[uint64, int64]
 	content   uint64 // sum of the digests of unblocked
 }
 
 func newGroups(epoch uint64) groups {
-	return groups{members: members{segments: newTree(lessSegment)}, ready: newTimeline(epoch), unblocked: new(btree.Map[uint64, int64])}
+	return groups{members: members{segments: newTree(lessSegment)}, ready: newTimeline(epoch), unblocked: newTreeMap[uint64, int64]()}
 }
 
 // fork returns a copy that can change while g stays as it is.

@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/tidwall/btree"
-
 // maxMarks is how many sources a channel remembers. That includes deleted topics, because the
 // machine never learns of their deletion.
 const maxMarks = 100_000
@@ -23,7 +21,7 @@ func (x mark) digest() uint64 {
 
 // marks holds the marks of a channel.
 type marks struct {
-	bySource *btree.BTreeG[mark]
+	bySource tree[mark]
 	newest   uint64 // the highest generation
 	content  uint64 // sum of the marks' digests
 }

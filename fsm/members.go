@@ -4,14 +4,12 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-
-	"github.com/tidwall/btree"
 )
 
 // members lists the message numbers of each ordered group, in about 5 bytes per message. A
 // group exists exactly as long as it has a message.
 type members struct {
-	segments *btree.BTreeG[segment]
+	segments tree[segment]
 	groups   int
 	count    int // the number of messages
 }
@@ -43,23 +41,17 @@ func lessSegment(a, b segment) bool {
 
 // floor returns the group's last segment that starts at or before number.
 func (m *members) floor(group *Fingerprint, number uint64) (s segment, ok bool) {
-	m.segments.Descend(segmentAt(group, number), func(found segment) bool {
-		s, ok = found, *found.group == *group
-		return false
-	})
-	return s, ok
+	s, ok = m.segments.Floor(segmentAt(group, number))
+	return s, ok && *s.group == *group
 }
 
 // firstFrom returns the first message in the group's segments that start at or after base,
 // or 0 if there is none.
-func (m *members) firstFrom(group *Fingerprint, base uint64) (number uint64) {
-	m.segments.Ascend(segmentAt(group, base), func(s segment) bool {
-		if *s.group == *group {
-			number = s.base + uint64(s.offsets[0])
-		}
-		return false
-	})
-	return number
+func (m *members) firstFrom(group *Fingerprint, base uint64) uint64 {
+	if s, ok := m.segments.Ceiling(segmentAt(group, base)); ok && *s.group == *group {
+		return s.base + uint64(s.offsets[0])
+	}
+	return 0
 }
 
 // head returns the group's lowest-numbered message.

@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/tidwall/btree"
-
 // queue holds a queue's settings, messages and indexes. A machine changes only queues of its
 // own epoch, because an image may hold the others (see Machine.own).
 type queue struct {
@@ -37,7 +35,7 @@ type queue struct {
 	origins origins
 	births  births
 	keptIDs keptIDs
-	reasons *btree.Map[uint64, string] // failure reasons by message number
+	reasons treeMap[uint64, string] // failure reasons by message number
 	groups  groups
 	keyed   keyedLeases
 
@@ -80,10 +78,6 @@ func lessTimed(a, b timed) bool {
 	return a.number < b.number
 }
 
-func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-}
-
 // newQueue returns an empty queue in the machine's epoch.
 func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64) *queue {
 	q := &queue{
@@ -111,7 +105,7 @@ func (q *queue) clearMessages() {
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.keptIDs = keptIDs{epoch: q.epoch}
-	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, new(btree.Map[uint64, string])
+	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
 	q.groups, q.keyed = newGroups(q.epoch), newKeyedLeases()
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
 }

@@ -3,8 +3,6 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
-
-	"github.com/tidwall/btree"
 )
 
 const repeatWindowMs = RepeatWindowSeconds * 1000
@@ -14,8 +12,8 @@ const repeatWindowMs = RepeatWindowSeconds * 1000
 // the last ack removes a draining queue.
 type receipts struct {
 	claims  claims
-	sent    *btree.BTreeG[sentReceipt] // the messages that ack-and-sends appended
-	content uint64                     // sum of the digests of sent
+	sent    tree[sentReceipt] // the messages that ack-and-sends appended
+	content uint64            // sum of the digests of sent
 
 	// unpaid counts the receipts for which no ack, discard or expiry has freed memory yet. Only
 	// [Machine.Ration] reads it. It is not replicated, and begins at 0 after a restore.

@@ -1,16 +1,12 @@
 package fsm
 
-import (
-	"iter"
-
-	"github.com/tidwall/btree"
-)
+import "iter"
 
 // keyedLeases indexes the leases that were granted under a receive key. An entry is removed
 // with its lease; after that, only the key's receipt remains.
 type keyedLeases struct {
-	byKey    *btree.BTreeG[keyedLease]
-	byNumber *btree.Map[uint64, keyedLease]
+	byKey    tree[keyedLease]
+	byNumber treeMap[uint64, keyedLease]
 	content  uint64 // sum of the digests
 }
 
@@ -35,7 +31,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 }
 
 func newKeyedLeases() keyedLeases {
-	return keyedLeases{byKey: newTree(lessKeyedLease), byNumber: new(btree.Map[uint64, keyedLease])}
+	return keyedLeases{byKey: newTree(lessKeyedLease), byNumber: newTreeMap[uint64, keyedLease]()}
 }
 
 func (k *keyedLeases) fork() keyedLeases {

@@ -48,6 +48,10 @@ type Config struct {
 	Version string // the program's version
 	API     string // the host:port of the HTTP API; an empty host means the peer port's host
 
+	// Note, if set, returns a short text that the node shares with the other members. The node
+	// calls it for every ping, so it must be cheap. See [Node.Notes].
+	Note func() string
+
 	Caps fsm.Caps // the default spool's quotas; used only at the first start
 
 	// SnapshotBytes is the minimum growth of the log between snapshots, or 0 for the default. A
@@ -118,6 +122,13 @@ func defaultTuning() tuning {
 		version:   fsm.LastVersion,
 		diskSpace: storage.DiskSpace, Tuning: storage.DefaultTuning(),
 	}
+}
+
+func (c *Config) note() string {
+	if c.Note == nil {
+		return ""
+	}
+	return c.Note()
 }
 
 func (c *Config) storage() *storage.Config {

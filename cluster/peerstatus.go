@@ -37,6 +37,7 @@ type peerStatus struct {
 	Version   string         `json:",omitempty"`
 	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
 	Gossip    string         `json:",omitempty"`
+	Note      string         `json:",omitempty"` // see [Config.Note]
 }
 
 func (v *peerStatus) process() peer.Process {
@@ -53,7 +54,7 @@ func (n *Node) peerStatus() peerStatus {
 		Hashes: n.replica.hashes.latest(hashesPerPing),
 		Knows:  n.cfg.tuning.version, Noted: n.versions.logVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
 		Version: n.cfg.Version, API: n.cfg.API, Gossip: n.cfg.Gossip.Listen,
-		LogTimeMs: n.clock.steady.trustedMs(), Obstacle: n.ownObstacle(),
+		LogTimeMs: n.clock.steady.trustedMs(), Obstacle: n.ownObstacle(), Note: n.cfg.note(),
 	}
 	if r := n.raft.Load(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()

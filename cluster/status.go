@@ -49,6 +49,23 @@ func (n *Node) Status() Status {
 	return s
 }
 
+// Notes returns the latest [Config.Note] of this node and of each reachable member, by node id.
+// It omits the nodes that have no note.
+func (n *Node) Notes() map[string]string {
+	notes := make(map[string]string)
+	if n.raft.Load() != nil {
+		for _, id := range n.raft.peers() {
+			if v, ok := n.mesh.view(id); ok && v.Note != "" && n.mesh.alive(id) {
+				notes[id.Node()] = v.Note
+			}
+		}
+	}
+	if note := n.cfg.note(); note != "" {
+		notes[n.self.Node()] = note
+	}
+	return notes
+}
+
 // maxLag is how many entries a node that is ready may be behind the leader.
 const maxLag = 4096
 

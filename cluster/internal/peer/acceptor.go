@@ -3,10 +3,12 @@ package peer
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -93,11 +95,15 @@ func (a *Acceptor) handle(raw net.Conn) {
 		p  Preamble
 		ok bool
 	)
-	if err != nil {
+	switch {
+	case err == nil:
+		p, ok = a.admit(conn)
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // A TCP health check ends like this.
+		conn = raw
+		a.Log.Debug("closed a connection to the peer port", "remote", raw.RemoteAddr().String(), "error", err)
+	default:
 		conn = raw
 		a.warn("rejected a connection to the peer port", "remote", raw.RemoteAddr().String(), "error", err)
-	} else {
-		p, ok = a.admit(conn)
 	}
 	a.mu.Lock()
 	delete(a.conns, raw)
@@ -147,7 +153,7 @@ func (a *Acceptor) admit(conn net.Conn) (p Preamble, ok bool) {
 		response = WrongName
 		a.warn("rejected a node whose certificate does not name it", "peer", p.From, "remote", conn.RemoteAddr().String(), "error", err)
 	} else if response == WrongCluster {
-		a.Log.Warn("rejected a node of another cluster", "peer", p.From, "itsCluster", p.Cluster)
+		a.warn("rejected a node of another cluster", "peer", p.From, "itsCluster", p.Cluster)
 	} else if response != Admitted {
 		a.Log.Debug("rejected a peer", "peer", p.From, "because", response.Err())
 	}

@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -17,15 +19,23 @@ const (
 	MaxAttributeNameChars = 256
 )
 
-// Envelope holds a message's group name, attributes and protocol data. The zero value holds none.
+// Envelope holds a message's group or tenant, its attributes and its protocol data. The zero
+// value holds none.
 //
 // It is stored in front of the payload, so it is checksummed, spilled to disk and moved
 // with it. Its [Envelope.Len] counts toward the size of the message.
 type Envelope struct {
-	// binary is the length of the rest, the group name, the number of attributes, and their
-	// names and values, sorted by name. Any bytes after these are opaque protocol data.
+	// binary is the length of the rest, the label, the number of attributes, and their names and
+	// values, sorted by name. Any bytes after these are opaque protocol data. The label is empty,
+	// the name of a group, or tenantMark and the name of a tenant.
 	binary string
 }
+
+// tenantMark distinguishes a tenant from a group, whose name cannot contain a space.
+const tenantMark = " "
+
+// emptyBody is the content of an envelope that has no label and no attributes.
+const emptyBody = "\x00\x00"
 
 // ValidGroup reports whether s can name a group: 1 to 128 printable ASCII characters
 // without spaces.
@@ -37,6 +47,9 @@ func ValidGroup(s string) bool {
 	}
 	return s != "" && len(s) <= MaxGroupBytes
 }
+
+// ValidTenant reports whether s can name a tenant. The rule is that of [ValidGroup].
+func ValidTenant(s string) bool { return ValidGroup(s) }
 
 // NewEnvelope returns the envelope for a group ("" for none) and attributes. Equal
 // arguments give equal envelopes. The error says which limit was exceeded.
@@ -67,9 +80,43 @@ func (e Envelope) Len() int { return len(e.binary) }
 
 // Group returns the name of the message's group, or "" if it has none.
 func (e Envelope) Group() string {
+	if label := e.label(); !strings.HasPrefix(label, tenantMark) {
+		return label
+	}
+	return ""
+}
+
+// Tenant returns the name of the message's tenant, or "" if it has none.
+func (e Envelope) Tenant() string {
+	if name, ok := strings.CutPrefix(e.label(), tenantMark); ok {
+		return name
+	}
+	return ""
+}
+
+func (e Envelope) label() string {
+	if e.binary == "" {
+		return ""
+	}
 	body, _ := cutString(e.binary)
-	group, _ := cutString(body)
-	return group
+	label, _ := cutString(body)
+	return label
+}
+
+// WithTenant returns the envelope with the given tenant. An empty name changes nothing. The error
+// says why the message cannot have that tenant.
+func (e Envelope) WithTenant(name string) (Envelope, error) {
+	switch {
+	case name == "":
+		return e, nil
+	case !ValidTenant(name):
+		return Envelope{}, fmt.Errorf("a tenant must be 1 to %d printable ASCII characters without spaces", MaxGroupBytes)
+	case e.Group() != "":
+		return Envelope{}, errors.New("a message cannot have both a tenant and a group")
+	}
+	body, _ := cutString(e.binary)
+	_, rest := cutString(cmp.Or(body, emptyBody))
+	return Envelope{string(appendString(nil, string(appendString(nil, tenantMark+name))+rest))}, nil
 }
 
 // Attributes returns the message's attributes in a new map, or nil if it has none.
@@ -102,13 +149,26 @@ func (e Envelope) ProtocolData() string {
 	return rest
 }
 
+// ProtocolFields yields the tags and values of the protocol data, which adapters write as a
+// sequence of a tag byte and a length-prefixed value. It stops at the first incomplete field.
+func (e Envelope) ProtocolFields() iter.Seq2[byte, string] {
+	return func(yield func(byte, string) bool) {
+		for data := e.ProtocolData(); data != ""; {
+			value, rest := cutString(data[1:])
+			if len(rest) == len(data)-1 || !yield(data[0], value) {
+				return
+			}
+			data = rest
+		}
+	}
+}
+
 // WithProtocolData returns the envelope with opaque bytes that a protocol adapter keeps with
 // the message, in place of any earlier ones.
 func (e Envelope) WithProtocolData(data string) Envelope {
-	const empty = "\x00\x00" // no group and no attributes
 	body, _ := cutString(e.binary)
-	body = cmp.Or(body[:len(body)-len(e.ProtocolData())], empty) + data
-	if body == empty {
+	body = cmp.Or(body[:len(body)-len(e.ProtocolData())], emptyBody) + data
+	if body == emptyBody {
 		return Envelope{}
 	}
 	return Envelope{string(appendString(nil, body))}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -299,6 +300,25 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	c.change = smallMemory
 	c.start("c")
 	awaitWrites(t, a)
+}
+
+// A voter without a link may run an earlier release, unless the cluster has adopted a later version.
+func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
+		t.Run(fmt.Sprint(version), func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.version = version })
+			leader := c.leader()
+			away := c.others(name(leader))[0]
+			c.settled()
+			c.stop(name(away))
+			await.Until(t, "the link is gone", func() bool { return leader.mesh.link(away.self) == nil })
+			if got := leader.repair.mayOutline(away.self); got != want {
+				t.Errorf("the voter may get an outline: %v, want %v", got, want)
+			}
+		})
+	}
 }
 
 func TestAnOldVoterGetsAnOutlineOnlyIfItIsNeeded(t *testing.T) {

@@ -48,7 +48,12 @@ func (s quorumSurvey) outlinesOldVoter() bool {
 }
 
 // isOldVoter reports whether a member is a voter that may be from before [fsm.PayloadIdentity].
+// Once the cluster has adopted that version, no such release can take part, so a voter without a
+// link is merely unreachable.
 func (r *repairer) isOldVoter(id member.ID) bool {
+	if fsm.Version(r.replica.rules.Load()) >= fsm.PayloadIdentity {
+		return false
+	}
 	l := r.mesh.link(id)
 	return (l == nil || l.Process().LogVersion < fsm.PayloadIdentity) && slices.Contains(r.raft.peerVoters(), id)
 }

@@ -73,12 +73,16 @@ var mayImport = map[string][]string{
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
 	"jepsen":   {"test", "internal"}, // Its tests use test/await.
 	"test":     {"internal"},
-	"internal": nil, // These packages are test helpers.
+	"internal": nil, // These packages are test helpers, except for those in libraries.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 }
 
 // testHelpers may also be imported by a package that helps the tests of another, such as redistest.
 var testHelpers = []string{"test/parts", "internal/testtool"}
+
+// libraries may be imported by any package except the fault harness. TestMachineIsPure also keeps
+// them out of the state machine.
+var libraries = []string{"internal/filter"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -95,6 +99,12 @@ func TestImportDirections(t *testing.T) {
 			name, ours := strings.CutPrefix(path, module+"/")
 			top, _, _ := strings.Cut(name, "/")
 			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
+				continue
+			}
+			if ours && slices.Contains(libraries, name) {
+				if p.top() == "jepsen" {
+					t.Errorf("%s imports %s, which is server code", p.name(), name)
+				}
 				continue
 			}
 			if ours && top != p.top() && !slices.Contains(allowed, top) {

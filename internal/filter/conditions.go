@@ -1,0 +1,216 @@
+package filter
+
+import (
+	"errors"
+	"math"
+	"net/netip"
+	"strings"
+)
+
+// condition tests one value of a message: a string, a number, a numeral, a boolean or nil.
+type condition func(value any) bool
+
+func matchAny(conditions []condition, value any) bool {
+	for _, c := range conditions {
+		if c(value) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseCondition returns nil for {"exists": false}, which is not a test of a value.
+func parseCondition(value any) (condition, error) {
+	switch value := value.(type) {
+	case []any:
+		return nil, errors.New("a list of conditions cannot contain a list")
+	case map[string]any:
+		name, operand, err := operatorOf(value)
+		if err != nil {
+			return nil, err
+		}
+		return parseOperator(name, operand)
+	case string:
+		return equalTo(value), nil
+	case float64:
+		return between(value, value), nil
+	}
+	return func(other any) bool { return other == value }, nil
+}
+
+func operatorOf(members map[string]any) (name string, operand any, err error) {
+	for name, operand := range members {
+		if len(members) == 1 {
+			return name, operand, nil
+		}
+	}
+	return "", nil, errors.New("a condition must have exactly one operator")
+}
+
+func parseOperator(name string, operand any) (condition, error) {
+	switch name {
+	case "exists":
+		exists, ok := operand.(bool)
+		if !ok {
+			return nil, errors.New("exists needs true or false, without quotation marks")
+		}
+		if !exists {
+			return nil, nil
+		}
+		return func(value any) bool { return value != nil && value != "" }, nil
+	case "numeric":
+		return parseNumeric(operand)
+	case "anything-but":
+		return parseAnythingBut(operand)
+	}
+	parse, ok := stringOperators[name]
+	if !ok {
+		return nil, errors.New("the operators are anything-but, cidr, equals-ignore-case, exists, numeric, prefix, suffix and wildcard")
+	}
+	text, ok := operand.(string)
+	if !ok {
+		return nil, errors.New(name + " needs a string")
+	}
+	return parse(text)
+}
+
+var stringOperators = map[string]func(operand string) (condition, error){
+	"prefix":             comparing(strings.HasPrefix),
+	"suffix":             comparing(strings.HasSuffix),
+	"equals-ignore-case": comparing(strings.EqualFold),
+	"wildcard":           parseWildcard,
+	"cidr":               parseCIDR,
+}
+
+func onString(test func(string) bool) condition {
+	return func(value any) bool {
+		text, ok := asString(value)
+		return ok && test(text)
+	}
+}
+
+func equalTo(operand string) condition {
+	return onString(func(text string) bool { return text == operand })
+}
+
+func comparing(compare func(text, operand string) bool) func(string) (condition, error) {
+	return func(operand string) (condition, error) {
+		return onString(func(text string) bool { return compare(text, operand) }), nil
+	}
+}
+
+func parseCIDR(operand string) (condition, error) {
+	network, err := netip.ParsePrefix(operand)
+	if err != nil {
+		return nil, errors.New("cidr needs a network, such as 10.0.0.0/24")
+	}
+	return onString(func(text string) bool {
+		address, err := netip.ParseAddr(text)
+		return err == nil && network.Contains(address)
+	}), nil
+}
+
+// parseWildcard parses a pattern in which * stands for any text. A backslash makes the following *
+// or backslash an ordinary character.
+func parseWildcard(pattern string) (condition, error) {
+	var parts []string // These are the texts around the asterisks.
+	var part []byte
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '*':
+			parts, part = append(parts, string(part)), nil
+			continue
+		case '\\':
+			if i++; i == len(pattern) || pattern[i] != '*' && pattern[i] != '\\' {
+				return nil, errors.New("in a wildcard, a backslash must come before * or another backslash")
+			}
+		}
+		part = append(part, pattern[i])
+	}
+	last := string(part)
+	if len(parts) == 0 {
+		return equalTo(last), nil
+	}
+	// The earliest match of each part leaves the most text for the others, so nothing is retried.
+	return onString(func(text string) bool {
+		text, ok := strings.CutPrefix(text, parts[0])
+		for i := 1; ok && i < len(parts); i++ {
+			_, text, ok = strings.Cut(text, parts[i])
+		}
+		return ok && strings.HasSuffix(text, last)
+	}), nil
+}
+
+// between matches the numbers from low to high, inclusive.
+func between(low, high float64) condition {
+	return func(value any) bool {
+		number, ok := asNumber(value)
+		return ok && low <= number && number <= high
+	}
+}
+
+func parseNumeric(operand any) (condition, error) {
+	errForm := errors.New(`numeric needs one of =, <, <=, > and >= with a number, such as [">", 0], ` +
+		`or a lower and then an upper bound, such as [">", 0, "<=", 5]`)
+	terms, _ := operand.([]any)
+	if len(terms) != 2 && len(terms) != 4 {
+		return nil, errForm
+	}
+	low, high := math.Inf(-1), math.Inf(1)
+	for i := 0; i < len(terms); i += 2 {
+		number, ok := terms[i+1].(float64)
+		first, last := i == 0, i == len(terms)-2
+		switch comparison, _ := terms[i].(string); {
+		case !ok:
+			return nil, errForm
+		case comparison == "=" && first && last:
+			low, high = number, number
+		case comparison == ">=" && first:
+			low = number
+		case comparison == ">" && first:
+			low = math.Nextafter(number, math.Inf(1))
+		case comparison == "<=" && last:
+			high = number
+		case comparison == "<" && last:
+			high = math.Nextafter(number, math.Inf(-1))
+		default:
+			return nil, errForm
+		}
+	}
+	if low > high {
+		return nil, errors.New("no number lies between its bounds")
+	}
+	return between(low, high), nil
+}
+
+// parseAnythingBut accepts a value, a list of values, or a string operator with either of those.
+func parseAnythingBut(operand any) (condition, error) {
+	errForm := errors.New(`anything-but needs a string, a number, a list of them, or a string operator such as {"prefix": "a"}`)
+	parse := parseCondition
+	if members, ok := operand.(map[string]any); ok {
+		name, inner, err := operatorOf(members)
+		if err != nil || stringOperators[name] == nil {
+			return nil, errForm
+		}
+		operand, parse = inner, func(value any) (condition, error) { return parseOperator(name, value) }
+	}
+	values, ok := operand.([]any)
+	if !ok {
+		values = []any{operand}
+	}
+	var excluded []condition
+	for _, value := range values {
+		if _, ok := value.(map[string]any); ok {
+			return nil, errForm
+		}
+		c, err := parse(value)
+		if err != nil {
+			return nil, err
+		}
+		excluded = append(excluded, c)
+	}
+	if len(excluded) == 0 {
+		return nil, errForm
+	}
+	return func(value any) bool { return !matchAny(excluded, value) }, nil
+}

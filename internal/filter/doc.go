@@ -1,0 +1,17 @@
+// Package filter decides whether a message matches the filter of a subscription.
+//
+// A filter is a JSON object in the syntax of Amazon SNS filter policies, and it gives the results
+// that Amazon documents. Every name in the object must match, and a name matches if one of its
+// conditions matches one of the message's values for that name.
+//
+// The package keeps these invariants:
+//
+//   - [Parse] reports every mistake in a filter. [Filter.Match] cannot fail, whatever the message
+//     contains.
+//   - A [Message] parses its attributes and its payload at most once each, however many filters
+//     examine it.
+//   - A [Filter] never changes, so goroutines may share it.
+//
+// The state machine stores filters as text and does not import this package. A correction here
+// therefore needs no new log version.
+package filter

@@ -31,6 +31,10 @@ type Result struct {
 // Once a message of a group has failed, the later ones of that group fail with
 // [PredecessorFailed], so the stored messages of each group form a prefix.
 func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message) ([]Result, error) {
+	return c.sendBatch(ctx, c.queuePath(queue)+"/send-batch", messages)
+}
+
+func (c *Client) sendBatch(ctx context.Context, path string, messages []Message) ([]Result, error) {
 	results := make([]Result, len(messages))
 	q := url.Values{}
 	for i := range messages {
@@ -49,7 +53,7 @@ func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message
 		group:  func(i int) string { return messages[i].Group },
 		call: func(items []int) call {
 			body := appendBatch(nil, batchSends, items, func(b []byte, i int) []byte { return messages[i].append(b) })
-			return batchCall(c.queuePath(queue)+"/send-batch", q, body)
+			return batchCall(path, q, body)
 		},
 	})
 	for i, o := range outcomes {

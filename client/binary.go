@@ -34,6 +34,7 @@ const (
 	sendTrace
 	sendAttributes
 	sendGroup
+	sendTenant
 )
 
 // Flags for the optional fields of a settlement.
@@ -50,6 +51,8 @@ const (
 	deliveryGroup
 	deliveryReason
 	deliveryMovedFrom
+	deliveryTenant
+	deliveryTopic
 )
 
 // Flags for the optional fields of an outcome.
@@ -90,7 +93,7 @@ func (m *Message) append(b []byte) []byte {
 	}
 	if m.KeyHash != "" {
 		b[at] |= sendFingerprint
-		b, _ = hex.AppendDecode(b, []byte(m.KeyHash)) // checked by SendBatch
+		b, _ = hex.AppendDecode(b, []byte(m.KeyHash)) // checked by sendBatch
 	}
 	if m.Traceparent != "" {
 		b[at] |= sendTrace
@@ -106,6 +109,10 @@ func (m *Message) append(b []byte) []byte {
 	if m.Group != "" {
 		b[at] |= sendGroup
 		b = appendText(b, m.Group)
+	}
+	if m.Tenant != "" {
+		b[at] |= sendTenant
+		b = appendText(b, m.Tenant)
 	}
 	return append(b, m.Payload...)
 }
@@ -279,6 +286,16 @@ func readMetadataDelivery(s *scan) *Delivery {
 	}
 	if parts&deliveryMovedFrom != 0 && json.Unmarshal(s.bytes(), &d.MovedFrom) != nil {
 		s.fail()
+	}
+	if parts&deliveryTenant != 0 {
+		d.Tenant = string(s.bytes())
+	}
+	if parts&deliveryTopic != 0 {
+		d.Topic = string(s.bytes())
+		d.PublishID = s.id()
+	}
+	if parts >= deliveryTopic<<1 {
+		s.fail() // The bytes of an unknown part must not become the start of the payload.
 	}
 	d.Payload = s.text
 	return d

@@ -73,6 +73,15 @@ const (
 	UnknownHeader        Kind = "unknown_header"
 	UpgradePending       Kind = "upgrade_pending"
 
+	// These kinds concern topics.
+	NoSubscription       Kind = "no_subscription"
+	SubscriptionLimit    Kind = "subscription_limit"
+	SubscriptionNotFound Kind = "subscription_not_found"
+	TopicExists          Kind = "topic_exists"
+	TopicLimit           Kind = "topic_limit"
+	TopicNotFound        Kind = "topic_not_found"
+	TopicReplaced        Kind = "topic_replaced"
+
 	// These kinds concern API keys, channels and connectors.
 	ChannelLimit      Kind = "channel_limit"
 	ChannelNotFound   Kind = "channel_not_found"
@@ -113,7 +122,8 @@ type Error struct {
 type Details struct {
 	Header     string `json:"header"`     // for UnknownHeader: the rejected header
 	Queue      string `json:"queue"`      // for QueueNotFound: the missing queue
-	UID        string `json:"uid"`        // for QueueReplaced: the uid of the current queue
+	Topic      string `json:"topic"`      // for TopicNotFound: the missing topic
+	UID        string `json:"uid"`        // for QueueReplaced and TopicReplaced: the current uid
 	ID         string `json:"id"`         // for DedupClaimed: the message that has the key
 	Limit      string `json:"limit"`      // the exceeded limit: messages, dataBytes or dedupKeys for SpoolFull, and memory or disk for NodeFull
 	Max        int64  `json:"max"`        // for SpoolFull and count limits: the value of the limit
@@ -173,6 +183,9 @@ func responseError(a *response, change bool) *Error {
 		return e
 	}
 	e.Kind, e.Message, e.Details = body.Kind, body.Message, body.Details
+	if e.Status == http.StatusNotFound && e.Kind == "" { // The node does not know the path.
+		e.Message += " If the API address is correct, the node may be too old for this request."
+	}
 	return e
 }
 

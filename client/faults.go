@@ -15,6 +15,7 @@ type FaultRule struct {
 	Operation   string  `json:"operation,omitempty"`
 	Spool       string  `json:"spool,omitempty"`
 	Queue       string  `json:"queue,omitempty"`
+	Topic       string  `json:"topic,omitempty"`
 	DelayMs     int64   `json:"delayMs,omitempty"`
 	ForMs       int64   `json:"forMs,omitempty"` // how long a "refuse" fault lasts
 	Probability float64 `json:"probability,omitempty"`

@@ -31,6 +31,8 @@ type Job struct {
 	PerSecond        int  `json:"perSecond,omitempty"`        // for MoveAll: the maximum rate, or 0 for no limit
 	RestartRetention bool `json:"restartRetention,omitempty"` // for RecoverAll: retention counts from the recovery
 
+	Tenant string `json:"tenant,omitempty"` // selects only this tenant's messages; if it is empty, the job selects those of all tenants
+
 	Status   string    `json:"status"`            // running, done, stopped, or target_gone
 	Expected int64     `json:"expected"`          // the estimated number of messages to process
 	Done     int64     `json:"done"`              // the number of messages processed
@@ -56,7 +58,8 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 		ToOrigin         bool   `json:"toOrigin,omitempty"`
 		PerSecond        int    `json:"perSecond,omitempty"`
 		RestartRetention bool   `json:"restartRetention,omitempty"`
-	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention}
+		Tenant           string `json:"tenant,omitempty"`
+	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant}
 	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
 }
 

@@ -21,6 +21,8 @@ type MessageInfo struct {
 	Handle         string    `json:"handle"`   // set only if handles were requested
 	MovedFrom      Origin    `json:"movedFrom,omitzero"`
 	Reason         string    `json:"reason,omitempty"` // the latest failure reason
+	Topic          string    `json:"topic,omitempty"`  // set if the message is a copy of a publish
+	PublishID      string    `json:"publishId,omitempty"`
 }
 
 // Origin describes where a message had failed before it was dead-lettered or moved by a [Job].

@@ -19,6 +19,10 @@ type Metadata struct {
 	Group     string `json:",omitempty"`
 	Reason    string `json:",omitempty"` // why the latest attempt failed, if its consumer said
 	MovedFrom Origin `json:",omitzero"`  // where the message failed before it was moved here
+
+	Tenant    string `json:",omitempty"`
+	Topic     string `json:",omitempty"` // the topic that stored this copy; empty if the message was sent to the queue
+	PublishID string `json:",omitempty"` // the same in all copies of one publish
 }
 
 const (
@@ -27,7 +31,10 @@ const (
 )
 
 func (a *response) metadata() Metadata {
-	m := Metadata{Group: a.header.Get(headerGroup), AttributesOmitted: a.header.Get(headerOmitted) == "true"}
+	m := Metadata{
+		Group: a.header.Get(headerGroup), AttributesOmitted: a.header.Get(headerOmitted) == "true",
+		Tenant: a.header.Get(headerTenant), Topic: a.header.Get(headerTopic), PublishID: a.header.Get(headerPublishID),
+	}
 	m.Reason, _ = url.PathUnescape(a.header.Get(headerReason))
 	if text := a.header.Get(headerAttributes); text != "" && json.Unmarshal([]byte(text), &m.Attributes) != nil {
 		m.AttributesOmitted = true // A proxy damaged the header.

@@ -39,6 +39,9 @@ type Settings struct {
 
 	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them.
 	DeadLetterExpired *bool `json:"deadLetterExpired,omitempty"`
+	// TenantConcurrency limits the leases of each tenant, or is 0 for no limit. Messages without
+	// a tenant count as one tenant.
+	TenantConcurrency *int `json:"tenantConcurrency,omitempty"`
 }
 
 // body returns the settings in the form that the API expects, which removes a setting with null.
@@ -76,6 +79,7 @@ type AppliedSettings struct {
 	DeadLetterQueue   string       `json:"deadLetterQueue,omitempty"`
 	UnlimitedRetries  bool         `json:"unlimitedRetries,omitempty"`
 	DeadLetterExpired bool         `json:"deadLetterExpired,omitempty"`
+	TenantConcurrency int          `json:"tenantConcurrency,omitempty"`
 }
 
 // Queue describes an existing queue.
@@ -106,6 +110,10 @@ type Counts struct {
 	LastReceiveAt    time.Time `json:"lastReceiveAt,omitzero"`    // zero if there was no receive since the current leader took over
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
+
+	// QuietSince is when the longest-waiting tenant without a lease became due. If it is
+	// old, the queue lacks consumers. It is zero in a queue without named tenants.
+	QuietSince time.Time `json:"quietSince,omitzero"`
 }
 
 // QueueStats is a queue with its [Stats].
@@ -136,6 +144,7 @@ type Stats struct {
 	Groups            int64 `json:"groups,omitempty"`       // ordered groups that hold messages
 	ReadyGroups       int64 `json:"readyGroups,omitempty"`  // groups whose first message is deliverable
 	FailedGroups      int64 `json:"failedGroups,omitempty"` // groups that a failed message blocks
+	Tenants           int64 `json:"tenants,omitempty"`      // named tenants that have messages
 }
 
 // SpoolStats is the result of [Client.Stats]. QueueCount and Stats cover all queues of the

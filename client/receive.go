@@ -82,7 +82,7 @@ func (c *Client) ReceiveBatch(ctx context.Context, queue string, max int, wait t
 func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o ReceiveOptions) ([]*Delivery, error) {
 	k := c.receiveCall(queue, "/recv-batch", o)
 	k.query.Set("max", strconv.Itoa(max))
-	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1")
+	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1")
 	return withReceiveKey(ctx, c, queue, o, func(key string) (deliveries []*Delivery, err error) {
 		k.read = func(a *response) (ok bool) {
 			deliveries, ok = readDeliveries(a.body)

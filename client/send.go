@@ -32,11 +32,15 @@ const (
 	headerReason     = "Spooler-Reason"
 	headerMovedFrom  = "Spooler-Moved-From"
 	headerBackoff    = "Spooler-Retry-Backoff"
+	headerTenant     = "Spooler-Tenant"
+	headerTopic      = "Spooler-Topic"
+	headerPublishID  = "Spooler-Publish-Id"
+	headerCopies     = "Spooler-Copies"
 
 	typePayload = "application/octet-stream"
 )
 
-// Message is a message to send.
+// Message is a message to send or publish.
 type Message struct {
 	Payload []byte
 
@@ -63,6 +67,10 @@ type Message struct {
 	// Group makes the message part of an ordered group, whose messages are delivered one
 	// at a time in the order they were stored: 1 to 128 printable ASCII characters without spaces.
 	Group string
+	// Tenant names the customer or class of work that the message belongs to. A receive serves
+	// the tenant with the fewest messages in flight. The name has the syntax of a Group, and a
+	// message cannot have both.
+	Tenant string
 }
 
 // key returns Key without surrounding spaces. HTTP strips them from a header, and a batch must
@@ -76,22 +84,32 @@ func (m *Message) effect() effect {
 	return everyTime
 }
 
-// Sent is the result of a successful send.
+// Sent is the result of a successful send or publish.
 type Sent struct {
-	ID        string
+	ID        string // the message id, or the publish id
 	Duplicate bool   // whether an earlier request or attempt already stored the message
 	Handle    string // set if a handle was requested and the message is not a duplicate
 	Attempts  int
+
+	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the
+	// server did not report it: for a duplicate, in a batch, and if the attributes exceed 2 KiB,
+	// because the client then sends a batch.
+	Copies *int
 }
 
 // Send stores a message. If the message has a key, Send retries until the outcome is known or
 // [Config.RetryFor] has passed.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
-	k := m.call(c.queuePath(queue) + "/send")
+	return c.send(ctx, c.queuePath(queue)+"/send", m)
+}
+
+// send posts a message to the send path of a queue or the publish path of a topic.
+func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error) {
+	k := m.call(path)
 	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader {
 		return c.post(ctx, k, m)
 	}
-	results, err := c.SendBatch(ctx, queue, []Message{m})
+	results, err := c.sendBatch(ctx, path+"-batch", []Message{m})
 	if len(results) == 0 {
 		return Sent{}, err
 	}
@@ -102,11 +120,16 @@ func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error
 // spool. It uses up the lease, so it is safe to retry even without a deduplication key.
 // Its errors mean the same as those of [Client.Ack].
 func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message) (Sent, error) {
+	return c.ackAndSend(ctx, lease, headerQueue, queue, m)
+}
+
+// ackAndSend names the destination in the given header, which is headerQueue or headerTopic.
+func (c *Client) ackAndSend(ctx context.Context, lease, header, destination string, m Message) (Sent, error) {
 	defer beginSettlement(ctx)()
 	k := m.call(c.inSpool("/ack-and-send"))
 	k.effect = once
 	k.header.Set(headerLease, lease)
-	k.header.Set(headerQueue, queue)
+	k.header.Set(header, destination)
 	return c.post(ctx, c.repeatable(k), m)
 }
 
@@ -117,6 +140,9 @@ func (m *Message) call(path string) call {
 	}
 	if m.Group != "" {
 		h.Set(headerGroup, m.Group)
+	}
+	if m.Tenant != "" {
+		h.Set(headerTenant, m.Tenant)
 	}
 	setDelay(h, m.Delay)
 	if m.Key != "" {
@@ -150,7 +176,11 @@ func (c *Client) post(ctx context.Context, k call, m Message) (Sent, error) {
 	if err != nil {
 		return Sent{}, err
 	}
-	return Sent{ID: a.header.Get(headerID), Duplicate: a.status == http.StatusOK, Handle: a.header.Get(headerHandle), Attempts: a.attempts}, nil
+	sent := Sent{ID: a.header.Get(headerID), Duplicate: a.status == http.StatusOK, Handle: a.header.Get(headerHandle), Attempts: a.attempts}
+	if copies, err := strconv.Atoi(a.header.Get(headerCopies)); err == nil {
+		sent.Copies = &copies
+	}
+	return sent, nil
 }
 
 func setDelay(h http.Header, delay time.Duration) {

@@ -1,0 +1,145 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// TopicSettings holds the settings for creating or updating a topic. A nil field selects the
+// default for a new topic, and leaves an existing topic's value unchanged.
+type TopicSettings struct {
+	DedupWindowSeconds *int  `json:"dedupWindowSeconds,omitempty"` // The default is 300, and 0 rejects publishes with a key.
+	RequireMatch       *bool `json:"requireMatch,omitempty"`       // If true, a publish that would reach no queue fails with [NoSubscription].
+}
+
+// AppliedTopicSettings holds all current settings of a topic.
+type AppliedTopicSettings struct {
+	DedupWindowSeconds int  `json:"dedupWindowSeconds"`
+	RequireMatch       bool `json:"requireMatch"`
+}
+
+// Topic describes an existing topic. A topic copies each published message to the queues that
+// subscribe to it, and holds no messages itself.
+type Topic struct {
+	Name      string               `json:"name"`
+	UID       string               `json:"uid"` // changes if the topic is deleted and created again
+	CreatedAt time.Time            `json:"createdAt"`
+	Settings  AppliedTopicSettings `json:"settings"`
+	Stats     TopicStats           `json:"stats"`
+
+	SubscriptionCount int            `json:"subscriptionCount"`
+	Subscriptions     []Subscription `json:"subscriptions"` // sorted by queue; empty in a listing
+}
+
+// TopicStats holds the counts of a topic.
+type TopicStats struct {
+	PublishedTotal int64 `json:"publishedTotal"`
+	UnroutedTotal  int64 `json:"unroutedTotal"` // publishes that reached no queue
+	DedupKeys      int64 `json:"dedupKeys"`
+}
+
+// SubscribeOptions are the options of [Client.Subscribe].
+type SubscribeOptions struct {
+	// Filter selects the messages to copy. It is a JSON object in the syntax of an Amazon SNS
+	// filter policy, such as {"type": ["paid"]}. If it is empty, every message is copied.
+	Filter json.RawMessage `json:"filter,omitempty"`
+	// FilterOn says what the filter examines: "attributes", which is the default, or "payload".
+	FilterOn string `json:"filterOn,omitempty"`
+	// SNSEnvelope makes SQS consumers get each copy as an SNS notification.
+	SNSEnvelope bool `json:"snsEnvelope,omitempty"`
+}
+
+// Subscription describes an existing subscription. The totals count from its creation.
+type Subscription struct {
+	Queue string `json:"queue"`
+	SubscribeOptions
+	State         string `json:"state"` // active, queue_missing or queue_draining
+	CopiedTotal   int64  `json:"copiedTotal"`
+	FilteredTotal int64  `json:"filteredTotal"` // publishes that did not match the filter
+	SkippedTotal  int64  `json:"skippedTotal"`  // publishes that the queue missed because it was missing or draining
+}
+
+func (c *Client) topicPath(topic string) string { return c.inSpool("/topics/" + url.PathEscape(topic)) }
+
+func (c *Client) subscriptionPath(topic, queue string) string {
+	return c.topicPath(topic) + "/subscriptions/" + url.PathEscape(queue)
+}
+
+// Publish stores a copy of a message in every subscribed queue whose filter matches, or in
+// none of them. It is retried like [Client.Send]. The message's key belongs to the topic, and
+// the message cannot request a handle.
+func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
+	return c.send(ctx, c.topicPath(topic)+"/publish", m)
+}
+
+// PublishBatch is like [Client.SendBatch], but publishes each message as [Client.Publish] does.
+func (c *Client) PublishBatch(ctx context.Context, topic string, messages []Message) ([]Result, error) {
+	return c.sendBatch(ctx, c.topicPath(topic)+"/publish-batch", messages)
+}
+
+// AckAndPublish is like [Client.AckAndSend], but publishes the message to a topic. The ack and
+// all copies are one atomic step.
+func (c *Client) AckAndPublish(ctx context.Context, lease, topic string, m Message) (Sent, error) {
+	return c.ackAndSend(ctx, lease, headerTopic, topic, m)
+}
+
+// CreateTopic creates a topic. If the topic exists, CreateTopic succeeds provided that the
+// settings are equal, and otherwise fails with [TopicExists].
+func (c *Client) CreateTopic(ctx context.Context, topic string, s TopicSettings) (Topic, error) {
+	return fetch[Topic](ctx, c, call{effect: once, method: http.MethodPut, path: c.topicPath(topic)}.withJSON(s))
+}
+
+// UpdateTopic changes the given settings, of which there must be at least one. Changing the
+// deduplication window makes the topic forget all its keys. If uid is not empty, UpdateTopic
+// fails with [TopicReplaced] unless the topic has that uid.
+func (c *Client) UpdateTopic(ctx context.Context, topic, uid string, s TopicSettings) (Topic, error) {
+	q := url.Values{}
+	set(q, "uid", uid)
+	return fetch[Topic](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.topicPath(topic), query: q}.withJSON(s))
+}
+
+// DeleteTopic removes a topic with its subscriptions and keys. Its copies stay in their queues.
+// The uid works as in [Client.UpdateTopic].
+func (c *Client) DeleteTopic(ctx context.Context, topic, uid string) error {
+	q := url.Values{}
+	set(q, "uid", uid)
+	_, err := c.do(ctx, call{effect: onceWith(uid), method: http.MethodDelete, path: c.topicPath(topic), query: q, read: noBody(http.StatusNoContent)})
+	return err
+}
+
+// Topic returns a topic with its subscriptions.
+func (c *Client) Topic(ctx context.Context, topic string) (Topic, error) {
+	return fetch[Topic](ctx, c, call{method: http.MethodGet, path: c.topicPath(topic)})
+}
+
+// Topics lists topics by name.
+func (c *Client) Topics(ctx context.Context, l List) (Page[Topic], error) {
+	return fetch[Page[Topic]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/topics"), query: l.query()})
+}
+
+// Subscribe makes a topic copy later publishes to an existing queue. If the queue already
+// subscribes, all of its options are replaced.
+func (c *Client) Subscribe(ctx context.Context, topic, queue string, o SubscribeOptions) (Subscription, error) {
+	// The server stores the filter as text, so its comparison operators should stay readable.
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false)
+	if encoder.Encode(o) != nil {
+		return Subscription{}, invalid(errors.New("the filter is not valid JSON"))
+	}
+	return fetch[Subscription](ctx, c, call{
+		effect: once, method: http.MethodPut, path: c.subscriptionPath(topic, queue),
+		header: http.Header{"Content-Type": {"application/json"}}, body: body.Bytes(),
+	})
+}
+
+// Unsubscribe stops copying a topic's messages to a queue. The queue keeps the copies that it has.
+func (c *Client) Unsubscribe(ctx context.Context, topic, queue string) error {
+	_, err := c.do(ctx, call{effect: everyTime, method: http.MethodDelete, path: c.subscriptionPath(topic, queue), read: noBody(http.StatusNoContent)})
+	return err
+}

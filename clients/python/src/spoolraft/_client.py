@@ -9,14 +9,14 @@ import secrets
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 import urllib3
 
 from ._batch import Batch, Item, Outcomes
 from ._errors import BatchError, Error
-from ._messages import Delivery, Message, Sent, Settlement, check_seconds
-from ._requests import Requests, attributes_header
+from ._messages import Delivery, Message, Sent, Settlement, check_seconds, without_none
+from ._requests import Destination, Requests, attributes_header
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
@@ -112,20 +112,77 @@ class Client:
 
     def delete_queue(self, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
         """Deletes a queue with its messages and deduplication keys."""
+        self._delete(self._requests.delete_queue(queue), "queue_not_found" if missing_ok else None, timeout)
+
+    def _delete(self, request: Request[None], accepted_kind: str | None, timeout: float | None) -> None:
+        """A deletion is safe to retry if the caller accepts the error that a repeat gets."""
         try:
-            self._call(replace(self._requests.delete_queue(queue), idempotent=missing_ok), _end(timeout))
+            self._call(replace(request, idempotent=bool(accepted_kind)), _end(timeout))
         except Error as e:
-            if not missing_ok or e.kind != "queue_not_found":
+            if e.kind != accepted_kind:
                 raise
 
-    def purge_queue(self, queue: str, *, timeout: float | None = None) -> int:
-        """Discards all messages, even leased ones, and returns their number. Deduplication keys stay."""
-        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}"), _end(timeout)
+    def purge_queue(self, queue: str, *, tenant: str | None = None, timeout: float | None = None) -> int:
+        """Discards all messages or one tenant's, even leased ones, and returns their number. Keys stay."""
+        if tenant == "":
+            raise ValueError("tenant must not be empty")
+        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}", tenant), _end(timeout)
         history = History()
         while (count := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
             history.unknown = True  # the purge continues even if a later request fails
             time.sleep(TICK)
         return count
+
+    def list_tenants(self, queue: str, *, limit: int = 100, timeout: float | None = None) -> list[dict[str, Any]]:
+        """Returns the tenants that have the most waiting messages, largest first. `limit` is at most 1,000."""
+        tenants, _ = self._call(self._requests.tenants(queue, limit), _end(timeout))
+        return tenants
+
+    def create_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
+        """Creates a topic and returns it. The topic may already exist, provided that its settings are equal."""
+        return self._call(self._requests.topic("PUT", topic, settings), _end(timeout))
+
+    def update_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
+        """Changes the given settings and returns the topic."""
+        return self._call(self._requests.topic("PATCH", topic, settings), _end(timeout))
+
+    def get_topic(self, topic: str, *, timeout: float | None = None) -> dict[str, Any]:
+        """Returns a topic with its `settings`, `stats` and `subscriptions`."""
+        return self._call(self._requests.topic("GET", topic), _end(timeout))
+
+    def list_topics(self, *, timeout: float | None = None) -> list[dict[str, Any]]:
+        """Returns all topics by name, without their subscriptions."""
+        end = _end(timeout)
+        topics, after = self._call(self._requests.topics(None), end)
+        while after:
+            page, after = self._call(self._requests.topics(after), end)
+            topics += page
+        return topics
+
+    def delete_topic(self, topic: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+        """Deletes a topic with its subscriptions and deduplication keys. Its copies stay in their queues."""
+        self._delete(self._requests.delete_topic(topic), "topic_not_found" if missing_ok else None, timeout)
+
+    def subscribe(
+        self,
+        topic: str,
+        queue: str,
+        *,
+        filter: Mapping[str, Any] | None = None,
+        filter_on: Literal["attributes", "payload"] | None = None,
+        sns_envelope: bool = False,
+        timeout: float | None = None,
+    ) -> dict[str, Any]:
+        """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription."""
+        if not isinstance(filter, Mapping | None):
+            raise TypeError(f"filter must be a mapping, not {type(filter).__name__}")
+        fields = {"filter": dict(filter) if filter else None, "filterOn": filter_on, "snsEnvelope": sns_envelope}
+        return self._call(self._requests.subscribe(topic, queue, without_none(fields)), _end(timeout))
+
+    def unsubscribe(self, topic: str, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+        """Stops copying a topic's messages to a queue. The queue keeps the copies that it has."""
+        request = self._requests.unsubscribe(topic, queue)
+        self._delete(request, "subscription_not_found" if missing_ok else None, timeout)
 
     def send(
         self,
@@ -137,26 +194,49 @@ class Client:
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         traceparent: str | None = None,
+        tenant: str | None = None,
         timeout: float | None = None,
     ) -> Sent:
         """Stores a message. With a `dedup_key`, it is retried until its outcome is known, and is stored once."""
-        message = Message(payload, dedup_key, delay, attributes, group, traceparent)
+        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant)
+        return self._send(self._requests.to_queue(queue), message, timeout)
+
+    def publish(
+        self,
+        topic: str,
+        payload: bytes | str,
+        *,
+        dedup_key: str | None = None,
+        delay: float = 0,
+        attributes: Mapping[str, str] | None = None,
+        group: str | None = None,
+        traceparent: str | None = None,
+        tenant: str | None = None,
+        timeout: float | None = None,
+    ) -> Sent:
+        """Stores a copy in every subscribed queue whose filter matches, or in none. It is retried like `send`."""
+        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant)
+        return self._send(self._requests.to_topic(topic), message, timeout)
+
+    def _send(self, to: Destination, message: Message, timeout: float | None) -> Sent:
         if len(attributes_header(message) or "") <= MAX_ATTRIBUTES_HEADER:
-            return self._call(self._requests.send(queue, message), _end(timeout))
-        [result] = self._send_batch(queue, [message], _end(timeout))
+            return self._call(self._requests.send(to, message), _end(timeout))
+        [result] = self._send_batch(to, [message], _end(timeout))
         if isinstance(result, Error):
             raise result
         return result
 
     def send_batch(self, queue: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
         """Stores any number of messages, each as `send` would. If any fails, it raises BatchError."""
-        results = self._send_batch(queue, list(messages), _end(timeout))
-        _raise_failures(results)
-        return [result for result in results if isinstance(result, Sent)]
+        return _all_sent(self._send_batch(self._requests.to_queue(queue), list(messages), _end(timeout)))
 
-    def _send_batch(self, queue: str, messages: Sequence[Message], end: float) -> list[Sent | Error]:
+    def publish_batch(self, topic: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
+        """Publishes any number of messages, each as `publish` would. If any fails, it raises BatchError."""
+        return _all_sent(self._send_batch(self._requests.to_topic(topic), list(messages), _end(timeout)))
+
+    def _send_batch(self, to: Destination, messages: Sequence[Message], end: float) -> list[Sent | Error]:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
-            return self._requests.send_batch(queue, [messages[item.index] for item in part])
+            return self._requests.send_batch(to, [messages[item.index] for item in part])
 
         items = [
             Item(i, len(m.body) + len(attributes_header(m) or ""), bool(m.dedup_key), m.group)
@@ -276,7 +356,15 @@ class Client:
 
     def ack_and_send(self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None) -> Sent:
         """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
-        return self._end_lease(delivery, self._requests.ack_and_send(delivery, queue, message), timeout)
+        request = self._requests.ack_and_send(delivery, self._requests.to_queue(queue), message)
+        return self._end_lease(delivery, request, timeout)
+
+    def ack_and_publish(
+        self, delivery: Delivery, topic: str, message: Message, *, timeout: float | None = None
+    ) -> Sent:
+        """Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key."""
+        request = self._requests.ack_and_send(delivery, self._requests.to_topic(topic), message)
+        return self._end_lease(delivery, request, timeout)
 
     def renew(self, delivery: Delivery, *, lease: float | None = None, timeout: float | None = None) -> None:
         """Restarts a lease, for `lease` seconds or the queue's lease timeout."""
@@ -292,6 +380,11 @@ def _end(timeout: float | None) -> float:
     """Returns when a call that starts now must be over, on the monotonic clock."""
     check_seconds("timeout", timeout, infinite=True)
     return time.monotonic() + (timeout or math.inf)
+
+
+def _all_sent(results: Sequence[Sent | Error]) -> list[Sent]:
+    _raise_failures(results)
+    return [result for result in results if isinstance(result, Sent)]
 
 
 def _raise_failures(results: Sequence[Sent | Error | None]) -> None:

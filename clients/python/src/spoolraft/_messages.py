@@ -23,7 +23,7 @@ NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
 
 @dataclass(frozen=True)
 class Message:
-    """A message to send. Text is sent as UTF-8, and `delay` is in seconds."""
+    """A message to send or publish. Text is sent as UTF-8, and `delay` is in seconds."""
 
     payload: bytes | str
     dedup_key: str | None = None
@@ -31,11 +31,12 @@ class Message:
     attributes: Mapping[str, str] | None = None
     group: str | None = None
     traceparent: str | None = None
+    tenant: str | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.payload, bytes | str):
             raise TypeError(f"the payload must be bytes or str, not {type(self.payload).__name__}; serialize it first")
-        for name in ("dedup_key", "group", "traceparent"):
+        for name in ("dedup_key", "group", "traceparent", "tenant"):
             value = getattr(self, name)
             if value is not None and not isinstance(value, str):
                 raise TypeError(f"{name} must be a str, not {type(value).__name__}")
@@ -56,10 +57,15 @@ class Message:
 
 @dataclass(frozen=True)
 class Sent:
-    """A stored message. `duplicate` means that an earlier request or attempt had stored it already."""
+    """A stored message. `duplicate` means that an earlier request or attempt had stored it already.
+
+    For a publish, `id` is the publish id and `copies` is the number of queues that it reached. The server reports no
+    number for a duplicate or in a batch, which the client also uses for attributes above 2 KiB.
+    """
 
     id: str
     duplicate: bool
+    copies: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,6 +83,9 @@ class Delivery:
     moved_from: Mapping[str, Any] | None = None
     traceparent: str | None = None
     _state: LeaseState = field(default_factory=LeaseState, repr=False)
+    tenant: str | None = None
+    topic: str | None = None
+    publish_id: str | None = None
 
     @property
     def text(self) -> str:
@@ -162,6 +171,7 @@ def encode_message(m: Message) -> Json:
             "delaySeconds": whole_seconds(m.delay) or None,
             "attributes": dict(m.attributes) if m.attributes else None,
             "group": m.group,
+            "tenant": m.tenant,
             "traceparent": m.traceparent,
         }
     )
@@ -185,5 +195,8 @@ def decode_delivery(item: Json, state: LeaseState) -> Delivery:
         reason=item.get("reason"),
         moved_from=item.get("movedFrom"),
         traceparent=item.get("traceparent"),
+        tenant=item.get("tenant"),
+        topic=item.get("topic"),
+        publish_id=item.get("publishId"),
         _state=state,
     )

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
 from ._batch import Outcomes, read_outcomes
@@ -26,18 +26,29 @@ from ._messages import (
     parse_time,
     truncate_reason,
     whole_seconds,
+    without_none,
 )
 from ._state import LeaseState
 from ._transport import Failure, Request, Response
 
 T = TypeVar("T")
+Page = tuple[list[Json], str | None]  # the items, and the cursor of the next page if there is one
 
 LONGEST_LEASE = 365 * 24 * 3600
+MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
 
 
 def attributes_header(m: Message) -> str | None:
     return json.dumps(dict(m.attributes), separators=(",", ":")) if m.attributes else None
+
+
+class Destination(NamedTuple):
+    """The queue or topic that a message goes to."""
+
+    path: str  # of a single send or publish
+    header: str  # names the destination in an ack-and-send
+    name: str
 
 
 class Requests:
@@ -49,20 +60,50 @@ class Requests:
     def _queue(self, queue: str) -> str:
         return f"{self._spool}/queues/{quote(queue, safe='')}"
 
+    def _topic(self, topic: str) -> str:
+        return f"{self._spool}/topics/{quote(topic, safe='')}"
+
+    def _subscription(self, topic: str, queue: str) -> str:
+        return f"{self._topic(topic)}/subscriptions/{quote(queue, safe='')}"
+
+    def to_queue(self, queue: str) -> Destination:
+        return Destination(f"{self._queue(queue)}/send", "Spooler-Queue", queue)
+
+    def to_topic(self, topic: str) -> Destination:
+        return Destination(f"{self._topic(topic)}/publish", "Spooler-Topic", topic)
+
     def queue(self, method: str, queue: str, settings: Json | None = None) -> Request[Json]:
-        body = None if settings is None else _encode(settings)
-        headers = JSON_HEADERS if body else {}
-        return Request(method, self._queue(queue), _read_queue, headers=headers, body=body, idempotent=method == "GET")
+        return _resource(method, self._queue(queue), settings)
+
+    def topic(self, method: str, topic: str, settings: Json | None = None) -> Request[Json]:
+        """Creating a topic is idempotent, because the server accepts an existing one with equal settings."""
+        return replace(_resource(method, self._topic(topic), settings), idempotent=method != "PATCH")
+
+    def delete_topic(self, topic: str) -> Request[None]:
+        return Request("DELETE", self._topic(topic), _read_nothing, idempotent=False)
+
+    def subscribe(self, topic: str, queue: str, fields: Json) -> Request[Json]:
+        path = self._subscription(topic, queue)
+        return Request("PUT", path, _read_subscription, headers=JSON_HEADERS, body=_encode(fields))
+
+    def unsubscribe(self, topic: str, queue: str) -> Request[None]:
+        return Request("DELETE", self._subscription(topic, queue), _read_nothing, idempotent=False)
+
+    def topics(self, after: str | None) -> Request[Page]:
+        return Request("GET", f"{self._spool}/topics", _read_page, {"limit": MAX_PAGE, "after": after})
+
+    def tenants(self, queue: str, limit: int) -> Request[Page]:
+        return Request("GET", f"{self._queue(queue)}/tenants", _read_page, {"limit": limit, "order": "backlog"})
 
     def delete_queue(self, queue: str) -> Request[None]:
         return Request("DELETE", self._queue(queue), _read_accepted, {"mode": "force"}, idempotent=False)
 
-    def purge(self, queue: str, job: str) -> Request[int | None]:
+    def purge(self, queue: str, job: str, tenant: str | None) -> Request[int | None]:
         """Starts a purge or, if repeated, reads its progress. The result is None while the purge is running."""
-        body = _encode({"action": "discard"})
+        body = _encode(without_none({"action": "discard", "tenant": tenant}))
         return Request("PUT", f"{self._queue(queue)}/jobs/{job}", _read_purged, headers=JSON_HEADERS, body=body)
 
-    def send(self, queue: str, m: Message) -> Request[Sent]:
+    def send(self, to: Destination, m: Message) -> Request[Sent]:
         key, key_hash = dedup_forms(m)
         headers = {
             "Content-Type": "application/octet-stream",
@@ -71,20 +112,20 @@ class Requests:
             "Spooler-Delay-Seconds": whole_seconds(m.delay) or None,
             "Spooler-Attributes": attributes_header(m),
             "Spooler-Group": m.group,
+            "Spooler-Tenant": m.tenant,
             "traceparent": m.traceparent,
         }
-        path = f"{self._queue(queue)}/send"
-        return Request("POST", path, _read_sent, headers=headers, body=m.body, idempotent=bool(m.dedup_key))
+        return Request("POST", to.path, _read_sent, headers=headers, body=m.body, idempotent=bool(m.dedup_key))
 
-    def ack_and_send(self, d: Delivery, queue: str, m: Message) -> Request[Sent]:
-        send = self.send(queue, m)
-        headers = {**send.headers, "Spooler-Lease": d.lease, "Spooler-Queue": quote(queue, safe=":")}
+    def ack_and_send(self, d: Delivery, to: Destination, m: Message) -> Request[Sent]:
+        send = self.send(to, m)
+        headers = {**send.headers, "Spooler-Lease": d.lease, to.header: quote(to.name, safe=":")}
         return _repeatable(replace(send, path=f"{self._spool}/ack-and-send", headers=headers, idempotent=True))
 
-    def send_batch(self, queue: str, messages: Sequence[Message]) -> Request[Outcomes]:
+    def send_batch(self, to: Destination, messages: Sequence[Message]) -> Request[Outcomes]:
         return Request(
             "POST",
-            f"{self._queue(queue)}/send-batch",
+            f"{to.path}-batch",
             lambda response: read_outcomes(response, len(messages)),
             headers=JSON_HEADERS,
             body=_encode({"items": [encode_message(m) for m in messages]}),
@@ -139,6 +180,13 @@ def _encode(value: Any) -> bytes:
     return json.dumps(value, separators=(",", ":")).encode()
 
 
+def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
+    """Returns a request whose response is a queue or a topic."""
+    body = None if settings is None else _encode(settings)
+    headers = JSON_HEADERS if body else {}
+    return Request(method, path, _read_resource, headers=headers, body=body, idempotent=method == "GET")
+
+
 def _repeatable(plain: Request[T]) -> Request[T]:
     return replace(plain, query={"repeatable": "true"}, fallback=plain)
 
@@ -161,15 +209,28 @@ def _read_purged(response: Response) -> int | None:
     return None if job["status"] == "running" else int(job["done"])
 
 
-def _read_queue(response: Response) -> Json:
-    queue: Json = response.json()
-    if "uid" not in queue:
-        raise ValueError("a queue has a uid")
-    return queue
+def _read_resource(response: Response) -> Json:
+    resource: Json = response.json()
+    if "uid" not in resource:
+        raise ValueError("a queue or topic has a uid")
+    return resource
+
+
+def _read_subscription(response: Response) -> Json:
+    subscription: Json = response.json()
+    if "queue" not in subscription:
+        raise ValueError("a subscription names its queue")
+    return subscription
+
+
+def _read_page(response: Response) -> Page:
+    page = response.json()
+    return page["items"], page.get("next")
 
 
 def _read_sent(response: Response) -> Sent:
-    return Sent(response.headers["Spooler-Message-Id"], duplicate=response.status == 200)
+    copies = response.headers.get("Spooler-Copies")
+    return Sent(response.headers["Spooler-Message-Id"], response.status == 200, int(copies) if copies else None)
 
 
 def _read_deliveries(response: Response) -> list[Delivery]:

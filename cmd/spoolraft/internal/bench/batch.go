@@ -11,7 +11,7 @@ import (
 const typeBatch = "application/vnd.spoolraft.batch"
 
 func (c *client) sendBatch(due time.Time) {
-	c.post(c.queue, "/send-batch")
+	c.post(c.target, "-batch")
 	if c.run.config.JSON {
 		c.header("Content-Type", "application/json")
 		c.batch = c.appendJSONBatch(c.batch[:0])

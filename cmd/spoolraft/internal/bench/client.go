@@ -15,6 +15,7 @@ type client struct {
 	shard  *shard
 	number int
 	queue  string // the URL path of the client's queue
+	target string // the URL path for sending or publishing one message
 	sends  int    // a counter that makes keys unique
 
 	payload []byte
@@ -28,6 +29,10 @@ func (r *run) newClient(number int) *client {
 		run:  r, shard: r.recorder.of(number), number: number,
 	}
 	c.queue = c.node.path + "/queues/" + r.config.Queues[number/len(r.nodes)%len(r.config.Queues)]
+	c.target = c.queue + "/send"
+	if r.config.Topic != "" {
+		c.target = c.node.path + "/topics/" + r.config.Topic + "/publish"
+	}
 	c.payload = make([]byte, r.config.SizeBytes)
 	random := rand.New(rand.NewPCG(r.seed, uint64(number)))
 	for i := range c.payload {
@@ -114,16 +119,23 @@ func statusKind(status int, kind string) string {
 }
 
 func (c *client) prepareSend() {
-	c.post(c.queue, "/send")
+	c.post(c.target, "")
 	if c.run.config.Keyed {
 		c.request = append(c.request, "Spooler-Dedup-String: "...)
 		c.request = append(c.appendKey(c.request), "\r\n"...)
 	}
-	if groups := c.run.config.Groups; groups > 0 {
-		c.request = append(c.request, "Spooler-Group: g"...)
-		c.request = append(strconv.AppendInt(c.request, int64(rand.IntN(groups)), 10), "\r\n"...)
-	}
+	c.randomHeader("Spooler-Group: g", c.run.config.Groups)
+	c.randomHeader("Spooler-Tenant: t", c.run.config.Tenants)
 	c.finish(c.payload)
+}
+
+// randomHeader adds a header line that consists of prefix and one of n numbers. It adds nothing
+// if n is 0.
+func (c *client) randomHeader(prefix string, n int) {
+	if n > 0 {
+		c.request = append(c.request, prefix...)
+		c.request = append(strconv.AppendInt(c.request, int64(rand.IntN(n)), 10), "\r\n"...)
+	}
 }
 
 // operation is one iteration of a client's loop. The argument due is its scheduled start.

@@ -34,6 +34,7 @@ type Config struct {
 	Key    string
 	Spool  string
 	Queues []string // existing queues, over which the clients are spread
+	Topic  string   // If Topic is set, clients publish to it instead of sending. All Queues must subscribe to it.
 
 	Clients       int
 	RatePerSecond float64 // scheduled operations per second; 0 selects a closed loop
@@ -44,6 +45,7 @@ type Config struct {
 	SizeBytes int // the size of a payload
 	Keyed     bool
 	Groups    int  // the number of ordered groups to spread messages over, or 0 for none
+	Tenants   int  // the number of tenants to spread messages over, or 0 for none
 	Batch     int  // messages per batch
 	JSON      bool // whether batches use JSON instead of the binary encoding
 
@@ -85,10 +87,16 @@ func (c *Config) Check() error {
 		return fmt.Errorf("the rate must be 0 to 1,000,000 per second")
 	case c.Mode == ModeWait && c.RatePerSecond == 0:
 		return fmt.Errorf("the wait mode needs a rate above 0")
-	case c.Groups < 0:
-		return fmt.Errorf("the number of groups must not be negative")
+	case c.Groups < 0 || c.Tenants < 0:
+		return fmt.Errorf("the number of groups or tenants must not be negative")
+	case c.Groups > 0 && c.Tenants > 0:
+		return fmt.Errorf("a message cannot have both a group and a tenant")
 	case c.Groups > 0 && c.Mode == ModeSendBatch:
 		return fmt.Errorf("groups apply to the send, cycle and wait modes")
+	case c.Tenants > 0 && c.Mode == ModeSendBatch:
+		return fmt.Errorf("tenants apply to the send, cycle and wait modes")
+	case c.Topic != "" && c.Mode != ModeSend && c.Mode != ModeSendBatch:
+		return fmt.Errorf("publishing applies to the send and send-batch modes")
 	case c.Batch < 1 || c.Batch > MaxBatch:
 		return fmt.Errorf("a batch must have 1 to %d messages", MaxBatch)
 	case c.SizeBytes < 0 || c.SizeBytes > MaxSizeBytes:

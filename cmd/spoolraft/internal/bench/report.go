@@ -36,6 +36,9 @@ func (r *Result) WriteText(w io.Writer) error {
 	if r.Batch > 0 {
 		fmt.Fprintf(w, " in %s calls/s", thousands(int64(r.OperationsPerSecond)))
 	}
+	if r.Publish {
+		fmt.Fprintf(w, ", stored as %s copies/s", thousands(int64(r.CopiesPerSecond)))
+	}
 	fmt.Fprintf(w, " (%s in %.1f s)\n\n", thousands(r.Messages), r.Seconds)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "LATENCY, ms\tP50\tP90\tP99\tP99.9\tMAX\tCOUNT")
@@ -72,6 +75,12 @@ func (r *Result) Subject() string {
 	}
 	if r.Groups > 0 {
 		parts = append(parts, plural(r.Groups, "group"))
+	}
+	if r.Tenants > 0 {
+		parts = append(parts, plural(r.Tenants, "tenant"))
+	}
+	if r.Publish {
+		parts = append(parts, "published to every queue")
 	}
 	return strings.Join(append(parts,
 		plural(r.Clients, "client"), fmt.Sprintf("%d bytes, %s", r.SizeBytes, keyed), plural(r.Nodes, "node"), plural(r.Queues, "queue")), " · ")

@@ -17,6 +17,8 @@ type Result struct {
 	SizeBytes     int       `json:"sizeBytes"`
 	Keyed         bool      `json:"keyed"`
 	Groups        int       `json:"groups,omitempty"`
+	Tenants       int       `json:"tenants,omitempty"`
+	Publish       bool      `json:"publish,omitempty"` // whether each message was published to all queues
 	Batch         int       `json:"batch,omitempty"`
 	Encoding      string    `json:"encoding,omitempty"`
 	StartedAt     time.Time `json:"startedAt"`
@@ -24,7 +26,8 @@ type Result struct {
 
 	Messages            int64            `json:"messages"`
 	MessagesPerSecond   float64          `json:"messagesPerSecond"`
-	Operations          int64            `json:"operations"` // successful operations
+	CopiesPerSecond     float64          `json:"copiesPerSecond,omitempty"` // set if messages were published
+	Operations          int64            `json:"operations"`                // successful operations
 	OperationsPerSecond float64          `json:"operationsPerSecond"`
 	Failures            map[string]int64 `json:"failures"` // counts by kind of failure
 	Missed              int64            `json:"missed"`   // operations that were scheduled but never started, or messages that were sent but never received

@@ -84,7 +84,7 @@ func (w *watch) result() *Result {
 		Mode: c.Mode, Nodes: len(c.Nodes), Queues: len(c.Queues), Clients: c.Clients, RatePerSecond: c.RatePerSecond,
 		SizeBytes: c.SizeBytes, Keyed: c.Keyed, Groups: c.Groups, StartedAt: w.run.start.UTC(), Seconds: max(0, w.last.Sub(w.run.from).Seconds()),
 		Messages: w.total.messages, Operations: w.total.operations, Failures: w.total.failures, Missed: w.run.missed.Load(),
-		Timeline: w.timeline,
+		Tenants: c.Tenants, Publish: c.Topic != "", Timeline: w.timeline,
 	}
 	if c.Mode == ModeSendBatch {
 		r.Batch, r.Encoding = c.Batch, "binary"
@@ -94,6 +94,9 @@ func (w *watch) result() *Result {
 	}
 	if r.Seconds > 0 {
 		r.MessagesPerSecond, r.OperationsPerSecond = float64(r.Messages)/r.Seconds, float64(r.Operations)/r.Seconds
+	}
+	if r.Publish {
+		r.CopiesPerSecond = r.MessagesPerSecond * float64(r.Queues)
 	}
 	names := series[c.Mode]
 	if w.run.hasUncorrected() {

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -20,6 +22,7 @@ type benchFlags struct {
 	config    bench.Config
 	timeout   seconds
 	fresh     int
+	publish   bool
 	jsonBatch bool
 	json      bool
 	report    string
@@ -49,6 +52,9 @@ the scheduled time, so a stall counts against every operation that it delayed.
 --groups spreads the messages over that many ordered groups. A group delivers one message
 at a time, so use more groups than clients to measure throughput.
 
+--publish makes send and send-batch publish to a temporary topic, to which all queues
+subscribe. The command then also reports the copies per second.
+
 The command creates its own queues and deletes them afterwards. With --queues it uses
 existing ones, and cycle and wait acknowledge every message that they receive from them.
 
@@ -56,6 +62,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 		Example: `  spoolraft dev --nodes 3 &
   spoolraft bench send --nodes http://127.0.0.1:8080,http://127.0.0.1:8081,http://127.0.0.1:8082
   spoolraft bench cycle --nodes http://127.0.0.1:8080 --groups 1000
+  spoolraft bench send --nodes http://127.0.0.1:8080 --publish --new-queues 10
   spoolraft bench cycle --nodes http://127.0.0.1:8080 --clients 16 --rate 500 --report cycle.html`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -81,6 +88,8 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	flags.IntVar(&f.config.SizeBytes, "size", 256, "payload size in bytes")
 	flags.BoolVar(&f.config.Keyed, "keyed", true, "send each message with a unique deduplication key")
 	flags.IntVar(&f.config.Groups, "groups", 0, "number of ordered groups to send to (0: ungrouped messages)")
+	flags.IntVar(&f.config.Tenants, "tenants", 0, "number of tenants to spread the messages over (0: none)")
+	flags.BoolVar(&f.publish, "publish", false, "publish each message to all queues through a topic")
 	flags.IntVar(&f.config.Batch, "batch", 100, "messages per send-batch request")
 	flags.BoolVar(&f.jsonBatch, "json-batch", false, "send batches in JSON instead of the binary format")
 	flags.Var(&f.timeout, "timeout", "timeout for one request, not counting a long poll")
@@ -129,18 +138,10 @@ func (f *benchFlags) run(c *cobra.Command) error {
 	ctx, cancel := outlive(stopping, stopGrace)
 	defer cancel()
 	f.config.Stop = stopping.Done()
-	given := f.config.Queues
-	if len(given) == 0 {
-		names := newQueueNames(f.fresh)
-		f.config.Queues = names
-		if err := f.config.Check(); err != nil {
-			return usageError{err.Error()}
-		}
-		remove, err := f.makeQueues(c, names)
-		defer remove()
-		if err != nil {
-			return err
-		}
+	remove, err := f.prepare(c)
+	defer remove()
+	if err != nil {
+		return err
 	}
 	if isTerminalWriter(c.ErrOrStderr()) {
 		f.config.Progress = func(p bench.Progress) { fmt.Fprint(c.ErrOrStderr(), eraseLine, progressText(p)) }
@@ -176,14 +177,6 @@ func (f *benchFlags) print(c *cobra.Command, result *bench.Result) error {
 	return err
 }
 
-func newQueueNames(n int) (names []string) {
-	prefix := "bench-" + strconv.FormatUint(rand.Uint64(), 36)
-	for i := range n {
-		names = append(names, prefix+"-"+strconv.Itoa(i+1))
-	}
-	return names
-}
-
 // These are the settings of the queues that bench creates. If bench is killed, its messages
 // expire within an hour.
 var (
@@ -191,27 +184,55 @@ var (
 	benchRetentionSeconds = 3600
 )
 
-// makeQueues creates the queues and returns a function that deletes them.
-func (f *benchFlags) makeQueues(c *cobra.Command, names []string) (remove func(), err error) {
+// prepare creates the queues and the topic that the run needs. It returns a function that deletes
+// them, which the caller must call even after an error.
+func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
+	prefix := "bench-" + strconv.FormatUint(rand.Uint64(), 36)
+	var queues []string // the queues to create
+	if len(f.config.Queues) == 0 {
+		for i := range f.fresh {
+			queues = append(queues, prefix+"-"+strconv.Itoa(i+1))
+		}
+		f.config.Queues = queues
+	}
+	if f.publish {
+		f.config.Topic = prefix
+	}
 	api, err := client.New(client.Config{Nodes: f.config.Nodes, Key: f.config.Key, Spool: f.config.Spool, Timeout: time.Duration(f.timeout), RetryFor: -1})
-	if err != nil {
+	if err = cmp.Or(f.config.Check(), err); err != nil {
 		return func() {}, usageError{err.Error()}
 	}
-	var made []string
+	var deletions []func()
 	remove = func() {
-		ctx := context.WithoutCancel(c.Context()) // Delete the queues even after an interrupt.
-		for _, name := range made {
-			if err := api.DeleteQueue(ctx, name, ""); err != nil {
-				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: the queue %s was not removed: %s\n", name, oneLine(err))
-			}
+		for _, run := range slices.Backward(deletions) {
+			run()
 		}
 	}
-	for _, name := range names {
+	deleteLater := func(kind, name string, del func(ctx context.Context, name, uid string) error) {
+		deletions = append(deletions, func() {
+			if err := del(context.WithoutCancel(c.Context()), name, ""); err != nil { // Delete it even after an interrupt.
+				notef(c.ErrOrStderr(), "the %s %s was not removed: %s", kind, name, oneLine(err))
+			}
+		})
+	}
+	for _, name := range queues {
 		settings := client.Settings{DedupWindowSeconds: &benchWindowSeconds, RetentionSeconds: &benchRetentionSeconds}
 		if _, err := api.CreateQueue(c.Context(), name, settings); err != nil {
 			return remove, err
 		}
-		made = append(made, name)
+		deleteLater("queue", name, api.DeleteQueue)
+	}
+	if !f.publish {
+		return remove, nil
+	}
+	if _, err := api.CreateTopic(c.Context(), f.config.Topic, client.TopicSettings{DedupWindowSeconds: &benchWindowSeconds}); err != nil {
+		return remove, err
+	}
+	deleteLater("topic", f.config.Topic, api.DeleteTopic)
+	for _, queue := range f.config.Queues {
+		if _, err := api.Subscribe(c.Context(), f.config.Topic, queue, client.SubscribeOptions{}); err != nil {
+			return remove, err
+		}
 	}
 	return remove, nil
 }

@@ -13,7 +13,7 @@ import (
 // completionTime bounds how long a shell waits for names.
 const completionTime = seconds(2 * time.Second)
 
-// completes registers shell completion of queue and spool names, for the arguments in the
+// completes registers shell completion of queue, topic and spool names, for the arguments in the
 // command's usage line and for its flags.
 func (r *remote) completes(c *cobra.Command) {
 	use := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
@@ -35,7 +35,7 @@ func (r *remote) completes(c *cobra.Command) {
 	}
 }
 
-// names returns the queue or spool names that start with the given prefix. It returns none if
+// names returns the queue, topic or spool names that start with the given prefix. It returns none if
 // the request fails.
 func (r *remote) names(c *cobra.Command, what, begun string) (names []string, _ cobra.ShellCompDirective) {
 	r.timeout = completionTime
@@ -47,6 +47,11 @@ func (r *remote) names(c *cobra.Command, what, begun string) (names []string, _ 
 		page, _ := api.Queues(c.Context(), list)
 		for _, q := range page.Items {
 			names = append(names, q.Name)
+		}
+	case what == "TOPIC":
+		page, _ := api.Topics(c.Context(), list)
+		for _, t := range page.Items {
+			names = append(names, t.Name)
 		}
 	case what == "SPOOL":
 		page, _ := api.Spools(c.Context(), list)

@@ -28,6 +28,9 @@ func optional(rows [][]string, name, value string) [][]string {
 func printDelivery(w io.Writer, rows [][]string, traceparent string, m client.Metadata, payload []byte) error {
 	rows = optional(rows, "Traceparent", traceparent)
 	rows = optional(rows, "Group", m.Group)
+	rows = optional(rows, "Tenant", m.Tenant)
+	rows = optional(rows, "Topic", m.Topic)
+	rows = optional(rows, "Publish ID", m.PublishID)
 	for _, name := range slices.Sorted(maps.Keys(m.Attributes)) {
 		rows = optional(rows, "Attribute", name+"="+m.Attributes[name])
 	}
@@ -57,6 +60,9 @@ type deliveryJSON struct {
 	LeaseExpiresAt    string            `json:"leaseExpiresAt,omitempty"`
 	Traceparent       string            `json:"traceparent,omitempty"`
 	Group             string            `json:"group,omitempty"`
+	Tenant            string            `json:"tenant,omitempty"`
+	Topic             string            `json:"topic,omitempty"`
+	PublishID         string            `json:"publishId,omitempty"`
 	Attributes        map[string]string `json:"attributes,omitempty"`
 	AttributesOmitted bool              `json:"attributesOmitted,omitempty"`
 	Reason            string            `json:"reason,omitempty"`
@@ -67,6 +73,7 @@ type deliveryJSON struct {
 
 func (d deliveryJSON) with(m client.Metadata, payload []byte) deliveryJSON {
 	d.Group, d.Attributes, d.AttributesOmitted, d.Reason, d.MovedFrom = m.Group, m.Attributes, m.AttributesOmitted, m.Reason, m.MovedFrom
+	d.Tenant, d.Topic, d.PublishID = m.Tenant, m.Topic, m.PublishID
 	if utf8.Valid(payload) {
 		d.Payload = new(string(payload))
 	} else {

@@ -15,7 +15,7 @@ var (
 	emptyFlags = []string{"after", "handle", "reason", "report", "separator"}
 
 	// dataCommands take the user's own data, which may be empty, after their first argument.
-	dataCommands = []string{"send", "work"}
+	dataCommands = []string{"send", "publish", "work"}
 )
 
 // rejectEmpty makes empty arguments and flag values usage errors in a command and its

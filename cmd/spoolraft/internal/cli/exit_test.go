@@ -109,7 +109,7 @@ func TestExitCodes(t *testing.T) {
 func TestUsage(t *testing.T) {
 	tests := []struct{ name, args, stderr string }{
 		{"unknown command", "sned q x", `unknown command "sned" for "spoolraft" (did you mean send?)`},
-		{"command of another queue", "publish q x", "did you mean send?"},
+		{"command of another queue", "produce q x", "did you mean send?"},
 		{"command of a group", "purge q", "did you mean queue purge?"},
 		{"unknown queue command", "queue make q", `unknown command "make"`},
 		{"unknown flag", "send q x --dedup k", "unknown flag: --dedup (did you mean --dedup-hash or --dedup-key?)"},

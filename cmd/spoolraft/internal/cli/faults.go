@@ -75,6 +75,7 @@ single and batch requests.`,
 	f.StringVar(&rule.When, "when", "", "inject the fault before or after the request is executed")
 	f.StringVar(&rule.Operation, "operation", "", "only this operation, such as send, receive, ack or ack_and_send, or the set receives or settlements (default: all)")
 	f.StringVar(&rule.Queue, "queue", "", "only requests that name this queue")
+	f.StringVar(&rule.Topic, "topic", "", "only requests that name this topic")
 	f.DurationVar(&delay, flagDelay, 0, "length of a delay fault, such as 250ms or 3s")
 	f.DurationVar(&shut, flagFor, 0, "how long a refuse fault closes the node's port, up to 1m")
 	f.Float64Var(&rule.Probability, flagProbability, 1, "fraction of the matching requests that fail")
@@ -226,7 +227,7 @@ func printFaults(c *cobra.Command, rules ...client.FaultRule) error {
 			seed = count(*f.Seed)
 		}
 		rows = append(rows, []string{
-			f.ID, fault, f.When, orAny(f.Operation), orAny(f.Spool), orAny(f.Queue),
+			f.ID, fault, f.When, orAny(f.Operation), orAny(f.Spool), faultTarget(f),
 			strconv.FormatFloat(f.Probability, 'g', -1, 64), left, seed, count(f.Matched), count(f.Injected), count(f.HiddenSuccesses),
 		})
 	}
@@ -238,4 +239,12 @@ func orAny(s string) string {
 		return "any"
 	}
 	return s
+}
+
+// faultTarget returns the queue or topic that a rule is restricted to.
+func faultTarget(f client.FaultRule) string {
+	if f.Topic != "" {
+		return "topic:" + f.Topic
+	}
+	return orAny(f.Queue)
 }

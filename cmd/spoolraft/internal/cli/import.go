@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// importFlags are the flags of send that read many messages from one input.
+// importFlags are the flags of send and publish that read many messages from one input.
 type importFlags struct {
 	lines, batch, raw bool
 	keyBy             string
@@ -44,8 +44,8 @@ func (m importFlags) check(args []string, template client.Message, asJSON bool) 
 		return usagef("--dedup-hash identifies a single message; use --dedup-key for an import")
 	case template.Handle && !asJSON:
 		return usagef("--handle requires --json in an import")
-	case m.batch && (template.Delay != 0 || template.Group != "" || template.Attributes != nil):
-		return usagef("--delay, --group and --attribute do not apply to --batch; set them in each item")
+	case m.batch && (template.Delay != 0 || template.Group != "" || template.Tenant != "" || template.Attributes != nil):
+		return usagef("--delay, --group, --tenant and --attribute do not apply to --batch; set them in each item")
 	}
 	return nil
 }
@@ -74,16 +74,17 @@ func (e entry) position() string {
 type importer struct {
 	importFlags
 	api      *client.Client
-	queue    string
+	to       destination
+	name     string // of the queue or topic
 	template client.Message
 	keys     importKeys
 	report   importReport
 }
 
-// runImport carries out send --lines and send --batch.
-func (r *remote) runImport(c *cobra.Command, api *client.Client, queue, file string, flags importFlags, template client.Message) error {
+// runImport carries out --lines and --batch.
+func (r *remote) runImport(c *cobra.Command, api *client.Client, to destination, name, file string, flags importFlags, template client.Message) error {
 	im := importer{
-		importFlags: flags, api: api, queue: queue, template: template,
+		importFlags: flags, api: api, to: to, name: name, template: template,
 		keys:   newImportKeys(template.Key),
 		report: importReport{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), json: r.json, byPosition: flags.keyBy == keyByPosition},
 	}
@@ -104,7 +105,7 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 			return entries, context.Cause(ctx)
 		}
 		messages := nextRequest(entries)
-		results, err := im.api.SendBatch(inFlight, im.queue, messages)
+		results, err := im.to.sendBatch(im.api, inFlight, im.name, messages)
 		if len(results) == 0 {
 			return entries, err
 		}

@@ -64,6 +64,7 @@ type batchItem struct {
 	DelaySeconds  int               `json:"delaySeconds"`
 	Traceparent   string            `json:"traceparent"`
 	Group         string            `json:"group"`
+	Tenant        string            `json:"tenant"`
 	Attributes    map[string]string `json:"attributes"`
 }
 
@@ -72,7 +73,7 @@ func (item batchItem) payload() []byte { return append(item.PayloadBase64, item.
 func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
-		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Attributes: item.Attributes,
+		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Tenant: item.Tenant, Attributes: item.Attributes,
 		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
 	}
 }
@@ -83,6 +84,9 @@ func (item batchItem) identity() (content []byte) {
 	parts := []string{item.ID, item.Group, string(item.payload())}
 	for _, name := range slices.Sorted(maps.Keys(item.Attributes)) {
 		parts = append(parts, name, item.Attributes[name])
+	}
+	if item.Tenant != "" { // An item without a tenant keeps the key that earlier releases gave it.
+		parts = append(parts, item.Tenant)
 	}
 	for _, part := range parts {
 		content = fmt.Appendf(content, "%d:%s", len(part), part)
@@ -135,7 +139,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 }
 
 // deliveryFields describe an exported message's state in its old queue. An import ignores them.
-var deliveryFields = []string{"id", "state", "retries", "createdAt", "visibleAt", "expiresAt", "lease", "leaseExpiresAt", "reason", "movedFrom"}
+var deliveryFields = []string{"id", "state", "retries", "createdAt", "visibleAt", "expiresAt", "lease", "leaseExpiresAt", "reason", "movedFrom", "topic", "publishId"}
 
 // checkItem applies the API's rules with two additions: an exported message may carry its
 // delivery fields, and a deduplication key may be any text because the command hashes it.

@@ -119,7 +119,7 @@ func (im *importer) lookupFailed(err error) error {
 // findKey returns the message of the import's queue that holds a key, or nil.
 func (im *importer) findKey(ctx context.Context, key string) (*client.Found, error) {
 	found, err := im.api.FindKeyHash(ctx, keyHash(key))
-	if i := slices.IndexFunc(found, func(m client.Found) bool { return m.Queue == im.queue }); i >= 0 {
+	if i := slices.IndexFunc(found, func(m client.Found) bool { return m.Queue == im.name }); i >= 0 {
 		return &found[i], nil
 	}
 	return nil, err

@@ -86,7 +86,8 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 			im.report.whitespace += min(1, len(line.Text))
 			continue
 		}
-		if im.template.Key != "" && im.keyBy == "" && im.report.sent+len(entries) == 0 {
+		// Releases that used line numbers as keys had no topics.
+		if im.template.Key != "" && im.keyBy == "" && !im.to.isTopic && im.report.sent+len(entries) == 0 {
 			if err := im.adoptPositionKeys(ctx, line.Number); err != nil {
 				return nil, err
 			}

@@ -30,7 +30,8 @@ func queuePurgeCommand() *cobra.Command {
 		Short: "Discard all messages of a queue, or those in one state",
 		Long:  "Discard all messages of a queue, including leased ones, or those in one state." + jobHelp,
 		Example: `  spoolraft queue purge jobs
-  spoolraft queue purge jobs --state failed`,
+  spoolraft queue purge jobs --state failed
+  spoolraft queue purge exports --tenant acme`,
 	})
 }
 
@@ -88,6 +89,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	if j.Action == client.MoveAll {
 		f.IntVar(&j.PerSecond, "per-second", 0, "maximum number of messages to move per second (default: unlimited)")
 	}
+	f.StringVar(&j.Tenant, "tenant", "", "only the messages of this tenant (default: all)")
 	f.StringVar(&j.ID, "job", "", "job ID; repeating the command with the same ID does not start a second job (default: random)")
 	f.BoolVar(&detach, "detach", false, "exit once the job has started")
 	c.PreRun = func(*cobra.Command, []string) { r.retryFor = repeatFor }
@@ -194,6 +196,9 @@ func printJobs(w io.Writer, jobs ...client.Job) error {
 	}
 	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Skipped > 0 }) {
 		addColumn(rows, "SKIPPED", func(i int) string { return count(jobs[i].Skipped) })
+	}
+	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Tenant != "" }) {
+		addColumn(rows, "TENANT", func(i int) string { return orDash(jobs[i].Tenant) })
 	}
 	return table(w, rows)
 }

@@ -47,6 +47,8 @@ func (r *receiver) noteLeftOut(ctx context.Context) {
 		return
 	case q.Settings.Paused:
 		why = ". The queue is paused"
+	case q.Stats.Visible > 0 && q.Settings.TenantConcurrency > 0 && (q.Stats.Pending > 0 || !r.ack):
+		why = fmt.Sprintf(". The queue leases at most %d messages of each tenant at a time", q.Settings.TenantConcurrency)
 	case q.Stats.Visible > 0 && r.grouped && !r.ack:
 		why = ". " + perGroupAdvice
 	case q.Stats.Visible > 0 && q.Stats.Groups > q.Stats.ReadyGroups:
@@ -78,6 +80,10 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 // function counts the remaining messages that are older than the job. Skipped messages are an
 // error only for a redrive, because a move from a queue with consumers normally leaves some.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
+	if j.Tenant != "" {
+		noteTenantLeases(c, api, queue)
+		return nil
+	}
 	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPeek})
 	if err != nil && !errors.Is(err, client.QueueNotFound) { // A draining queue is removed once it is empty.
 		notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))

@@ -124,6 +124,13 @@ func orDash(s string) string {
 	return s
 }
 
+func yesNo(is bool) string {
+	if is {
+		return "yes"
+	}
+	return "no"
+}
+
 func count[T int | int64 | uint32 | uint64](n T) string { return fmt.Sprint(n) }
 
 // instant formats a time as the API does. It returns none for the zero time.

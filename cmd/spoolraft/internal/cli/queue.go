@@ -21,7 +21,7 @@ func queueCommand() *cobra.Command {
 		Example: `  spoolraft queue create jobs --dedup-window 1h
   spoolraft queue list`,
 	}
-	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(),
+	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(), queueTenantsCommand(),
 		queuePauseCommand(), queueResumeCommand(), queuePurgeCommand(), queueRecoverCommand(), queueMoveCommand(), queueRedriveCommand(), queueJobsCommand(), queueStopCommand())
 	return c
 }
@@ -72,6 +72,9 @@ func countRows(s client.Counts) (rows [][]string) {
 	}
 	if s.Groups > 0 {
 		rows = optional(rows, "Groups", fmt.Sprintf("%d: %d ready, %d blocked by a failed message", s.Groups, s.ReadyGroups, s.FailedGroups))
+	}
+	if s.Tenants > 0 {
+		rows = optional(rows, "Tenants", count(s.Tenants))
 	}
 	if s.DeadLetteredTotal > 0 {
 		rows = optional(rows, "Dead-lettered", count(s.DeadLetteredTotal))
@@ -193,6 +196,9 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 	rows = optional(rows, "Dead letters to", q.Settings.DeadLetterQueue)
 	if q.Settings.DeadLetterExpired {
 		rows = append(rows, []string{"On expiry", "dead-letter"})
+	}
+	if limit := q.Settings.TenantConcurrency; limit > 0 {
+		rows = append(rows, []string{"Tenant limit", count(limit) + " in flight"})
 	}
 	return table(c.OutOrStdout(), append(rows, further...))
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -18,20 +19,11 @@ import (
 )
 
 func sendCommand() *cobra.Command {
-	var (
-		r          remote
-		m          client.Message
-		file       string
-		many       importFlags
-		attributes []string
-		delay      seconds
-		retryFor   = seconds(repeatFor)
-	)
-	c := &cobra.Command{
+	return sendingCommand(toQueue, &cobra.Command{
 		Use:        "send QUEUE [PAYLOAD]",
 		Short:      "Send a message",
 		GroupID:    groupMessages,
-		SuggestFor: []string{"publish", "produce", "push", "put", "enqueue"},
+		SuggestFor: []string{"produce", "push", "put", "enqueue"},
 		Long: `Send a message. The payload is the argument, a file, or standard input.
 
 With --dedup-key (an idempotency key), the message is stored once however often it is
@@ -49,10 +41,50 @@ See docs/guides/imports.md.
 		Example: `  spoolraft send jobs 'hello'
   spoolraft send jobs --file order.json --dedup-key order-1
   spoolraft send jobs --lines --file orders.txt --dedup-key import-7
-  spoolraft send jobs 'shipped' --group order-1 --attribute tenant=acme
+  spoolraft send jobs 'shipped' --group order-1 --attribute carrier=post
+  spoolraft send exports 'report 7' --tenant acme
   date | spoolraft send jobs --delay 15m`,
-		Args: cobra.RangeArgs(1, 2),
-	}
+	})
+}
+
+func publishCommand() *cobra.Command {
+	return sendingCommand(toTopic, &cobra.Command{
+		Use:        "publish TOPIC [PAYLOAD]",
+		Short:      "Publish a message to every queue that subscribes to a topic",
+		GroupID:    groupMessages,
+		SuggestFor: []string{"broadcast"},
+		Long: `Store a copy of a message in every subscribed queue whose filter matches, or in none.
+The payload, keys, retries, imports and exit codes are those of "spoolraft send", except
+that the deduplication window is the topic's. See docs/guides/topics.md.`,
+		Example: `  spoolraft publish orders 'two lamps' --dedup-key order-1042 --attribute type=paid
+  spoolraft publish orders --lines --file orders.txt --dedup-key import-7`,
+	})
+}
+
+// destination holds what differs between sending to a queue and publishing to a topic.
+type destination struct {
+	isTopic   bool
+	send      func(*client.Client, context.Context, string, client.Message) (client.Sent, error)
+	sendBatch func(*client.Client, context.Context, string, []client.Message) ([]client.Result, error)
+}
+
+var (
+	toQueue = destination{false, (*client.Client).Send, (*client.Client).SendBatch}
+	toTopic = destination{true, (*client.Client).Publish, (*client.Client).PublishBatch}
+)
+
+// sendingCommand gives c the flags and behavior that send and publish share.
+func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
+	var (
+		r          remote
+		m          client.Message
+		file       string
+		many       importFlags
+		attributes []string
+		delay      seconds
+		retryFor   = seconds(repeatFor)
+	)
+	c.Args = cobra.RangeArgs(1, 2)
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "file to read; - is standard input")
 	many.add(f)
@@ -61,7 +93,10 @@ See docs/guides/imports.md.
 	f.StringVar(&m.KeyHash, "dedup-hash", "", "deduplication key given as a hash: the first 16 bytes of its SHA-256, in hex")
 	f.StringVar(&m.Group, "group", "", "ordered group; its messages are delivered one at a time, in the order they were sent")
 	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 32")
-	f.BoolVar(&m.Handle, "handle", false, "print a handle with which the message can be inspected or canceled")
+	f.StringVar(&m.Tenant, "tenant", "", "customer or class of work; tenants take turns, so that one's backlog does not delay the others")
+	if !to.isTopic {
+		f.BoolVar(&m.Handle, "handle", false, "print a handle with which the message can be inspected or canceled")
+	}
 	f.Var(&retryFor, "retry-for", "how long to retry a send that has a deduplication key (0: no retries)")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if (m.Key+m.KeyHash != "" || many.batch) && retryFor > 0 {
@@ -87,7 +122,7 @@ See docs/guides/imports.md.
 			notef(c.ErrOrStderr(), "--key sets the API key and does not deduplicate; to store a message only once, use --dedup-key")
 		}
 		if many.lines || many.batch {
-			return r.runImport(c, api, args[0], file, many, m)
+			return r.runImport(c, api, to, args[0], file, many, m)
 		}
 		payload, err := readPayload(c.InOrStdin(), args[1:], file)
 		if err != nil {
@@ -95,19 +130,22 @@ See docs/guides/imports.md.
 		}
 		m.Payload = payload
 		hashKey(&m)
-		sent, err := api.Send(c.Context(), args[0], m)
+		sent, err := to.send(api, c.Context(), args[0], m)
 		if err != nil {
 			return adviseSend(err, m.Key+m.KeyHash != "")
 		}
-		return r.printSent(c, sent)
+		return r.printSent(c, to, sent)
 	})
 }
 
-// setMetadata parses the values of --attribute, and checks them and the group by the API's rules.
+// setMetadata parses the values of --attribute, and checks them, the group and the tenant by the API's rules.
 func setMetadata(m *client.Message, attributes []string) error {
 	item := map[string]any{"payload": ""}
 	if m.Group != "" {
 		item["group"] = m.Group
+	}
+	if m.Tenant != "" {
+		item["tenant"] = m.Tenant
 	}
 	if len(attributes) > 0 {
 		m.Attributes = map[string]string{}
@@ -147,15 +185,23 @@ type sentJSON struct {
 	Duplicate bool   `json:"duplicate"`
 	Handle    string `json:"handle,omitempty"`
 	Attempts  int    `json:"attempts"`
+	Copies    *int   `json:"copies,omitempty"`
 }
 
-func (r *remote) printSent(c *cobra.Command, sent client.Sent) error {
+func (r *remote) printSent(c *cobra.Command, to destination, sent client.Sent) error {
 	if r.json {
 		return printJSON(c.OutOrStdout(), sentJSON(sent))
 	}
 	what := "sent"
-	if sent.Duplicate {
+	switch {
+	case sent.Duplicate:
 		what = "already there"
+	case sent.Copies != nil && *sent.Copies == 1:
+		what = "published to 1 queue"
+	case sent.Copies != nil:
+		what = fmt.Sprintf("published to %d queues", *sent.Copies)
+	case to.isTopic:
+		what = "published"
 	}
 	rows := [][]string{{sent.ID, what}}
 	if sent.Handle != "" {

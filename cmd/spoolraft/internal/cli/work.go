@@ -64,7 +64,8 @@ the message instead, set --linger above --timeout.
 
 These variables describe the message, and are empty if they do not apply:
   SPOOLER_SPOOL, SPOOLER_QUEUE, SPOOLER_MESSAGE_ID, SPOOLER_MESSAGE_RETRIES,
-  SPOOLER_MESSAGE_CREATED_AT, SPOOLER_GROUP, SPOOLER_REASON, TRACEPARENT,
+  SPOOLER_MESSAGE_CREATED_AT, SPOOLER_GROUP, SPOOLER_TENANT, SPOOLER_TOPIC,
+  SPOOLER_PUBLISH_ID, SPOOLER_REASON, TRACEPARENT,
   SPOOLER_ATTRIBUTES (JSON), SPOOLER_ATTRIBUTES_OMITTED, SPOOLER_MOVED_FROM (JSON)
 
 The first signal stops receiving and lets running commands finish. A second signal, or the

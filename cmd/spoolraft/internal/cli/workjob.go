@@ -176,6 +176,9 @@ func (j workJob) environment(d *client.Delivery) []string {
 		"SPOOLER_MESSAGE_RETRIES=" + strconv.Itoa(d.Retries),
 		"SPOOLER_MESSAGE_CREATED_AT=" + instant(d.CreatedAt, ""),
 		"SPOOLER_GROUP=" + d.Group,
+		"SPOOLER_TENANT=" + d.Tenant,
+		"SPOOLER_TOPIC=" + d.Topic,
+		"SPOOLER_PUBLISH_ID=" + d.PublishID,
 		"SPOOLER_REASON=" + strings.ReplaceAll(d.Reason, "\x00", "\uFFFD"), // An environment variable cannot hold a NUL.
 		"SPOOLER_ATTRIBUTES=" + string(attributes),
 		"SPOOLER_ATTRIBUTES_OMITTED=" + omitted,

@@ -1,0 +1,259 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+func topicCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:        "topic",
+		Short:      "Manage topics, which copy each message to the queues that subscribe",
+		GroupID:    groupQueues,
+		SuggestFor: []string{"exchange", "fanout"},
+		Args:       cobra.NoArgs,
+		RunE:       func(c *cobra.Command, _ []string) error { return c.Help() },
+		Example: `  spoolraft topic create orders
+  spoolraft topic subscribe orders billing
+  spoolraft publish orders 'two lamps' --dedup-key order-1042`,
+	}
+	c.AddCommand(topicCreateCommand(), topicGetCommand(), topicUpdateCommand(), topicDeleteCommand(), topicListCommand(),
+		topicSubscribeCommand(), topicUnsubscribeCommand())
+	return c
+}
+
+// topicFlags holds the flags for a topic's settings.
+type topicFlags struct {
+	window       seconds
+	requireMatch bool
+}
+
+const flagRequireMatch = "require-match"
+
+func (t *topicFlags) add(f *pflag.FlagSet) {
+	f.Var(&t.window, flagWindow, "how long a deduplication key is remembered (0: publishes with a key are rejected)")
+	f.BoolVar(&t.requireMatch, flagRequireMatch, false, "reject a publish that would reach no queue; --require-match=false turns this off")
+}
+
+// given returns the settings whose flags were given.
+func (t *topicFlags) given(f *pflag.FlagSet) client.TopicSettings {
+	return client.TopicSettings{
+		DedupWindowSeconds: ifChanged(f, flagWindow, t.window.whole()),
+		RequireMatch:       ifChanged(f, flagRequireMatch, t.requireMatch),
+	}
+}
+
+func topicCreateCommand() *cobra.Command {
+	var (
+		r remote
+		s topicFlags
+	)
+	c := &cobra.Command{
+		Use:   "create TOPIC",
+		Short: "Create a topic",
+		Long: `Create a topic. The default deduplication window is 5m. The command also succeeds if the
+topic exists with the same settings.`,
+		Example: `  spoolraft topic create orders --dedup-window 1h --require-match`,
+		Args:    cobra.ExactArgs(1),
+	}
+	s.add(c.Flags())
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		t, err := api.CreateTopic(c.Context(), args[0], s.given(c.Flags()))
+		err = reword(err, http.StatusConflict, client.TopicExists,
+			fmt.Sprintf("Topic %s exists with other settings and was not changed. To change them, run: spoolraft topic update %[1]s", args[0]))
+		return r.printTopic(c, t, err)
+	})
+}
+
+func topicGetCommand() *cobra.Command {
+	var r remote
+	c := &cobra.Command{
+		Use:   "get TOPIC",
+		Short: "Show a topic and its subscriptions",
+		Long: `Show a topic and its subscriptions. SKIPPED counts the publishes that a queue missed
+because it was missing or draining.`,
+		Example: `  spoolraft topic get orders`,
+		Args:    cobra.ExactArgs(1),
+	}
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		t, err := api.Topic(c.Context(), args[0])
+		return r.printTopic(c, t, err)
+	})
+}
+
+func topicUpdateCommand() *cobra.Command {
+	var (
+		r   remote
+		s   topicFlags
+		uid string
+	)
+	c := &cobra.Command{
+		Use:   "update TOPIC",
+		Short: "Change the settings of a topic",
+		Long: `Change the settings of a topic. Omitted settings keep their values. Changing
+--dedup-window clears all deduplication keys of the topic.`,
+		Example: `  spoolraft topic update orders --require-match`,
+		Args:    cobra.ExactArgs(1),
+	}
+	s.add(c.Flags())
+	c.Flags().StringVar(&uid, "uid", "", "update the topic only if it has this UID, and not if it has been recreated")
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		settings := s.given(c.Flags())
+		if settings == (client.TopicSettings{}) {
+			return usagef("nothing to change: give at least one setting")
+		}
+		t, err := api.UpdateTopic(c.Context(), args[0], uid, settings)
+		return r.printTopic(c, t, err)
+	})
+}
+
+func topicDeleteCommand() *cobra.Command {
+	var (
+		r   remote
+		uid string
+	)
+	c := &cobra.Command{
+		Use:     "delete TOPIC",
+		Short:   "Delete a topic",
+		Long:    "Delete a topic with its subscriptions and deduplication keys. Its copies stay in their queues.",
+		Example: `  spoolraft topic delete orders`,
+		Args:    cobra.ExactArgs(1),
+	}
+	c.Flags().StringVar(&uid, "uid", "", "delete the topic only if it has this UID, which makes retries safe")
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		return api.DeleteTopic(c.Context(), args[0], uid)
+	})
+}
+
+func topicListCommand() *cobra.Command {
+	var (
+		r remote
+		l listFlags
+	)
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "List topics",
+		Example: `  spoolraft topic list --match '^order'`,
+		Args:    cobra.NoArgs,
+	}
+	l.add(c.Flags(), true)
+	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) error {
+		page, err := api.Topics(c.Context(), l.List)
+		if err != nil || r.json {
+			return r.printResponse(c, err)
+		}
+		rows := [][]string{{"NAME", "SUBSCRIPTIONS", "WINDOW", "REQUIRE MATCH", "PUBLISHED", "UNROUTED"}}
+		for _, t := range page.Items {
+			rows = append(rows, []string{
+				t.Name, count(t.SubscriptionCount), span(t.Settings.DedupWindowSeconds), yesNo(t.Settings.RequireMatch),
+				count(t.Stats.PublishedTotal), count(t.Stats.UnroutedTotal),
+			})
+		}
+		more(c.ErrOrStderr(), page.Next)
+		return table(c.OutOrStdout(), rows)
+	})
+}
+
+func topicSubscribeCommand() *cobra.Command {
+	var (
+		r      remote
+		o      client.SubscribeOptions
+		filter string
+	)
+	c := &cobra.Command{
+		Use:   "subscribe TOPIC QUEUE",
+		Short: "Copy a topic's later messages to a queue",
+		Long: `Copy a topic's later messages to an existing queue. If the queue already subscribes, the
+command replaces its options, so omitting --filter removes the filter.
+See docs/guides/topics.md for the syntax of filters.`,
+		Example: `  spoolraft topic subscribe orders billing --filter '{"type": ["paid"]}'
+  spoolraft topic subscribe orders review --filter '{"total": [{"numeric": [">=", 100]}]}' --filter-on payload`,
+		Args: cobra.ExactArgs(2),
+	}
+	c.Flags().StringVar(&filter, "filter", "", "copy only the messages that match this `JSON` object")
+	c.Flags().StringVar(&o.FilterOn, "filter-on", "", "what the filter examines: attributes or payload (default: attributes)")
+	c.Flags().BoolVar(&o.SNSEnvelope, "sns-envelope", false, "deliver each copy to SQS consumers as an SNS notification")
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		switch {
+		case filter == "" && o.FilterOn != "":
+			return usagef("--filter-on requires --filter")
+		case filter != "":
+			if err := json.Unmarshal([]byte(filter), &o.Filter); err != nil {
+				return usagef(`nothing was changed: --filter must be JSON in single quotes, such as '{"type": ["paid"]}' (%v)`, err)
+			}
+		}
+		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
+		if err != nil || r.json {
+			return r.printResponse(c, err)
+		}
+		return printSubscriptions(c.OutOrStdout(), s)
+	})
+}
+
+func topicUnsubscribeCommand() *cobra.Command {
+	var r remote
+	c := &cobra.Command{
+		Use:     "unsubscribe TOPIC QUEUE",
+		Short:   "Stop copying a topic's messages to a queue, which keeps those that it has",
+		Example: `  spoolraft topic unsubscribe orders billing`,
+		Args:    cobra.ExactArgs(2),
+	}
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		return api.Unsubscribe(c.Context(), args[0], args[1])
+	})
+}
+
+func (r *remote) printTopic(c *cobra.Command, t client.Topic, err error) error {
+	if err != nil || r.json {
+		return r.printResponse(c, err)
+	}
+	err = table(c.OutOrStdout(), [][]string{
+		{"Name", t.Name},
+		{"UID", t.UID},
+		{"Created", t.CreatedAt.Format(time.RFC3339)},
+		{"Dedup window", span(t.Settings.DedupWindowSeconds)},
+		{"Require match", yesNo(t.Settings.RequireMatch)},
+		{"Published", fmt.Sprintf("%d, of which %d reached no queue", t.Stats.PublishedTotal, t.Stats.UnroutedTotal)},
+	})
+	if err != nil || len(t.Subscriptions) == 0 {
+		return err
+	}
+	fmt.Fprintln(c.OutOrStdout())
+	return printSubscriptions(c.OutOrStdout(), t.Subscriptions...)
+}
+
+func printSubscriptions(w io.Writer, subscriptions ...client.Subscription) error {
+	rows := [][]string{{"QUEUE", "STATE", "COPIED", "FILTERED", "SKIPPED", "FORMAT", "FILTER"}}
+	for _, s := range subscriptions {
+		format, filter := "plain", "-"
+		if s.SNSEnvelope {
+			format = "sns"
+		}
+		if len(s.Filter) > 0 {
+			filter = s.FilterOn + " " + filterText(s.Filter)
+		}
+		rows = append(rows, []string{s.Queue, s.State, count(s.CopiedTotal), count(s.FilteredTotal), count(s.SkippedTotal), format, filter})
+	}
+	return table(w, rows)
+}
+
+// htmlEscapes restores the characters that a JSON encoder escapes for HTML. The first pair keeps
+// an escaped backslash from being read as the start of an escape.
+var htmlEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+
+// filterText returns a filter as readable JSON on one line.
+func filterText(filter json.RawMessage) string {
+	var line bytes.Buffer
+	_ = json.Compact(&line, filter) // The filter was decoded from a response, so it is valid.
+	return cell(htmlEscapes.Replace(line.String()))
+}

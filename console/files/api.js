@@ -111,6 +111,9 @@ export const createQueue = (name, settings) => call('PUT', queuePath(name), { bo
 export const changeQueue = (name, uid, settings) => call('PATCH', queuePath(name), { query: { uid }, body: JSON.stringify(settings) });
 export const deleteQueue = (name, uid, mode) => call('DELETE', queuePath(name), { query: { uid, mode } });
 export const messages = (queue, query, signal) => look(`${queuePath(queue)}/messages`, { query, signal });
+export const tenants = (queue, query, signal) => look(`${queuePath(queue)}/tenants`, { query, signal });
+export const topics = (query, signal) => look(inSpool('/topics'), { query, signal });
+export const topic = (name, signal) => look(inSpool(`/topics/${encodeURIComponent(name)}`), { signal });
 
 export const spools = (query, signal) => look('/v1/spools', { query, signal });
 
@@ -142,13 +145,13 @@ export const inspect = handle => ask('POST', inSpool('/inspect'), { headers: { '
 
 const leave = reader => { reader.cancel().catch(() => {}); }; // it may have broken off by itself
 
-/** Reads a message's group, size and first bytes from this node's own state. */
+/** Reads a message's group, tenant, size and first bytes from this node's own state. */
 export async function glance(handle) {
   const answer = await call('POST', inSpool('/inspect'), { query: { consistency: 'stale' }, headers: { 'Spooler-Handle': handle } });
   const reader = answer.body.getReader();
   const { value: start = new Uint8Array() } = await reader.read();
   leave(reader);
-  return { start, size: Number(answer.headers.get('Content-Length')), group: answer.headers.get('Spooler-Group') };
+  return { start, size: Number(answer.headers.get('Content-Length')), group: answer.headers.get('Spooler-Group'), tenant: answer.headers.get('Spooler-Tenant') };
 }
 
 /** In hex. */

@@ -7,6 +7,7 @@ import { verdict } from './advice.js';
 import { spoolsPage } from './spools.js';
 import { queuesPage } from './queues.js';
 import { queuePage } from './queue.js';
+import { topicPage, topicsPage } from './topics.js';
 import { findPage } from './find.js';
 import { forgetSends, sendPage } from './send.js';
 import { reveal } from './payload.js';
@@ -25,6 +26,8 @@ const pages = [ // with the scope that each needs, and whether it is about one s
   [/^\/spools$/, spoolsPage, 'admin'],
   [/^\/queues$/, queuesPage, 'read', true],
   [/^\/queues\/([^/]+)$/, queuePage, 'read', true],
+  [/^\/topics$/, topicsPage, 'read', true],
+  [/^\/topics\/([^/]+)$/, topicPage, 'read', true],
   [/^\/messages$/, findPage, 'read', true],
   [/^\/send$/, sendPage, 'send', true],
   [/^\/channels$/, channelsPage, 'admin'],
@@ -170,7 +173,7 @@ spoolForm.addEventListener('submit', event => event.preventDefault());
 spoolForm.addEventListener('change', event => {
   choose(event.target.value.trim());
   const [, , page] = aboutSpool.exec(location.hash.slice(1)) ?? [];
-  if (page) location.hash = linkTo(page.startsWith('/queues/') ? '/queues' : page); // the other spool hardly has the same queue
+  if (page) location.hash = linkTo(page.replace(/^(\/queues|\/topics)\/.*/, '$1')); // The other spool is unlikely to have the same queue or topic.
   else show();
 });
 findForm.addEventListener('submit', event => {

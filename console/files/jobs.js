@@ -47,9 +47,9 @@ function ask(queue, action, state, counts) {
 
 const ends = { done: '', stopped: 'The job was stopped. ', target_gone: 'The target queue was deleted. ' };
 
-function progress({ action, state, to, toOrigin, perSecond, status, expected, done, skipped, endedAt }) {
+function progress({ action, state, tenant, to, toOrigin, perSecond, status, expected, done, skipped, endedAt }) {
   const { doing, done: past } = actions[toOrigin ? 'redrive' : action];
-  const which = `${state ? `${state} ` : ''}message`, where = to ? ` to ${to}` : '';
+  const which = `${state ? `${state} ` : ''}message`, where = (tenant ? ` of tenant ${tenant}` : '') + (to ? ` to ${to}` : '');
   const stayed = skipped ? ` Skipped ${count(skipped)}: the message was in flight, its original queue is unknown or unavailable, or an earlier message of its group stayed here.` : '';
   if (status !== 'running') return `${ends[status]}${past} ${plural(done, which)}${where} at ${moment(endedAt)}.${stayed}`;
   return `${doing} ${which}s${where}${perSecond ? ` at ${count(perSecond)} per second` : ''}: ${count(done)} of about ${count(expected)}.${stayed}`;

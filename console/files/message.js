@@ -66,7 +66,7 @@ export function messageRow(first, queue, refresh) {
     expires.title = moment(now.expiresAt);
     if (looked || !now.handle || !may('receive')) return;
     looked = true;
-    preview(payload, now.handle).then(name => set(group, name ? `group ${name}` : ''), () => { looked = false; });
+    preview(payload, now.handle).then(label => set(group, label ?? ''), () => { looked = false; });
   };
   return row;
 }

@@ -26,6 +26,7 @@ export async function showPayload(message, queue, details, actions) {
     box.addEventListener('close', () => URL.revokeObjectURL(file));
     body.replaceChildren(h('dl', {}, facts([...details,
       ['SQS MessageId', answer.headers.get('Spooler-Sqs-Message-Id')],
+      ['Topic', answer.headers.get('Spooler-Topic')], ['Publish ID', answer.headers.get('Spooler-Publish-Id')], ['Tenant', answer.headers.get('Spooler-Tenant')],
       ['Group', answer.headers.get('Spooler-Group')], ['Attributes', attributesOf(answer.headers)], ['Trace ID', trace], ['Size', plural(bytes.length, 'byte')],
     ])), ...viewer(views), h('div', { class: 'row' },
       copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),
@@ -136,14 +137,14 @@ function formatJSON(text) {
 
 let looks = Promise.resolve(); // one at a time, so that a list does not take all of the browser's connections
 
-/** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to the message's group. */
+/** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to a label that names the message's group or tenant. */
 export function preview(cell, handle) {
   const look = looks.then(async () => {
     if (!cell.isConnected) return;
-    const { start, size, group } = await glance(handle);
+    const { start, size, group, tenant } = await glance(handle);
     const text = textOf(start.subarray(0, 200), true);
     cell.replaceChildren(h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', text === null ? Array.from(start.subarray(0, 32), hex).join(' ') : reveal(text.replace(/\s+/g, ' '))));
-    return group;
+    return group ? `group ${group}` : tenant && `tenant ${tenant}`;
   });
   looks = look.catch(() => {});
   return look;

@@ -4,6 +4,7 @@ import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.j
 import { jobButtons, jobList } from './jobs.js';
 import { columns, messageRow, onlyLooks, reasonOf, settleAll } from './message.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
+import { tenantPanel } from './tenants.js';
 import { lastReceive } from './queues.js';
 
 const states = Object.keys(stateNames);
@@ -20,6 +21,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const tabCounts = ['', ...states].map(() => h('b'));
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
   const reasons = reasonSummary(name, state, signal);
+  const tenants = tenantPanel(name, signal);
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
   const next = h('a', { class: 'button', hidden: true }, 'Next page');
@@ -93,6 +95,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     choose();
     next.hidden = !page.next;
     next.href = address({ after: page.next });
+    await tenants.refresh(now);
     return page;
   });
   poll(signal, 2000, refresh);
@@ -102,6 +105,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
     heading(name, chartsToggle('Charts and settings'), actions), wrong.element, warnings, overview,
     h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), charts.element),
+    tenants.element,
     h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs),
     jobs.element, reasons.element, tools, onlyLooks(), listing.element, none,
     h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next),
@@ -114,7 +118,8 @@ const describe = s => [
   s.retryBackoff ? `Backoff ${span(s.retryBackoff.initialSeconds)} to ${span(s.retryBackoff.maxSeconds)}` : 'No backoff',
   `Retention ${span(s.effectiveRetentionSeconds)}${s.deadLetterExpired ? ', then dead-lettered' : ''}`,
   s.dedupWindowSeconds ? `Deduplication window ${span(s.dedupWindowSeconds)}` : 'No deduplication',
-].join(' · ');
+  s.tenantConcurrency && `At most ${count(s.tenantConcurrency)} in flight for each tenant`,
+].filter(Boolean).join(' · ');
 
 /** The figures above the charts, as [term, value, link]. A stale read cannot count the long polls, which only the leader knows. */
 const overviewOf = ({ stats: s, settings: { deadLetterQueue } }, target, stale) => [

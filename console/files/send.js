@@ -23,7 +23,7 @@ function curl({ queue, payload, file, ...options }) {
     file.name ? `--data-binary ${quote(`@${file.name}`)}` : `--data-raw ${quote(payload)}`].join(' \\\n  ');
 }
 
-/** The [name, value] pairs of lines such as tenant=acme. A line without = has no value. */
+/** The [name, value] pairs of lines such as type=paid. A line without = has no value. */
 const pairsOf = text => text.split(/\r?\n/).filter(line => line.trim()).map(line => line.split(/=(.*)/s, 2));
 
 function checkAttributes({ target }) {
@@ -35,11 +35,12 @@ function checkAttributes({ target }) {
 /** JSON that a header can carry. */
 const asciiJSON = value => JSON.stringify(value).replace(/[^ -~]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-const headersOf = ({ key, delay, group, attributes }) => ({
+const headersOf = ({ key, delay, group, tenant, attributes }) => ({
   'Content-Type': 'application/octet-stream',
   ...key && { 'Spooler-Dedup-String': key },
   ...delay && { 'Spooler-Delay-Seconds': duration.read(delay) },
   ...group && { 'Spooler-Group': group },
+  ...tenant && { 'Spooler-Tenant': tenant },
   ...attributes.trim() && { 'Spooler-Attributes': asciiJSON(Object.fromEntries(pairsOf(attributes))) },
 });
 
@@ -92,14 +93,16 @@ function makePage(refused) {
     names.replaceChildren(...found.map(name => h('option', { value: name })));
   };
   const unformatted = { autocomplete: 'off', spellcheck: 'false' };
+  const optionalLabel = { maxlength: 128, pattern: '[!-~]+', title: 'Use printable ASCII characters without spaces', placeholder: 'none', ...unformatted };
   const payload = field('Payload', { name: 'payload', rows: 6, spellcheck: 'false' }, null, 'textarea');
   const file = field('Or send a file', { name: 'file', type: 'file', onchange: event => { payload.hidden = event.target.files.length > 0; } });
   const form = h('form', { class: 'panel form columns', onsubmit: submit, oninput: () => become(busy, false) },
     field('Queue', { name: 'queue', list: names.id, ...may('read') && { oninput: suggest, onfocus: suggest }, ...naming }), names,
     field('Deduplication key', { name: 'key', maxlength: 256, pattern: '[ -~]+', ...unformatted }, 'Identifies the message, like an order number. Repeats with the same key are stored once.'),
     field('Delay', { name: 'delay', pattern: duration.pattern, placeholder: 'none', ...unformatted }, 'How long the message stays hidden, such as 10m.'),
-    field('Group', { name: 'group', maxlength: 128, pattern: '[!-~]+', title: 'Use printable ASCII characters without spaces', placeholder: 'none', ...unformatted }, 'Messages of one group are delivered in order, one at a time.'),
-    field('Attributes', { name: 'attributes', rows: 2, placeholder: 'tenant=acme', oninput: checkAttributes, ...unformatted }, 'One name=value per line. Consumers receive them with the payload.', 'textarea'),
+    field('Group', { name: 'group', ...optionalLabel }, 'Messages of one group are delivered in order, one at a time.'),
+    field('Tenant', { name: 'tenant', ...optionalLabel }, 'Tenants take turns, so that one’s backlog does not delay the others. A message cannot also have a group.'),
+    field('Attributes', { name: 'attributes', rows: 2, placeholder: 'type=paid', oninput: checkAttributes, ...unformatted }, 'One name=value per line. Consumers receive them with the payload.', 'textarea'),
     payload, file,
     h('div', { class: 'row', role: 'status' }, button, another, copyButton('Copy as curl', () => curl(written()))));
   return h('div', {},

@@ -86,9 +86,9 @@ func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 // sendAttempt applies a send with an attempt number. In case of doubt it stores the message,
 // because the key was chosen by a client library and may not be unique.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
-	q, ok := m.find(sp, c.Queue)
-	if !ok {
-		return Result{Code: CodeQueueNotFound}
+	q, code := m.findDestination(sp, c)
+	if code != CodeOK {
+		return Result{Code: code}
 	}
 	first, retry := q.invoked(c, m.nowMs)
 	if retry {

@@ -3,11 +3,13 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"unique"
 )
 
 // Builder restores a machine from records. They must come in this order: the header, the
-// spools, each queue followed by its messages and claims, each channel followed by its claims
-// and marks, the connectors, the API keys, the key stores, and the receipts.
+// spools, each queue followed by its messages and claims, each topic followed by its claims, each
+// channel followed by its claims and marks, the connectors, the API keys, the key stores, and the
+// receipts.
 type Builder struct {
 	m         *Machine
 	hash      uint64
@@ -86,7 +88,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 // AddMessage adds a message to the last queue. Numbers must ascend. It does not keep r.Placed.
 func (b *Builder) AddMessage(r MessageRecord) error {
 	q := b.queue
-	if q == nil {
+	if q == nil || q.topic != nil {
 		return errNoQueue
 	}
 	switch {
@@ -95,6 +97,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	case r.State != StateVisible && r.State != StatePending && r.State != StateFailed, r.DueMs < 0,
 		r.FirstVisibleMs != 0 && r.FirstVisibleMs < r.CreatedAtMs,
 		r.Retries > MaxMaxRetries, r.LeaseMaxRetries > MaxMaxRetries, !r.fits(), !r.Origin.valid(), !validReason(r.Reason),
+		r.Publication != nil && !ValidTopicName(r.Publication.Topic),
 		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending:
 		return fmt.Errorf("message %d of queue %d has an impossible state", r.Number, q.number)
 	}
@@ -116,6 +119,9 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	q.insert(r.Number, x, r.Payload, r.Placed, r.Origin)
 	q.addBirth(r.Number, r.Birth)
 	q.keepID(r.Number, r.KeptID)
+	if p := r.Publication; p != nil {
+		q.addCopy(r.Number, copyOf{unique.Make(p.Topic), p.ID, p.SNSEnvelope})
+	}
 	q.setReason(r.Number, r.Reason)
 	if r.ReceiveKey != (Fingerprint{}) {
 		q.keyed.add(keyedLease{r.ReceiveKey, r.Position, r.Number})
@@ -144,8 +150,8 @@ func (r *MessageRecord) fits() bool {
 	return bytes >= 0 && bytes <= MaxPayloadBytes
 }
 
-// AddClaim adds a deduplication key to the last queue. Keys must come in the order in which
-// they were claimed.
+// AddClaim adds a deduplication key to the last queue or topic. Keys must come in the order in
+// which they were claimed.
 func (b *Builder) AddClaim(r ClaimRecord) error {
 	q := b.queue
 	if q == nil {

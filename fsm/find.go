@@ -12,7 +12,7 @@ type Found struct {
 func (m *Machine) findMessage(nowMs int64, query *Query, a *Answer) {
 	id := query.Message
 	q, ok := m.queues.Get(id.Queue)
-	if ok && q.spool == query.Spool && !q.drained(nowMs) && q.issued(id.Message) {
+	if ok && q.topic == nil && q.spool == query.Spool && !q.drained(nowMs) && q.issued(id.Message) {
 		a.Found = []Found{q.found(id.Message, nowMs)}
 	}
 }

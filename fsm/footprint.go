@@ -14,7 +14,7 @@ const (
 // Footprint estimates how many bytes of memory the command adds to the state if it succeeds
 // completely. It does not subtract what the command frees, and does not include what
 // [Machine.Reserve] covers. A node uses the estimate to decide when to measure its heap again,
-// so it errs on the high side.
+// so it errs on the high side. For a publish, it is the estimate for each of [Result.Targets].
 func (c *Command) Footprint() int {
 	size := 0
 	switch {

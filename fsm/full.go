@@ -39,11 +39,11 @@ func (f *FullNode) String() string { return "the node " + f.Name + " has too lit
 // free space.
 func (c *Command) Adds() bool {
 	switch c.Op {
-	case OpSend, OpSendInOrder, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool:
+	case OpSend, OpSendInOrder, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
 		return true
 	case OpPutDocument:
 		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument
-	case OpUpdateThisQueue:
+	case OpUpdateThisQueue, OpUpdateTopic:
 		return c.Metadata != nil
 	}
 	return false
@@ -58,7 +58,7 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	there := false
 	switch c.Op {
 	case OpSend:
-		switch q, ok := m.peek(c.Spool, c.Queue, nowMs); {
+		switch q, ok := m.peekDestination(c, nowMs); {
 		case !ok:
 			return false
 		case c.isAttempt():
@@ -69,6 +69,14 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	case OpUpdateThisQueue:
 		q, ok := m.peek(c.Spool, c.Queue, nowMs)
 		return ok && c.DataBytes() > len(q.metadata.Text)
+	case OpCreateTopic:
+		_, there = m.peekTopic(c.Spool, c.Topic)
+	case OpUpdateTopic:
+		t, ok := m.peekTopic(c.Spool, c.Topic)
+		return ok && c.DataBytes() > len(t.metadata.Text)
+	case OpSubscribe:
+		t, ok := m.peekTopic(c.Spool, c.Topic)
+		return ok && t.topic.growsBy(c)
 	case OpSendInOrder:
 		return len(c.Sends()) > 0 && m.Grows(nowMs, &c.Sends()[0])
 	case OpAckAndSend:
@@ -77,7 +85,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 			return false
 		}
 		x, ok := q.messages.get(c.Token.Message)
-		return ok && (c.DataBytes() > int(x.payload.size()) || c.Keyed && m.addsKey(nowMs, c))
+		copies, _ := m.receivers(c, nowMs)
+		return ok && (copies > 1 || c.DataBytes() > int(x.payload.size()) || c.Keyed && m.addsKey(nowMs, c))
 	case OpClaim, OpClaimAndSend:
 		ch, ok := m.channels.Get(c.Name)
 		if !ok {
@@ -101,9 +110,31 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	return !there
 }
 
-// addsKey reports whether the queue of a keyed command would accept its key as a new one.
+// receivers returns how many queues would get the command's message, and one of them.
+func (m *Machine) receivers(c *Command, nowMs int64) (count uint64, one *queue) {
+	switch q, ok := m.peekDestination(c, nowMs); {
+	case !ok:
+		return 0, nil
+	case q.topic != nil:
+		return m.targets(q, c, nowMs)
+	default:
+		return 1, q
+	}
+}
+
+// growsBy reports whether an OpSubscribe would add a subscription or enlarge one.
+func (t *topic) growsBy(c *Command) bool {
+	was, _, found := t.find(c.Queue)
+	size := len(was.Filter)
+	if c.Metadata != nil {
+		size += len(was.Metadata)
+	}
+	return c.expects(was.Revision) && (!found || c.DataBytes() > size)
+}
+
+// addsKey reports whether the destination of a keyed command would accept its key as a new one.
 func (m *Machine) addsKey(nowMs int64, c *Command) bool {
-	q, ok := m.peek(c.Spool, c.Queue, nowMs)
+	q, ok := m.peekDestination(c, nowMs)
 	if !ok || q.settings.DedupWindowSeconds == 0 {
 		return false
 	}

@@ -54,7 +54,7 @@ type namedCommand struct {
 // everyCommand returns every command with every field that it takes, in each form that the
 // field can have.
 func everyCommand() []namedCommand {
-	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands())
+	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands())
 }
 
 // laterCommands returns the commands that need the cluster to adopt a version first.
@@ -193,6 +193,7 @@ func TestGoldenLog(t *testing.T) {
 	commands(laterCommands())
 	commands(deliveryCommands())
 	commands(expiryCommands())
+	commands(topicCommands())
 	golden(t, "log.golden", lines)
 
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})
@@ -292,7 +293,7 @@ func everyResult() []namedResult {
 		{"received with a trace context", fsm.Result{ID: fsm.MessageID{Queue: 7, Message: 1}, Moves: 1, CreatedAtMs: 1_700_000_000_123, Trace: aTrace(1), Payload: "x"}},
 		{"received many, one with a trace context", fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 7, Message: 300}, Moves: 70_000, Trace: aTrace(2)}, {Moves: 1}}}},
 		{"received many with theirs", fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 7, Message: 300}, Moves: 70_000, CreatedAtMs: 1_700_000_000_123}}}},
-	}, slices.Concat(deliveryResults(), expiryResults())...)
+	}, slices.Concat(deliveryResults(), expiryResults(), topicResults())...)
 }
 
 func TestGoldenResults(t *testing.T) {
@@ -379,7 +380,7 @@ func TestGoldenState(t *testing.T) {
 	for _, named := range laterCommands() {
 		step(named.name, laterMs+400_000, named.c)
 	}
-	for _, named := range slices.Concat(deliveryCommands(), expiryCommands()) {
+	for _, named := range slices.Concat(deliveryCommands(), expiryCommands(), topicCommands()) {
 		if r := step(named.name, laterMs+400_000, named.c); r[0].Code != fsm.CodeOK {
 			t.Errorf("%s: code %d", named.name, r[0].Code)
 		}

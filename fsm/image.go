@@ -69,6 +69,8 @@ func (i *Image) Read(q Query) Answer {
 func (i *Image) sweep(q *Query) {
 	names := q.Names
 	switch {
+	case q.Kind == QueryTopic, q.Kind == QueryTopics:
+		return
 	case q.Kind == QueryQueue, q.Kind == QueryMessages:
 		names = []string{q.Queue}
 	case q.Kind != QueryQueues, len(names) == 0:
@@ -106,7 +108,7 @@ func (i *Image) Spools() iter.Seq[SpoolRecord] {
 // Queues yields the queues by number.
 func (i *Image) Queues() iter.Seq[SavedQueue] {
 	return func(yield func(SavedQueue) bool) {
-		i.m.queues.Scan(func(_ uint64, q *queue) bool { return yield(SavedQueue{q}) })
+		i.m.queues.Scan(func(_ uint64, q *queue) bool { return q.topic != nil || yield(SavedQueue{q}) })
 	}
 }
 
@@ -160,6 +162,7 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 				Retries: uint32(x.retries), LeaseMaxRetries: uint32(x.leaseMaxRetries), Traced: x.payload.front() > 0, Origin: s.q.origin(number),
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
 				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number), KeptID: s.q.keptID(number),
+				Publication: s.q.recordedPublication(number),
 			}
 			if x.group != nil {
 				r.Group = *x.group

@@ -286,6 +286,9 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	text, placed := q.payloads.get(number, x.payload)
 	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
 	origin := q.originAfterMove(number, &x, deadLetter)
+	if c, ok := q.copyOf(number); ok {
+		to.addCopy(to.nextMessage, c)
+	}
 	q.remove(number, x, nowMs)
 	q.totals.Discarded++
 	visibleMs := nowMs

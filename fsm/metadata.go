@@ -5,7 +5,7 @@ import "unicode/utf8"
 // MaxMetadataBytes is the length limit of a queue's [Metadata].
 const MaxMetadataBytes = 64 << 10
 
-// Metadata is a text that a protocol adapter keeps with a queue. The machine does not
+// Metadata is a text that a protocol adapter keeps with a queue or topic. The machine does not
 // interpret it.
 type Metadata struct {
 	Text string // valid UTF-8
@@ -16,12 +16,13 @@ type Metadata struct {
 
 func (d *Metadata) valid() bool { return len(d.Text) <= MaxMetadataBytes && utf8.ValidString(d.Text) }
 
-// newMetadata returns what the command writes to its queue's metadata, or nil.
+// newMetadata returns the metadata that the command writes, or nil.
 func (c *Command) newMetadata() *Metadata {
-	if c.Op != OpCreateQueue && c.Op != OpUpdateThisQueue {
-		return nil
+	switch c.Op {
+	case OpCreateQueue, OpUpdateThisQueue, OpCreateTopic, OpUpdateTopic, OpSubscribe:
+		return c.Metadata
 	}
-	return c.Metadata
+	return nil
 }
 
 func (q *queue) setMetadata(d Metadata) {

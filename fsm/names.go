@@ -8,10 +8,9 @@ const DefaultSpool = "default"
 
 // ValidName reports whether s can name a spool or a queue: 1 to 128 characters
 // of A-Z a-z 0-9 _ : -.
-func ValidName(s string) bool {
-	if s == "" || len(s) > MaxNameBytes {
-		return false
-	}
+func ValidName(s string) bool { return len(s) <= MaxNameBytes && validNameText(s) }
+
+func validNameText(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == ':', c == '-':
@@ -19,5 +18,5 @@ func ValidName(s string) bool {
 			return false
 		}
 	}
-	return true
+	return s != ""
 }

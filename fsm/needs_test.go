@@ -58,6 +58,7 @@ func everyCargo() []cargo {
 		{"NoFailedState", 28, []fsm.Op{fsm.OpReceiveMany, fsm.OpRenew}, func(c *fsm.Command) { c.NoFailedState = true }},
 		{"Attempt", 27, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt = true, 1 }},
 		{"Metadata", 27, []fsm.Op{fsm.OpCreateQueue, fsm.OpUpdateThisQueue}, func(c *fsm.Command) { c.Metadata = &fsm.Metadata{} }},
+		{"Topic", 28, append(sends, fsm.OpSendInOrder), func(c *fsm.Command) { c.Topic = "events" }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},
 		{"AsOf", 27, jobs, func(c *fsm.Command) { c.AsOf.Changes = 1 }},
@@ -74,6 +75,8 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 		for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 			c, want := fsm.Command{Op: op, Token: fsm.Token{Sort: fsm.Lease}, JobOrder: &fsm.JobOrder{}}, fsm.Version(op)
 			switch {
+			case op >= fsm.OpCreateTopic:
+				want = 28
 			case op >= fsm.OpSendInOrder:
 				want = 27
 			case op >= fsm.OpAdoptRules:
@@ -99,7 +102,7 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 	known := []string{
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
-		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds",
+		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch", "Subscription",
 	}
 	all := fsm.Command{JobOrder: &fsm.JobOrder{}}
 	for _, x := range everyCargo() {

@@ -15,12 +15,12 @@ type Sent struct {
 // SendInOrder returns a command that applies sends in order and stops at the first one that
 // is refused, so no message overtakes its predecessor. Use [Result.Item] for the outcomes.
 //
-// There must be 1 to [MaxOrderedSends] valid OpSend commands, all for the same queue, with
-// at most [MaxPayloadBytes] together. Otherwise the whole command is invalid.
+// There must be 1 to [MaxOrderedSends] valid OpSend commands, all for the same queue or topic,
+// with at most [MaxPayloadBytes] together. Otherwise the whole command is invalid.
 func SendInOrder(sends []Command) Command {
 	c := Command{Op: OpSendInOrder, Ordered: &OrderedSends{sends}}
 	if len(sends) > 0 {
-		c.Spool, c.Queue = sends[0].Spool, sends[0].Queue
+		c.Spool, c.Queue, c.Topic = sends[0].Spool, sends[0].Queue, sends[0].Topic
 	}
 	return c
 }
@@ -40,7 +40,7 @@ func (r *Result) Item(i int) Result {
 		return Result{Code: CodePredecessorFailed}
 	case i == len(r.Sent):
 		refusal := *r
-		refusal.Sent = nil
+		refusal.Sent, refusal.Targets = nil, nil
 		return refusal
 	case r.Sent[i].Duplicate:
 		return Result{Code: CodeDuplicate, ID: r.Sent[i].ID}
@@ -51,7 +51,7 @@ func (r *Result) Item(i int) Result {
 func (c *Command) validSends() bool {
 	sends := c.Sends()
 	for i := range sends {
-		if s := &sends[i]; s.Op != OpSend || s.Spool != c.Spool || s.Queue != c.Queue || !s.valid() {
+		if s := &sends[i]; s.Op != OpSend || s.Spool != c.Spool || s.Queue != c.Queue || s.Topic != c.Topic || !s.valid() {
 			return false
 		}
 	}
@@ -61,13 +61,16 @@ func (c *Command) validSends() bool {
 func (m *Machine) sendInOrder(sp *spool, c *Command) Result {
 	sends := c.Sends()
 	var sent []Sent
+	var targets []uint64
 	for i := range sends {
 		r := m.send(sp, &sends[i])
 		if r.Code != CodeOK && r.Code != CodeDuplicate {
 			r.Sent = sent
+			r.Targets = targets
 			return r
 		}
 		sent = append(sent, Sent{r.ID, r.Code == CodeDuplicate})
+		targets = mergeTargets(targets, r.Targets)
 	}
-	return Result{Sent: sent}
+	return Result{Sent: sent, Targets: targets}
 }

@@ -91,10 +91,11 @@ type MessageInfo struct {
 	VisibleAtMs      int64 // if delayed or visible
 	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
 	ExpiresAtMs      int64
-	FailedAtMs       int64   `json:",omitempty"` // if failed since [FailureCauses]
-	Failure          Failure `json:",omitempty"`
-	Origin           *Origin `json:",omitempty"`
-	Reason           string  `json:",omitempty"` // the latest failure reason
+	FailedAtMs       int64        `json:",omitempty"` // if failed since [FailureCauses]
+	Failure          Failure      `json:",omitempty"`
+	Origin           *Origin      `json:",omitempty"`
+	Reason           string       `json:",omitempty"` // the latest failure reason
+	Publication      *Publication `json:",omitempty"`
 }
 
 // Failure is why a message has failed. Numbers are part of the snapshot format.
@@ -137,7 +138,10 @@ const (
 
 	QueryFindStable QueryKind = 14 // Message (a StableID) -> Found
 
-	lastQuery = QueryFindStable
+	QueryTopic  QueryKind = 15 // Topic -> Topics[0]
+	QueryTopics QueryKind = 16 // Match, Limit, After -> Topics, More
+
+	lastQuery = QueryTopics
 )
 
 // Query asks for a part of the state.
@@ -148,7 +152,7 @@ type Query struct {
 	Names        []string // only these queues; nil: all
 	Match        string   // an unanchored RE2 expression; "": all
 	Limit        int      // at least 1
-	After        string   // a queue's, document's or spool's name
+	After        string   // the name of a queue, topic, document or spool
 	AfterMessage uint64   // a message's number in the queue
 	State        MessageState
 	Token        Token
@@ -157,6 +161,7 @@ type Query struct {
 
 	Message MessageID   `json:",omitzero"`
 	Key     Fingerprint `json:",omitzero"`
+	Topic   string      `json:",omitempty"`
 
 	// Abandoned reports whether the caller has stopped waiting. The query then ends early with
 	// an incomplete answer. It may be nil.
@@ -171,6 +176,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.Kind == QueryTopic, q.Kind == QueryTopics, q.Topic != "":
+		return Topics
 	case q.Kind == QueryClaim, q.Document == KeyStoresDocument:
 		return KeyStores
 	case q.Kind == QueryFindStable:
@@ -201,10 +208,11 @@ type Answer struct {
 	Revision     uint64       // see [Machine.Revision]
 	Documents    []DocumentInfo
 	Spools       []SpoolInfo
-	Jobs         []Job      `json:",omitempty"`
-	Found        []Found    `json:",omitempty"`
-	Next         string     `json:",omitempty"` // the last queue that was searched, if more remain
-	Claim        *ClaimInfo `json:",omitempty"` // nil if the key is unknown
+	Jobs         []Job        `json:",omitempty"`
+	Found        []Found      `json:",omitempty"`
+	Next         string       `json:",omitempty"` // the last queue that was searched, if more remain
+	Claim        *ClaimInfo   `json:",omitempty"` // nil if the key is unknown
+	Topics       []TopicStats `json:",omitempty"`
 
 	placed *Placed // the payload's location, if it is not loaded
 }
@@ -229,7 +237,7 @@ type ClaimInfo struct {
 // queries must run on an [Image].
 func (q Query) Light() bool {
 	switch q.Kind {
-	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim:
+	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim, QueryTopic:
 		return true
 	}
 	return false

@@ -1,7 +1,8 @@
 package fsm
 
 // queue holds a queue's settings, messages and indexes. A machine changes only queues of its
-// own epoch, because an image may hold the others (see Machine.own).
+// own epoch, because an image may hold the others (see Machine.own). A [topic] is also
+// stored as a queue.
 type queue struct {
 	epoch       uint64
 	number      uint64
@@ -35,6 +36,7 @@ type queue struct {
 	origins origins
 	births  births
 	keptIDs keptIDs
+	copies  copies
 	reasons treeMap[uint64, string] // failure reasons by message number
 	groups  groups
 	keyed   keyedLeases
@@ -49,6 +51,8 @@ type queue struct {
 
 	metadata       Metadata
 	metadataDigest uint64
+
+	topic *topic // nil unless this is a topic
 
 	counted queueCounts
 }
@@ -104,7 +108,7 @@ func (q *queue) clearMessages() {
 	q.messages, q.payloads = newMessages(q.epoch), newPayloads(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
-	q.keptIDs = keptIDs{epoch: q.epoch}
+	q.keptIDs, q.copies = keptIDs{epoch: q.epoch}, copies{epoch: q.epoch}
 	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
 	q.groups, q.keyed = newGroups(q.epoch), newKeyedLeases()
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
@@ -125,6 +129,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.origins, c.births, c.reasons = q.origins.fork(epoch), q.births.fork(epoch), q.reasons.Copy()
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
 	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.fork(epoch)
+	c.copies, c.topic = q.copies.fork(epoch), q.topic.fork()
 	c.groups, c.keyed = q.groups.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c
@@ -149,6 +154,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)
+	}
+	if q.topic != nil {
+		h = h.word(q.topic.digest())
 	}
 	for _, gap := range q.gaps {
 		h = h.word(gap.From).word(gap.To)
@@ -214,6 +222,7 @@ func (q *queue) remove(number uint64, x message, atMs int64) {
 	q.removeOrigin(number)
 	q.removeBirth(number)
 	q.removeKeptID(number)
+	q.removeCopy(number)
 	q.removeReason(number)
 	q.keyed.remove(number)
 	q.dataBytes -= uint64(x.payload.size())

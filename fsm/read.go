@@ -45,6 +45,10 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 			m.findKey(nowMs, &q, &a)
 		case QueryFindStable:
 			m.findStable(nowMs, &q, &a)
+		case QueryTopic:
+			m.readTopic(nowMs, &q, &a)
+		case QueryTopics:
+			m.readTopics(nowMs, &q, &a)
 		default:
 			a.Code = CodeInvalidCommand
 		}
@@ -247,6 +251,7 @@ func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 	info := MessageInfo{
 		ID: MessageID{q.number, number}, State: x.state, Retries: uint32(x.retries), Moves: x.moves,
 		CreatedAtMs: x.createdAtMs, ExpiresAtMs: q.expiresAtMs(x), Origin: q.origin(number), Reason: q.reason(number),
+		Publication: q.publication(number, &x),
 	}
 	switch {
 	case x.state == StatePending:

@@ -97,10 +97,11 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 
 // receiptKey identifies a settlement by its encoding in the log. A different operation on
 // the same lease finds no receipt, and so learns that the lease is stale. The trace context
-// differs between attempts and a leader may omit the reason, so neither is included.
+// and the route can differ between attempts, and a leader may omit the reason, so these are left out.
 func (c *Command) receiptKey() Fingerprint {
 	request := *c
 	request.Trace, request.Reason = TraceContext{}, ""
+	request.Route = nil
 	sum := sha256.Sum256(appendCommand(make([]byte, 0, 512), &request))
 	return Fingerprint(sum[:])
 }

@@ -25,6 +25,7 @@ func (m *Machine) receive(sp *spool, c *Command) Result {
 		d := &all[0]
 		r.ID, r.Moves, r.Retries, r.LeaseExpiresAtMs, r.CreatedAtMs = d.ID, d.Moves, d.Retries, d.LeaseExpiresAtMs, d.CreatedAtMs
 		r.Trace, r.Envelope, r.Payload, r.placed, r.Reason, r.Origin = d.Trace, d.Envelope, d.Payload, d.placed, d.Reason, d.Origin
+		r.Publication = d.Publication
 	}
 	return r
 }
@@ -162,7 +163,7 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	if q.rules >= DeliveryOptions {
 		d.Reason, d.Origin, d.FirstReceivedAtMs = q.reason(number), q.origin(number), x.firstReceivedMs
 	}
-	d.StableID = q.stableID(number, x)
+	d.StableID, d.Publication = q.stableID(number, x), q.publication(number, x)
 	return d
 }
 

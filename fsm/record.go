@@ -76,6 +76,8 @@ type MessageRecord struct {
 	Birth Birth
 	// KeptID is the [EarlierID] of a message that was stored before [StableIDs] and moved since.
 	KeptID StableID
+	// Publication is nil unless the message is a copy from a topic.
+	Publication *Publication
 }
 
 // ReceiptRecord is a remembered settlement or receive key. Receipts are recorded in the

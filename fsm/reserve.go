@@ -56,8 +56,8 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
-	q, ok := m.peek(c.Spool, c.Queue, nowMs)
-	if !ok {
+	receivers, q := m.receivers(c, nowMs) // Grows rejects an ack-and-send with more than one.
+	if receivers == 0 {
 		return MaxReceiveCount
 	}
 	switch c.Op {
@@ -91,7 +91,7 @@ func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
 // spare returns what is left of a queue's share of spareMessages.
 func (m *Machine) spare(used int) uint32 {
-	share := min(max(spareMessages/m.queues.Len(), 1), MaxReceiveCount)
+	share := min(max(spareMessages/(m.queues.Len()-m.topicCount), 1), MaxReceiveCount)
 	return uint32(max(share-used, 0))
 }
 

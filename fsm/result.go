@@ -106,7 +106,7 @@ const (
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
 	CodeSpoolExists   Code = 34
-	CodeSpoolNotEmpty Code = 35 // the spool still has queues, so it cannot be deleted
+	CodeSpoolNotEmpty Code = 35 // the spool still has queues or topics, so it cannot be deleted
 	CodeSpoolLimit    Code = 36 // Max is set
 
 	CodeJobNotFound    Code = 41
@@ -117,6 +117,16 @@ const (
 	CodeReceiveKeySpent   Code = 45 // the receive key was granted messages, and all their leases have ended
 	CodePredecessorFailed Code = 46 // from [Result.Item]: an earlier send of the command was refused
 	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
+
+	CodeTopicNotFound        Code = 48
+	CodeTopicExists          Code = 49 // its settings differ; with equal settings the code is CodeDuplicate
+	CodeTopicReplaced        Code = 50
+	CodeTopicLimit           Code = 51 // Max is set
+	CodeSubscriptionNotFound Code = 52
+	CodeSubscriptionLimit    Code = 53 // Max is set
+	CodeNoSubscription       Code = 54 // see [TopicSettings]
+	CodeCopiesTooLarge       Code = 55 // Max is set
+	CodeStaleRoute           Code = 56 // the topic's filters have changed since the [Route] was computed
 )
 
 // Changed reports whether the command changed anything. A duplicate did not.
@@ -153,7 +163,7 @@ type Result struct {
 	CreatedAtMs      int64 // when a received message was created; 0 before [MessageTimes]
 	RetryAfterMs     int64
 	Max              uint64       // the limit that caused a rejection; for a takeover by OpMoveMark, the mark's position
-	Version          uint64       // OpPutDocument: the new version; for a takeover by OpMoveMark, the new generation
+	Version          uint64       // OpPutDocument, OpSubscribe: the new version; for a takeover by OpMoveMark, the new generation
 	Trace            TraceContext // the trace context of a received message; loaded together with Payload
 	Payload          string       // see [Result.Load]
 	Queue            *QueueInfo   // set by OpCreateQueue and OpUpdateQueue; for CodeQueueReplaced, the current queue
@@ -169,6 +179,11 @@ type Result struct {
 	Sent     []Sent // OpSendInOrder: the accepted items; Code is that of the first refused one
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner of the key that is settled or in flight
 
+	// These are set since [Topics].
+	Topic       *TopicInfo   // OpCreateTopic, OpUpdateTopic; for CodeTopicReplaced, the current topic
+	Targets     []uint64     // a publish: the numbers of the queues that got a copy, each once
+	Publication *Publication // OpReceive: see [Delivery]
+
 	placed *Placed // the payload's location, if it is not loaded
 }
 
@@ -183,9 +198,10 @@ type Delivery struct {
 	FirstReceivedAtMs int64 // in this queue, since [DeliveryOptions]
 	Trace             TraceContext
 	Payload           string
-	Envelope          Envelope // like Payload, it may need [Result.Load]
-	Reason            string   // the latest failure reason
-	Origin            *Origin  // where the message failed before it was moved, or nil
+	Envelope          Envelope     // like Payload, it may need [Result.Load]
+	Reason            string       // the latest failure reason
+	Origin            *Origin      // where the message failed before it was moved, or nil
+	Publication       *Publication // nil unless the message is a copy from a topic
 
 	placed *Placed
 }

@@ -118,6 +118,12 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 			check(b.AddClaim(c))
 		}
 	}
+	for topic := range image.Topics() {
+		check(b.AddTopic(topic.Record()))
+		for c := range topic.Claims() {
+			check(b.AddClaim(c))
+		}
+	}
 	for ch := range image.Channels() {
 		check(b.AddChannel(ch.Record()))
 		for c := range ch.Claims() {

@@ -16,14 +16,14 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 	return r
 }
 
-// accept checks everything that can reject a send. Callers may rely on the order: the queue
-// exists, deduplication is enabled, the key is new, the queue is not draining, and the quotas
-// allow the message. A retry of a stored send is therefore reported as a duplicate, even if the
-// queue has since filled up or started to drain.
+// accept checks everything that can reject a send. Callers may rely on the order: the queue or
+// topic exists, deduplication is enabled, the key is new, the queue is not draining, the topic
+// allows the copies, and the quotas allow them. A retry of a stored send is therefore reported as
+// a duplicate, even if the queue has since filled up or started to drain.
 func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
-	q, ok := m.find(sp, c.Queue)
-	if !ok {
-		return nil, Result{Code: CodeQueueNotFound}
+	q, code := m.findDestination(sp, c)
+	if code != CodeOK {
+		return nil, Result{Code: code}
 	}
 	if c.Keyed {
 		if q.settings.DedupWindowSeconds == 0 {
@@ -36,22 +36,50 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	if q.state == QueueDraining {
 		return nil, Result{Code: CodeQueueDeleting}
 	}
-	r := sp.checkQuotas(c, less)
+	copies, r := uint64(1), Result{}
+	if q.topic != nil {
+		if copies, r = m.checkCopies(q, c); r.Code != CodeOK {
+			return nil, r
+		}
+	}
+	r = sp.checkQuotas(c, copies, less)
 	if r.Code != CodeOK {
-		m.sweepSpool(sp, func() bool { return sp.checkQuotas(c, less).Code == CodeOK })
-		r = sp.checkQuotas(c, less)
+		m.sweepSpool(sp, func() bool { return sp.checkQuotas(c, copies, less).Code == CodeOK })
+		r = sp.checkQuotas(c, copies, less)
 	}
 	return q, r
 }
 
-// checkQuotas checks whether the spool's quotas allow a send.
-func (sp *spool) checkQuotas(c *Command, less freed) Result {
+// findDestination returns the queue or topic that a command sends to, ready to be changed.
+func (m *Machine) findDestination(sp *spool, c *Command) (*queue, Code) {
+	if c.Topic != "" {
+		if t, ok := m.peekTopic(sp.name, c.Topic); ok {
+			return m.own(t), CodeOK
+		}
+		return nil, CodeTopicNotFound
+	}
+	if q, ok := m.find(sp, c.Queue); ok {
+		return q, CodeOK
+	}
+	return nil, CodeQueueNotFound
+}
+
+// peekDestination is like findDestination, for reading.
+func (m *Machine) peekDestination(c *Command, nowMs int64) (*queue, bool) {
+	if c.Topic != "" {
+		return m.peekTopic(c.Spool, c.Topic)
+	}
+	return m.peek(c.Spool, c.Queue, nowMs)
+}
+
+// checkQuotas checks whether the spool's quotas allow a send that stores its message so many times.
+func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 	full := func(kind CapKind, limit, with uint64) bool { return limit > 0 && with > limit }
 	caps := &sp.caps
 	switch {
-	case full(CapMessages, caps.MaxMessages, sp.messages-less.messages+1):
+	case copies > 0 && full(CapMessages, caps.MaxMessages, sp.messages-less.messages+copies):
 		return Result{Code: CodeSpoolFull, Cap: CapMessages, Max: caps.MaxMessages}
-	case full(CapDataBytes, caps.MaxDataBytes, sp.dataBytes-less.dataBytes+uint64(c.DataBytes())):
+	case copies > 0 && full(CapDataBytes, caps.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.DataBytes())):
 		return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Max: caps.MaxDataBytes}
 	case c.Keyed && full(CapDedupKeys, caps.MaxDedupKeys, sp.keys+1):
 		return Result{Code: CodeSpoolFull, Cap: CapDedupKeys, Max: caps.MaxDedupKeys}
@@ -63,15 +91,31 @@ func (sp *spool) checkQuotas(c *Command, less freed) Result {
 // payload that has no trace context or envelope.
 func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
 
-// enqueue appends the message of an accepted send and claims its key.
+// enqueue appends the message of an accepted send, or the copies of a publish, and claims its key.
 func (m *Machine) enqueue(q *queue, c *Command) Result {
 	number := q.nextMessage
 	q.nextMessage++
 	text := c.storedText()
+	payload := storedAs(uint32(len(text)), m.checksum.of(text), c.Trace != TraceContext{}, c.Envelope.Len() > 0)
+	var targets []uint64
+	if q.topic != nil {
+		targets = m.fanOut(q, c, number, text, payload)
+	} else {
+		m.store(q, number, c, text, payload, c.DelaySeconds)
+	}
+	if c.Keyed {
+		q.remember(c.Key, number, m.nowMs)
+	}
+	q.totals.Added++
+	return Result{ID: MessageID{q.number, number}, Targets: targets}
+}
+
+// store inserts the command's message into a queue.
+func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload stored, delaySeconds uint32) {
 	x := message{
-		payload:     storedAs(uint32(len(text)), m.checksum.of(text), c.Trace != TraceContext{}, c.Envelope.Len() > 0),
+		payload:     payload,
 		createdAtMs: m.nowMs,
-		dueMs:       m.nowMs + int64(c.DelaySeconds)*1000,
+		dueMs:       m.nowMs + int64(delaySeconds)*1000,
 		state:       StateVisible,
 	}
 	if m.rules >= VisibleFirst {
@@ -82,11 +126,6 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 		x.group = &group
 	}
 	q.insert(number, x, text, nil, nil)
-	if c.Keyed {
-		q.remember(c.Key, number, m.nowMs)
-	}
-	q.totals.Added++
-	return Result{ID: MessageID{q.number, number}}
 }
 
 // ackAndSend atomically acks a leased message and appends another. It checks the lease first,

@@ -75,13 +75,13 @@ func (m *Machine) createSpool(c *Command) Result {
 	return Result{Spool: m.spoolInfo(sp)}
 }
 
-// deleteSpool removes a spool that has no queues. Queues must be deleted individually, to
-// prevent mistakes.
+// deleteSpool removes a spool that has no queues or topics. They must be deleted individually,
+// to prevent mistakes.
 func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 {
 		m.sweepSpool(sp, nil) // A drained queue still counts until it is swept.
 	}
-	if sp.queues.Len() > 0 {
+	if sp.queues.Len() > 0 || sp.topics.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
 	}
 	m.spools.Delete(sp.name)

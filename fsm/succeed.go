@@ -26,9 +26,9 @@ func gapOf(clusterID string) uint64 {
 // The old cluster may have continued beyond this state, and the ids and tokens that it issued
 // must not get a different meaning here.
 //
-// The new secret invalidates all tokens and changes the uids of queues. Leases end without
-// counting as retries, because no consumer can settle them. The next numbers of queues,
-// messages and document versions skip a gap.
+// The new secret invalidates all tokens and changes the uids of queues and topics. Leases end
+// without counting as retries, because no consumer can settle them. The next numbers of queues,
+// messages, publishes, subscriptions and document versions skip a gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
 	m.receipts = newReceipts() // The leases that they refer to are now invalid.
@@ -42,7 +42,11 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 		sp, _ := m.spools.Get(q.spool)
 		sp, q = m.ownSpool(sp), m.own(q)
 		q.uid = m.newUID(number)
-		q.gaps = append(slices.Clip(q.gaps), Gap{q.nextMessage, q.nextMessage + gap})
+		if q.topic != nil {
+			q.topic.lastRevision += gap
+		} else {
+			q.gaps = append(slices.Clip(q.gaps), Gap{q.nextMessage, q.nextMessage + gap})
+		}
 		q.nextMessage += gap
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]

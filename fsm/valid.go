@@ -7,7 +7,11 @@ func (c *Command) valid() bool {
 	has, options := fieldsOf(c.Op), c.options()
 	switch {
 	case has == 0,
-		has&hasQueue != 0 && !ValidName(c.Queue),
+		has&hasQueue != 0 && options&optTopic == 0 && !ValidName(c.Queue),
+		options&optTopic != 0 && (c.Queue != "" || !ValidTopicName(c.Topic) || !c.Route.Valid()),
+		has&hasTopic != 0 && !ValidTopicName(c.Topic),
+		has&hasTopicPatch != 0 && !c.TopicPatch.apply(TopicSettings{}).valid(),
+		has&hasSubscription != 0 && (!c.Subscription.valid() || c.Metadata != nil && !validSubscriptionMetadata(c.Metadata.Text)),
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && c.DataBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),

@@ -74,6 +74,12 @@ const (
 	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted], and extends
 	// [Command.Late] to renewals and to all earlier leases.
 	VisibilityTimeouts Version = 28
+
+	// Topics adds topics, their subscriptions, and publishing.
+	Topics Version = 28
+
+	// BackupKeys adds the API key scope backup. An earlier node would reject such a key.
+	BackupKeys Version = 28
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -92,6 +98,12 @@ var laterOps = [...]Version{
 	OpSendInOrder: DeliveryOptions,
 	OpDeadLetter:  DeliveryOptions,
 	OpPurge:       DeliveryOptions,
+
+	OpCreateTopic: Topics,
+	OpUpdateTopic: Topics,
+	OpDeleteTopic: Topics,
+	OpSubscribe:   Topics,
+	OpUnsubscribe: Topics,
 }
 
 // Needs returns the lowest version that understands the command: the maximum over its
@@ -113,6 +125,9 @@ func (c *Command) Needs() Version {
 	}
 	if c.options()&optNoFailedState != 0 {
 		v = max(v, VisibilityTimeouts)
+	}
+	if c.publishes() {
+		v = max(v, Topics)
 	}
 	switch c.Op {
 	case OpSendInOrder:

@@ -6,7 +6,7 @@ import "encoding/binary"
 // A command without options keeps its earlier encoding. One with options has withOptions
 // added to its number, and ends with the set and the options' values. Earlier versions
 // therefore see an unknown command instead of misreading it.
-type optionSet uint16
+type optionSet uint32
 
 const withOptions = 0x80
 
@@ -27,6 +27,7 @@ const (
 	optAttempt
 	optMetadata
 	optNoFailedState
+	optTopic // Topic, Route
 
 	allOptions = 1<<iota - 1
 )
@@ -43,13 +44,15 @@ func (o optionSet) when(used bool) optionSet {
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
-		return optEnvelope.when(c.Envelope.Len() > 0) | optAttempt.when(c.isAttempt())
-	case OpCreateQueue, OpUpdateThisQueue:
+		return optEnvelope.when(c.Envelope.Len() > 0) | optAttempt.when(c.isAttempt()) | optTopic.when(c.Topic != "")
+	case OpSendInOrder:
+		return optTopic.when(c.Topic != "")
+	case OpCreateQueue, OpUpdateThisQueue, OpCreateTopic, OpUpdateTopic, OpSubscribe:
 		return optMetadata.when(c.Metadata != nil)
 	case OpClaimAndSend, OpMarkAndSend:
-		return optEnvelope.when(c.Envelope.Len() > 0)
+		return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "")
 	case OpAckAndSend:
-		return optEnvelope.when(c.Envelope.Len() > 0) | optRepeatable.when(c.Repeatable)
+		return optEnvelope.when(c.Envelope.Len() > 0) | optRepeatable.when(c.Repeatable) | optTopic.when(c.Topic != "")
 	case OpReceive, OpReceiveMany:
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
@@ -106,6 +109,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optMetadata != 0 {
 		dst = appendString(binary.AppendUvarint(dst, c.Metadata.Revision), c.Metadata.Text)
 	}
+	if set&optTopic != 0 {
+		dst = appendRoute(appendString(dst, c.Topic), c.route())
+	}
 	return dst
 }
 
@@ -150,6 +156,9 @@ func (d *decoder) options(c *Command) {
 	if set&optMetadata != 0 {
 		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // the machine rejects one that is too long
 	}
+	if set&optTopic != 0 {
+		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()
+	}
 	d.expect(set != 0 && set == c.options())
 }
 
@@ -180,7 +189,7 @@ func (r *Result) extended() bool {
 			return true
 		}
 	}
-	return false
+	return r.concernsTopics()
 }
 
 func appendExtension(dst []byte, r *Result) []byte {
@@ -195,23 +204,30 @@ func appendExtension(dst []byte, r *Result) []byte {
 	for _, s := range r.Sent {
 		dst = appendBool(appendID(dst, s.ID), s.Duplicate)
 	}
+	end := len(dst)
+	dst = append(dst, 0)
 	switch {
 	case r.Holder != Owner{}:
-		return append(append(dst, endsWithHolder), r.Holder[:]...)
+		dst[end] = endsWithHolder
+		dst = append(dst, r.Holder[:]...)
 	case r.hasStableIDs():
-		dst = append(dst, endsWithStableIDs)
+		dst[end] = endsWithStableIDs
 		for i := range r.Deliveries {
 			dst = appendID(dst, MessageID(r.Deliveries[i].StableID))
 		}
-		return dst
 	}
-	return append(dst, 0)
+	if r.concernsTopics() {
+		dst[end] |= endsWithTopics
+		dst = appendTopicResult(dst, r)
+	}
+	return dst
 }
 
-// What an extended result can end with. No result has both.
+// What an extended result can end with. No result has both of the first two.
 const (
 	endsWithHolder    = 1
 	endsWithStableIDs = 2
+	endsWithTopics    = 4
 )
 
 func (r *Result) hasStableIDs() bool {
@@ -230,7 +246,8 @@ func (d *decoder) extension(r *Result) {
 	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
 		r.Sent = append(r.Sent, Sent{d.id(), d.bool()})
 	}
-	switch end := d.byte(); end {
+	end := d.byte()
+	switch end &^ endsWithTopics {
 	case endsWithHolder:
 		copy(r.Holder[:], d.fixed(len(r.Holder)))
 		d.expect(r.Holder != Owner{})
@@ -240,7 +257,10 @@ func (d *decoder) extension(r *Result) {
 		}
 		d.expect(r.hasStableIDs())
 	default:
-		d.expect(end == 0)
+		d.expect(end&^endsWithTopics == 0)
+	}
+	if end&endsWithTopics != 0 {
+		d.topicResult(r)
 	}
 	d.expect(r.extended())
 }

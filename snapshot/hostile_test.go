@@ -393,6 +393,8 @@ func recode(records []byte) (again []byte, ok bool) {
 			again = appendSpool(again, d.spool())
 		case recordQueue:
 			again = appendQueue(again, d.queue(), Version)
+		case recordTopic:
+			again = appendTopic(again, new(d.topic()))
 		case recordMessage:
 			again = appendMessage(again, d.message(), nil, Version)
 		case recordClaim:

@@ -25,6 +25,7 @@ const (
 	recordReceipt = 10 // from version 4 on
 
 	recordKeyStores = 11 // from version 5 on
+	recordTopic     = 12 // from version 5 on
 )
 
 // The log versions whose queue settings each format version added. Pausing is part of a queue's state.
@@ -37,7 +38,7 @@ const (
 // counts are the numbers of records, which the end block stores.
 type counts struct {
 	spools, queues, messages, claims   uint64
-	channels, channelClaims, documents uint64 // documents excludes channels
+	channels, channelClaims, documents uint64 // documents excludes channels and includes topics
 	marks, receipts                    uint64
 }
 
@@ -151,10 +152,12 @@ const traced = 64
 // its origin. It needs version 3.
 const moved = 128
 
-// born is a flag in a message's state: the record has its birth or kept id. It needs version 5.
+// born is a flag in a message's state: the record has its birth, kept id or publication. It needs version 5.
 const born = 8
 
-func isBorn(m *fsm.MessageRecord) bool { return m.Birth != fsm.Birth{} || m.KeptID != fsm.StableID{} }
+func isBorn(m *fsm.MessageRecord) bool {
+	return m.Birth != fsm.Birth{} || m.KeptID != fsm.StableID{} || m.Publication != nil
+}
 
 // appendMessage appends a message with its payload, or with the location of that payload.
 func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uint32) []byte {
@@ -188,6 +191,7 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	}
 	if b := m.Birth; isBorn(&m) {
 		dst = appendUvarints(dst, b.ID.Queue, b.ID.Message, uint64(b.AtMs), m.KeptID.Queue, m.KeptID.Message)
+		dst = appendPublication(dst, m.Publication)
 	}
 	if m.Placed != nil {
 		return files.append(dst, m.Placed)
@@ -454,6 +458,7 @@ func (d *decoder) message() fsm.MessageRecord {
 	}
 	if hasBirth {
 		m.Birth, m.KeptID = fsm.Birth{ID: d.messageID(), AtMs: d.int63()}, fsm.StableID(d.messageID())
+		m.Publication = d.publication()
 		if !isBorn(&m) {
 			d.fail()
 		}

@@ -235,6 +235,8 @@ func (d *decoder) skip(kind byte) {
 	switch kind {
 	case recordSpool:
 		d.spool()
+	case recordTopic:
+		d.topic()
 	case recordClaim:
 		d.claim()
 	case recordChannel:

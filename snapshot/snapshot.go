@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -57,6 +58,9 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 			break
 		}
 	}
+	for t := range img.Topics() {
+		writeTopic(out, t, version, &n)
+	}
 	writeDocuments(out, img, &n)
 	for r := range img.Receipts() {
 		out.room(0)
@@ -99,7 +103,11 @@ func writeQueue(out *blockWriter, q fsm.SavedQueue, files *numbered, salvage Sal
 			return
 		}
 	}
-	for c := range q.Claims() {
+	writeClaims(out, q.Claims(), version, n)
+}
+
+func writeClaims(out *blockWriter, claims iter.Seq[fsm.ClaimRecord], version uint32, n *counts) {
+	for c := range claims {
 		out.room(0)
 		out.buf = appendClaim(out.buf, c, version)
 		n.claims++
@@ -267,7 +275,7 @@ func (r *restore) records(payload []byte) error {
 	for len(d.b) > 0 {
 		kind := d.byte()
 		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||
-			kind == recordKeyStores && r.version < 5 {
+			kind >= recordKeyStores && r.version < 5 {
 			return fmt.Errorf("a record of kind %d, which does not belong here", kind)
 		}
 		r.last = kind
@@ -281,10 +289,13 @@ func (r *restore) records(payload []byte) error {
 // follows reports whether a record of the given kind may come after one of the kind last, which
 // is 0 before the first record.
 func follows(kind, last byte) bool {
+	if last == recordTopic {
+		last = recordClaim // The same records may follow both.
+	}
 	switch kind {
 	case recordSpool:
 		return last <= recordSpool
-	case recordQueue:
+	case recordQueue, recordTopic:
 		return last >= recordSpool && last <= recordClaim
 	case recordMessage:
 		return last == recordQueue || last == recordMessage
@@ -317,6 +328,9 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordQueue:
 		r.n.queues++
 		return add(r.to, (*fsm.Builder).AddQueue, d, (*decoder).queue)
+	case recordTopic:
+		r.n.documents++
+		return add(r.to, (*fsm.Builder).AddTopic, d, (*decoder).topic)
 	case recordMessage:
 		r.n.messages++
 		return add(r.to, (*fsm.Builder).AddMessage, d, (*decoder).message)

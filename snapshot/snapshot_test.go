@@ -20,7 +20,7 @@ import (
 var update = flag.Bool("update", false, "write anew what is in no release yet")
 
 // unreleased are the golden files that may still change.
-var unreleased = []string{"v5.snapshot"}
+var unreleased = []string{"v5.snapshot", "v5-topics.snapshot"}
 
 const startMs = 1_700_000_000_000
 

@@ -1,0 +1,78 @@
+package fsm
+
+import "unique"
+
+// Publication says which publish a message is a copy of. A move keeps it.
+//
+// It is stored beside the message and not in its [Envelope]. The stored text thus stays the one
+// in the log entry, from which a node can repair a damaged payload.
+type Publication struct {
+	Topic       string
+	ID          MessageID // the publish id: the topic's number and the number of the publish
+	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
+
+	// These are derived from the rest of the state, and are zero in a [MessageRecord].
+	AtMs     int64    // the time of the publish
+	StableID StableID // the publish id in a form that differs between clusters
+}
+
+// copies holds the publications of a queue's messages. A row is the message's number, the publish
+// id and SNSEnvelope. The reference is the topic's name.
+type copies = table[[4]uint64, unique.Handle[string]]
+
+// copyOf is the stored part of a [Publication].
+type copyOf struct {
+	topic       unique.Handle[string]
+	id          MessageID
+	snsEnvelope bool
+}
+
+func (c copyOf) digest(number uint64) uint64 {
+	return uint64(digest(42).word(number).text(c.topic.Value()).word(c.id.Queue).word(c.id.Message).flag(c.snsEnvelope))
+}
+
+func (q *queue) copyOf(number uint64) (copyOf, bool) {
+	var r [4]uint64
+	topic, ok := q.copies.get(rowKey{first: number}, &r)
+	return copyOf{topic, MessageID{r[1], r[2]}, r[3] != 0}, ok
+}
+
+func (q *queue) addCopy(number uint64, c copyOf) {
+	row := [4]uint64{number, c.id.Queue, c.id.Message}
+	if c.snsEnvelope {
+		row[3] = 1
+	}
+	q.copies.set(&row, c.topic)
+	q.content += c.digest(number)
+}
+
+func (q *queue) removeCopy(number uint64) {
+	if q.copies.Len() == 0 {
+		return
+	}
+	if c, ok := q.copyOf(number); ok {
+		q.copies.remove(rowKey{first: number})
+		q.content -= c.digest(number)
+	}
+}
+
+// recordedPublication returns the stored part of a message's publication, or nil if it has none.
+func (q *queue) recordedPublication(number uint64) *Publication {
+	if q.copies.Len() == 0 {
+		return nil
+	}
+	c, ok := q.copyOf(number)
+	if !ok {
+		return nil
+	}
+	return &Publication{Topic: c.topic.Value(), ID: c.id, SNSEnvelope: c.snsEnvelope}
+}
+
+// publication returns nil for a message that was sent to a queue.
+func (q *queue) publication(number uint64, x *message) *Publication {
+	p := q.recordedPublication(number)
+	if p != nil {
+		p.AtMs, p.StableID = q.birth(number, x).AtMs, IDSpace{Offset: q.ids.Offset}.Of(p.ID)
+	}
+	return p
+}

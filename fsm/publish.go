@@ -1,0 +1,174 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+)
+
+// MaxCopiesBytes limits the size of all copies of one publish together.
+const MaxCopiesBytes = 32 << 20
+
+// Route tells the machine how the filters of a topic judge a message. The node that accepts a
+// publish evaluates them, so that the machine parses no JSON and a correction of the matcher
+// cannot make nodes diverge. A nil Route equals the zero value, which fits a topic without filters.
+type Route struct {
+	Filters  FilterVersion // the filters that were evaluated
+	Excluded []uint64      // the numbers of the subscriptions whose filters do not match, in ascending order
+	Delays   []QueueDelay  // sorted by queue
+}
+
+// FilterVersion identifies the filters of a topic at one time. It is zero if there are none.
+type FilterVersion struct{ Topic, Revision uint64 }
+
+// QueueDelay replaces [Command.DelaySeconds] for the copy in one queue.
+type QueueDelay struct {
+	Queue   string
+	Seconds uint32
+}
+
+// publishes reports whether the command sends to a topic.
+func (c *Command) publishes() bool {
+	return c.Topic != "" && (fieldsOf(c.Op)&sends == sends || c.Op == OpSendInOrder)
+}
+
+func (c *Command) route() Route {
+	if c.Route == nil {
+		return Route{}
+	}
+	return *c.Route
+}
+
+// Valid reports whether the route is nil, or its lists are sorted and within their limits.
+func (r *Route) Valid() bool {
+	if r == nil {
+		return true
+	}
+	for i, number := range r.Excluded {
+		if r.Filters == (FilterVersion{}) || i > 0 && number <= r.Excluded[i-1] {
+			return false
+		}
+	}
+	for i, d := range r.Delays {
+		if !ValidName(d.Queue) || d.Seconds > MaxDelaySeconds || i > 0 && d.Queue <= r.Delays[i-1].Queue {
+			return false
+		}
+	}
+	return len(r.Excluded) <= MaxSubscriptions && len(r.Delays) <= MaxSubscriptions
+}
+
+func (c *Command) excludes(s *subscription) bool {
+	_, found := slices.BinarySearch(c.route().Excluded, s.Number)
+	return found
+}
+
+func (c *Command) delayFor(queue string) uint32 {
+	delays := c.route().Delays
+	if i, found := slices.BinarySearchFunc(delays, queue, func(d QueueDelay, queue string) int { return strings.Compare(d.Queue, queue) }); found {
+		return delays[i].Seconds
+	}
+	return c.DelaySeconds
+}
+
+// Fanout returns the version of a topic's filters and the number of its subscriptions. Both are
+// zero if the topic does not exist.
+func (m *Machine) Fanout(spool, topic string) (filters FilterVersion, subscriptions int) {
+	t, ok := m.peekTopic(spool, topic)
+	if !ok {
+		return FilterVersion{}, 0
+	}
+	return t.filterVersion(), len(t.topic.subscriptions)
+}
+
+func (q *queue) filterVersion() FilterVersion {
+	if q.topic.filterRevision == 0 {
+		return FilterVersion{}
+	}
+	return FilterVersion{q.number, q.topic.filterRevision}
+}
+
+// routeIsStale reports whether a publish was routed by other filters than its topic has now. The
+// machine checks this before anything else, so that the command has no effect at all and can be
+// proposed again.
+func (m *Machine) routeIsStale(c *Command) bool {
+	t, ok := m.peekTopic(c.Spool, c.Topic)
+	if !ok {
+		return false
+	}
+	if c.Op == OpSendInOrder {
+		return slices.ContainsFunc(c.Sends(), func(s Command) bool { return s.route().Filters != t.filterVersion() })
+	}
+	return c.route().Filters != t.filterVersion()
+}
+
+// targets returns how many queues would get a copy of a publish to the topic t, and the last one.
+func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last *queue) {
+	for i := range t.topic.subscriptions {
+		s := &t.topic.subscriptions[i]
+		if c.excludes(s) {
+			continue
+		}
+		if q, state := m.subscriber(t.spool, s.Queue, nowMs); state == SubscriptionActive {
+			count, last = count+1, q
+		}
+	}
+	return count, last
+}
+
+// checkCopies returns the number of copies that a publish to the topic t would store, and
+// whether the topic allows that.
+func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
+	copies, _ := m.targets(t, c, m.nowMs)
+	switch {
+	case copies == 0 && t.topic.requireMatch:
+		return 0, Result{Code: CodeNoSubscription}
+	case copies*uint64(c.DataBytes()) > MaxCopiesBytes:
+		return 0, Result{Code: CodeCopiesTooLarge, Max: MaxCopiesBytes}
+	}
+	return copies, Result{}
+}
+
+// fanOut stores the copies of an accepted publish, which share one text in memory. It returns
+// the numbers of their queues.
+func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, payload stored) (targets []uint64) {
+	sp, _ := m.spools.Get(t.spool)
+	for i := range t.topic.subscriptions {
+		s := &t.topic.subscriptions[i]
+		if c.excludes(s) {
+			s.Filtered++
+			continue
+		}
+		q, state := m.subscriber(t.spool, s.Queue, m.nowMs)
+		if state != SubscriptionActive {
+			s.Skipped++
+			continue
+		}
+		q = m.own(q)
+		q.addCopy(q.nextMessage, copyOf{t.topic.name, MessageID{t.number, number}, s.SNSEnvelope})
+		m.store(q, q.nextMessage, c, text, payload, c.delayFor(s.Queue))
+		q.nextMessage++
+		q.totals.Added++
+		m.done(sp, q)
+		s.Copied++
+		if targets == nil {
+			targets = make([]uint64, 0, len(t.topic.subscriptions)-i)
+		}
+		targets = append(targets, q.number)
+	}
+	if len(targets) == 0 {
+		t.topic.unrouted++
+	}
+	return targets
+}
+
+// mergeTargets adds the targets of another publish to all, unless they are there already.
+func mergeTargets(all, more []uint64) []uint64 {
+	if slices.Equal(all, more) {
+		return all
+	}
+	for _, number := range more {
+		if !slices.Contains(all, number) {
+			all = append(all, number)
+		}
+	}
+	return all
+}

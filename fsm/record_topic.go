@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+)
+
+// TopicRecord is a topic without its remembered keys.
+type TopicRecord struct {
+	Number      uint64
+	Spool       string
+	Name        string
+	CreatedAtMs int64
+	Settings    TopicSettings
+	NextPublish uint64 // the number of the next publish
+	Published   uint64
+	Unrouted    uint64
+	Metadata    Metadata
+
+	LastRevision   uint64               // the latest revision that a subscription was given
+	FilterRevision uint64               // see [TopicStats]
+	Subscriptions  []SubscriptionRecord // by the name of the queue
+}
+
+// Topics yields the topics by number.
+func (i *Image) Topics() iter.Seq[SavedTopic] {
+	return func(yield func(SavedTopic) bool) {
+		i.m.queues.Scan(func(_ uint64, q *queue) bool { return q.topic == nil || yield(SavedTopic{i.m, q}) })
+	}
+}
+
+// SavedTopic is a topic of an [Image].
+type SavedTopic struct {
+	m *Machine
+	q *queue
+}
+
+// Spool returns the name of the topic's spool.
+func (s SavedTopic) Spool() string { return s.q.spool }
+
+// Stats describes the topic and its subscriptions as of nowMs, which is the image's time or later.
+func (s SavedTopic) Stats(nowMs int64) TopicStats { return s.m.describeTopic(s.q, nowMs) }
+
+// Record returns the topic without its keys.
+func (s SavedTopic) Record() TopicRecord {
+	q, t := s.q, s.q.topic
+	r := TopicRecord{
+		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, Settings: q.topicInfo().Settings,
+		NextPublish: q.nextMessage, Published: q.totals.Added, Unrouted: t.unrouted, Metadata: q.metadata,
+		LastRevision: t.lastRevision, FilterRevision: t.filterRevision,
+	}
+	for i := range t.subscriptions {
+		r.Subscriptions = append(r.Subscriptions, t.subscriptions[i].SubscriptionRecord)
+	}
+	return r
+}
+
+// Claims is like [SavedQueue.Claims].
+func (s SavedTopic) Claims() iter.Seq[ClaimRecord] { return SavedQueue{s.q}.Claims() }
+
+// AddTopic adds a topic, whose spool must exist. [Builder.AddClaim] then adds its keys.
+func (b *Builder) AddTopic(r TopicRecord) error {
+	if err := b.endQueue(); err != nil {
+		return err
+	}
+	sp, ok := b.m.spools.Get(r.Spool)
+	if !ok {
+		return fmt.Errorf("topic %d belongs to the missing spool %q", r.Number, r.Spool)
+	}
+	_, numbered := b.m.queues.Get(r.Number)
+	_, named := sp.topics.Get(r.Name)
+	switch {
+	case r.Number == 0, numbered, r.Number >= b.m.nextQueue, named, !ValidTopicName(r.Name):
+		return fmt.Errorf("the number or name of topic %d (%q) is invalid or taken", r.Number, r.Name)
+	case b.m.rules < Topics, !r.Settings.valid(), r.NextPublish == 0, r.CreatedAtMs > b.m.nowMs, !r.validSubscriptions(),
+		!r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
+		return fmt.Errorf("topic %d has an impossible state or setting", r.Number)
+	}
+	q := b.m.addTopic(sp, r.Number, r.Name, r.CreatedAtMs, r.Settings)
+	q.nextMessage, q.totals.Added = r.NextPublish, r.Published
+	q.setMetadata(r.Metadata)
+	q.topic.unrouted, q.topic.lastRevision, q.topic.filterRevision = r.Unrouted, r.LastRevision, r.FilterRevision
+	for _, s := range r.Subscriptions {
+		q.topic.subscriptions = append(q.topic.subscriptions, newSubscription(s))
+	}
+	b.queue = q
+	return nil
+}
+
+func (r *TopicRecord) validSubscriptions() bool {
+	for i, s := range r.Subscriptions {
+		if !ValidName(s.Queue) || i > 0 && s.Queue <= r.Subscriptions[i-1].Queue || !s.valid() || !validSubscriptionMetadata(s.Metadata) ||
+			s.Number == 0 || s.Number > s.Revision || s.Revision > r.LastRevision {
+			return false
+		}
+	}
+	filters := slices.ContainsFunc(r.Subscriptions, func(s SubscriptionRecord) bool { return s.Filter != "" })
+	return len(r.Subscriptions) <= MaxSubscriptions && filters == (r.FilterRevision != 0) && r.FilterRevision <= r.LastRevision
+}

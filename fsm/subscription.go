@@ -1,0 +1,165 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Limits of subscriptions.
+const (
+	MaxSubscriptions             = 100 // of one topic
+	MaxFilterBytes               = 16 << 10
+	MaxSubscriptionMetadataBytes = 16 << 10
+)
+
+// IfAbsent is the [Command.Version] with which an OpSubscribe does not replace a subscription.
+const IfAbsent = math.MaxUint64
+
+// Subscription says which of a topic's messages a queue gets, and in which form.
+type Subscription struct {
+	Filter          string // The machine does not interpret it; see [Route]. It is empty if there is none.
+	FilterOnPayload bool   // the filter applies to the payload instead of the attributes
+	SNSEnvelope     bool   // see [Publication]
+}
+
+func (s *Subscription) valid() bool {
+	return s != nil && len(s.Filter) <= MaxFilterBytes && utf8.ValidString(s.Filter)
+}
+
+func validSubscriptionMetadata(text string) bool {
+	return len(text) <= MaxSubscriptionMetadataBytes && utf8.ValidString(text)
+}
+
+// SubscriptionRecord is a subscription with its identity and its totals. Every publish since its
+// creation is counted in exactly one of the totals.
+type SubscriptionRecord struct {
+	Subscription
+	Queue    string // A subscription names its queue, so it outlives that queue.
+	Number   uint64 // the revision with which it was created
+	Revision uint64 // Every write gets a revision that the topic has not used before.
+	Metadata string // a text that a protocol adapter keeps with the subscription
+
+	Copied   uint64
+	Filtered uint64
+	Skipped  uint64 // The filter matched, but the queue was missing or draining.
+}
+
+type subscription struct {
+	SubscriptionRecord
+	identity digest // of all fields but the totals
+}
+
+func newSubscription(r SubscriptionRecord) subscription {
+	return subscription{r, digest(41).text(r.Queue).word(r.Number).word(r.Revision).text(r.Metadata).
+		text(r.Filter).flag(r.FilterOnPayload).flag(r.SNSEnvelope)}
+}
+
+// Created reports whether an OpSubscribe added a subscription instead of replacing one.
+func (r *Result) Created() bool { return r.Code == CodeOK && r.Version == r.ID.Message }
+
+// find returns the subscription of a queue, or the zero value, and the index at which it belongs.
+func (t *topic) find(queue string) (s SubscriptionRecord, i int, found bool) {
+	i, found = slices.BinarySearchFunc(t.subscriptions, queue, func(s subscription, queue string) int { return strings.Compare(s.Queue, queue) })
+	if found {
+		s = t.subscriptions[i].SubscriptionRecord
+	}
+	return s, i, found
+}
+
+// expects reports whether the command's condition holds for a subscription with the given
+// revision, which is 0 if there is no subscription.
+func (c *Command) expects(revision uint64) bool {
+	return c.Version == 0 || c.Version == revision || c.Version == IfAbsent && revision == 0
+}
+
+// subscriptionResult returns a result that identifies a subscription of the topic, if s is one.
+func (q *queue) subscriptionResult(code Code, s *SubscriptionRecord) Result {
+	if s.Number == 0 {
+		return Result{Code: code}
+	}
+	return Result{Code: code, ID: MessageID{q.number, s.Number}, Version: s.Revision}
+}
+
+func (m *Machine) subscribe(q *queue, c *Command) Result {
+	t := q.topic
+	was, i, found := t.find(c.Queue)
+	_, state := m.subscriber(q.spool, c.Queue, m.nowMs)
+	switch {
+	case !c.expects(was.Revision):
+		return q.subscriptionResult(CodeVersionConflict, &was)
+	case state == SubscriptionQueueMissing:
+		return Result{Code: CodeQueueNotFound}
+	case state == SubscriptionQueueDraining:
+		return Result{Code: CodeQueueDeleting}
+	case !found && len(t.subscriptions) >= MaxSubscriptions:
+		return Result{Code: CodeSubscriptionLimit, Max: MaxSubscriptions}
+	}
+	t.lastRevision++
+	next := was
+	next.Subscription, next.Queue, next.Revision = *c.Subscription, c.Queue, t.lastRevision
+	if c.Metadata != nil {
+		next.Metadata = c.Metadata.Text
+	}
+	if !found {
+		next.Number = next.Revision
+		t.subscriptions = slices.Insert(t.subscriptions, i, subscription{})
+	}
+	t.subscriptions[i] = newSubscription(next)
+	if next.Filter != was.Filter || next.Filter != "" && next.FilterOnPayload != was.FilterOnPayload {
+		t.reviseFilters()
+	}
+	return q.subscriptionResult(CodeOK, &next)
+}
+
+func (q *queue) unsubscribe(c *Command) Result {
+	t := q.topic
+	was, i, found := t.find(c.Queue)
+	switch {
+	case !found:
+		return Result{Code: CodeSubscriptionNotFound}
+	case !c.expects(was.Revision):
+		return q.subscriptionResult(CodeVersionConflict, &was)
+	}
+	t.lastRevision++
+	t.subscriptions = slices.Delete(t.subscriptions, i, i+1)
+	if was.Filter != "" {
+		t.reviseFilters()
+	}
+	return Result{}
+}
+
+// reviseFilters makes the routes stale that were computed before a filter changed.
+func (t *topic) reviseFilters() {
+	t.filterRevision = 0
+	if t.hasFilters() {
+		t.filterRevision = t.lastRevision
+	}
+}
+
+func (t *topic) hasFilters() bool {
+	return slices.ContainsFunc(t.subscriptions, func(s subscription) bool { return s.Filter != "" })
+}
+
+// SubscriptionState says whether a subscription's queue can take copies.
+type SubscriptionState uint8
+
+// The states. Numbers are part of the peer protocol.
+const (
+	SubscriptionActive        SubscriptionState = 1
+	SubscriptionQueueMissing  SubscriptionState = 2
+	SubscriptionQueueDraining SubscriptionState = 3
+)
+
+// subscriber returns the state of a subscription and, if it is active, its queue for reading.
+func (m *Machine) subscriber(spool, name string, nowMs int64) (*queue, SubscriptionState) {
+	switch q, ok := m.peek(spool, name, nowMs); {
+	case !ok:
+		return nil, SubscriptionQueueMissing
+	case q.state == QueueDraining:
+		return nil, SubscriptionQueueDraining
+	default:
+		return q, SubscriptionActive
+	}
+}

@@ -1,0 +1,172 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// The flags of an encoded [TopicPatch], which say which values follow.
+const (
+	patchesWindow       = 1
+	patchesRequireMatch = 2
+)
+
+// appendTopicFields appends the fields of the commands that manage topics.
+func appendTopicFields(dst []byte, c *Command, has fieldSet) []byte {
+	if has&hasTopic != 0 {
+		dst = appendString(dst, c.Topic)
+	}
+	if has&hasTopicPatch != 0 {
+		dst = appendTopicPatch(dst, c.TopicPatch)
+	}
+	if has&hasRevision != 0 {
+		dst = binary.AppendUvarint(dst, c.Version)
+	}
+	if has&hasSubscription != 0 {
+		dst = appendBool(dst, c.Subscription != nil)
+		if s := c.Subscription; s != nil {
+			dst = appendBool(appendBool(appendString(dst, s.Filter), s.FilterOnPayload), s.SNSEnvelope)
+		}
+	}
+	return dst
+}
+
+func (d *decoder) topicFields(c *Command, has fieldSet) {
+	if has&hasTopic != 0 {
+		c.Topic = d.string(MaxTopicNameBytes)
+	}
+	if has&hasTopicPatch != 0 {
+		c.TopicPatch = d.topicPatch()
+	}
+	if has&hasRevision != 0 {
+		c.Version = d.uvarint()
+	}
+	if has&hasSubscription != 0 && d.bool() {
+		// The machine rejects a filter that is too long.
+		c.Subscription = &Subscription{Filter: d.string(MaxPayloadBytes), FilterOnPayload: d.bool(), SNSEnvelope: d.bool()}
+	}
+}
+
+func appendTopicPatch(dst []byte, p *TopicPatch) []byte {
+	flags := len(dst)
+	dst = append(dst, 0)
+	if p != nil && p.DedupWindowSeconds != nil {
+		dst[flags] |= patchesWindow
+		dst = binary.AppendUvarint(dst, uint64(*p.DedupWindowSeconds))
+	}
+	if p != nil && p.RequireMatch != nil {
+		dst[flags] |= patchesRequireMatch
+		dst = appendBool(dst, *p.RequireMatch)
+	}
+	return dst
+}
+
+func (d *decoder) topicPatch() *TopicPatch {
+	flags := d.byte()
+	if flags == 0 {
+		return nil
+	}
+	d.expect(flags <= patchesWindow|patchesRequireMatch)
+	p := new(TopicPatch)
+	if flags&patchesWindow != 0 {
+		p.DedupWindowSeconds = new(d.uint32())
+	}
+	if flags&patchesRequireMatch != 0 {
+		p.RequireMatch = new(d.bool())
+	}
+	return p
+}
+
+func appendRoute(dst []byte, r Route) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Filters.Topic), r.Filters.Revision)
+	dst = binary.AppendUvarint(appendNumbers(dst, r.Excluded), uint64(len(r.Delays)))
+	for _, delay := range r.Delays {
+		dst = binary.AppendUvarint(appendString(dst, delay.Queue), uint64(delay.Seconds))
+	}
+	return dst
+}
+
+// route returns nil for the zero value.
+func (d *decoder) route() *Route {
+	filters, excluded := FilterVersion{d.uvarint(), d.uvarint()}, d.numbers()
+	var delays []QueueDelay
+	for n := d.perSubscription(); n > 0 && d.err == nil; n-- {
+		delays = append(delays, QueueDelay{d.name(""), d.uint32()})
+	}
+	if filters == (FilterVersion{}) && excluded == nil && delays == nil {
+		return nil
+	}
+	return &Route{filters, excluded, delays}
+}
+
+// perSubscription reads the length of a list that has at most one item for each subscription.
+func (d *decoder) perSubscription() uint64 {
+	n := d.uvarint()
+	d.expect(n <= MaxSubscriptions)
+	return n
+}
+
+func appendNumbers(dst []byte, numbers []uint64) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(numbers)))
+	for _, number := range numbers {
+		dst = binary.AppendUvarint(dst, number)
+	}
+	return dst
+}
+
+func (d *decoder) numbers() (numbers []uint64) {
+	for n := d.perSubscription(); n > 0 && d.err == nil; n-- {
+		numbers = append(numbers, d.uvarint())
+	}
+	return numbers
+}
+
+// concernsTopics reports whether the result has a field that came with [Topics].
+func (r *Result) concernsTopics() bool {
+	return r.Topic != nil || len(r.Targets) > 0 || r.Publication != nil ||
+		slices.ContainsFunc(r.Deliveries, func(d Delivery) bool { return d.Publication != nil })
+}
+
+func appendTopicResult(dst []byte, r *Result) []byte {
+	dst = appendBool(appendNumbers(dst, r.Targets), r.Topic != nil)
+	if t := r.Topic; t != nil {
+		dst = binary.AppendUvarint(appendString(appendString(dst, t.Name), t.UID), t.Number)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.CreatedAtMs)), uint64(t.Settings.DedupWindowSeconds))
+		dst = appendBool(dst, t.Settings.RequireMatch)
+	}
+	dst = appendPublication(dst, r.Publication)
+	for i := range r.Deliveries {
+		dst = appendPublication(dst, r.Deliveries[i].Publication)
+	}
+	return dst
+}
+
+func (d *decoder) topicResult(r *Result) {
+	r.Targets = d.numbers()
+	if d.bool() {
+		r.Topic = &TopicInfo{
+			Name: d.string(MaxTopicNameBytes), UID: d.string(maxUIDBytes), Number: d.uvarint(), CreatedAtMs: d.int63(),
+			Settings: TopicSettings{DedupWindowSeconds: d.uint32(), RequireMatch: d.bool()},
+		}
+	}
+	r.Publication = d.publication()
+	for i := range r.Deliveries {
+		r.Deliveries[i].Publication = d.publication()
+	}
+	d.expect(r.concernsTopics())
+}
+
+func appendPublication(dst []byte, p *Publication) []byte {
+	if dst = appendBool(dst, p != nil); p == nil {
+		return dst
+	}
+	dst = appendBool(appendID(appendString(dst, p.Topic), p.ID), p.SNSEnvelope)
+	return appendID(binary.AppendUvarint(dst, uint64(p.AtMs)), MessageID(p.StableID))
+}
+
+func (d *decoder) publication() *Publication {
+	if !d.bool() {
+		return nil
+	}
+	return &Publication{Topic: d.string(MaxTopicNameBytes), ID: d.id(), SNSEnvelope: d.bool(), AtMs: d.int63(), StableID: StableID(d.id())}
+}

@@ -40,6 +40,7 @@ type Identity struct {
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
 	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
 	Successor    string      `json:"successor,omitempty"` // the cluster that was recovered from this directory
+	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the version that the log may need; second format only
 }
 
@@ -123,7 +124,7 @@ func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	}
 	id.Started = max(id.Started+1, time.Now().UnixMilli())
 	id.Starts = []int64{id.Started}
-	return id.NodeID, was, id.Save(dir)
+	return id.NodeID, was, id.saveForOwner(dir)
 }
 
 // startsKept is how many starts a directory records. A peer that has missed more starts than
@@ -138,6 +139,7 @@ func (i *Identity) start(dir string, now time.Time) error {
 	if len(before) == 0 && i.Started > 0 { // The first release stored only one start.
 		before = []int64{i.Started}
 	}
+	i.Unstarted = false
 	i.Started = max(i.Started+1, now.UnixMilli())
 	i.Starts = append(slices.Clone(before[max(0, len(before)+1-startsKept):]), i.Started)
 	err := i.Save(dir)
@@ -168,14 +170,37 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 				return nil, DamagedError{filepath.Join(dir, IdentityFile), "it is missing, although the directory holds data", nil}
 			}
 		}
+		if err := checkNothingRestoredInside(dir); err != nil {
+			return nil, err
+		}
 		id := &Identity{Format: FirstFormat, NodeID: nodeID, InstanceID: member.NewInstance(), Strict: true}
 		return id, id.Save(dir)
 	case err != nil:
 		return nil, err
 	case id.NodeID != nodeID:
 		return nil, fmt.Errorf("%s is the data directory of node %q, not of %q: use that node ID or another directory", dir, id.NodeID, nodeID)
+	case !id.Bootstrapped:
+		return id, checkNothingRestoredInside(dir)
 	}
 	return id, nil
+}
+
+// checkNothingRestoredInside fails if a subdirectory holds restored or recovered data on which
+// no node has run yet. A node without data that started on dir could bootstrap an empty cluster,
+// which would look like a successful restore. Data that an operator has moved aside is allowed.
+func checkNothingRestoredInside(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		inside := filepath.Join(dir, e.Name())
+		if id, err := readIdentity(inside); err == nil && id.Unstarted {
+			return fmt.Errorf("%s holds no cluster's data, but a restore or a recovery has written data to %s. "+
+				"To use that data, start the node with --data %[2]s, or move its contents up. To start empty, move it out of %[1]s", dir, inside)
+		}
+	}
+	return nil
 }
 
 func readIdentity(dir string) (*Identity, error) {
@@ -206,6 +231,15 @@ func (i *Identity) Save(dir string) error {
 		return err
 	}
 	return durable.WriteFile(filepath.Join(dir, IdentityFile), SealJSON(data))
+}
+
+// saveForOwner is like [Identity.Save], for commands that root may run on another user's
+// directory.
+func (i *Identity) saveForOwner(dir string) error {
+	if err := i.Save(dir); err != nil {
+		return err
+	}
+	return ownerOf(dir).take(dir, IdentityFile)
 }
 
 // lockDir keeps a second process out of dir.

@@ -144,6 +144,9 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if clusterID, err = s.Found(to.building); err != nil {
 		return "", err
 	}
+	if err := ownerOf(r.i.dir).take(to.building, "."); err != nil {
+		return "", err
+	}
 	// Mark the old directory first, because nodes on both directories would form two clusters.
 	if err := r.succeededBy(clusterID); err != nil {
 		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
@@ -157,7 +160,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 // succeededBy notes in the directory which cluster has been recovered from it.
 func (r *Remains) succeededBy(clusterID string) error {
 	r.id.Successor = clusterID
-	return r.id.Save(r.i.dir)
+	return r.id.saveForOwner(r.i.dir)
 }
 
 // Lost returns the names of the members that a recovery would abandon, or "" if there are none.

@@ -64,6 +64,9 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	if clusterID, err = s.Found(to.building); err != nil {
 		return "", "", err
 	}
+	if err := ownerOf(r.DataDir, filepath.Dir(to.dir)).take(to.building, "."); err != nil {
+		return "", "", err
+	}
 	if replaces {
 		aside = to.dir + time.Now().UTC().Format(".20060102T150405.000Z")
 		if err := os.Rename(to.dir, aside); err != nil {
@@ -99,7 +102,7 @@ func checkMovable(dir string) error {
 // mounted explains why a directory cannot be replaced.
 func mounted(err error, dir string) error {
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) {
-		return fmt.Errorf("%s is a mount point and cannot be moved aside: choose a new directory inside it, or move its contents elsewhere first", dir)
+		return fmt.Errorf("%s is a mount point and cannot be moved aside: move its contents elsewhere first, or choose a new directory inside it and start the node with that as --data", dir)
 	}
 	return err
 }

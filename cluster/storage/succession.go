@@ -78,7 +78,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 	if err := store.Stable.write([]byte("CurrentTerm"), binary.BigEndian.AppendUint64(nil, s.lastTerm)); err != nil {
 		return "", err
 	}
-	store.ID.ClusterID, store.ID.Bootstrapped = clusterID, true
+	store.ID.ClusterID, store.ID.Bootstrapped, store.ID.Unstarted = clusterID, true, true
 	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion // earlier versions may not be able to read the state
 	return clusterID, store.ID.Save(dir)
 }

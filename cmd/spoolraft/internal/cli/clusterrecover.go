@@ -42,7 +42,7 @@ Messages whose payloads are damaged are listed, and the rest is recovered withou
 Exit codes: 0 recovered. 1 the directory cannot be used, and nothing was changed.
 2 invalid arguments, or --` + flagAccept + ` is missing.`,
 		Example: `  spoolraft cluster recover --data /var/lib/spoolraft
-  spoolraft cluster recover --data /var/lib/spoolraft --into /var/lib/spoolraft-2 --` + flagAccept,
+  spoolraft cluster recover --data /var/lib/spoolraft --into /var/lib/spoolraft/recovered --` + flagAccept,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {

@@ -1,0 +1,53 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+)
+
+// owner is the user and group that a node runs as. Operators often run a restore or a recovery
+// as root, and the node could not open files that belonged to root.
+type owner struct{ user, group int }
+
+// ownerOf returns the owner of the first of these directories that exists.
+func ownerOf(dirs ...string) owner {
+	for _, dir := range dirs {
+		if info, err := os.Stat(dir); err == nil {
+			return ownerIn(info)
+		}
+	}
+	return owner{}
+}
+
+// take transfers the file or the tree called name in dir to the owner. It does nothing unless
+// this process runs as root and the owner is another user.
+func (o owner) take(dir, name string) error {
+	if os.Geteuid() != 0 || o.user == 0 {
+		return nil
+	}
+	// The root keeps a symbolic link from leading to a file outside dir.
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	var paths []string
+	err = fs.WalkDir(root.FS(), name, func(path string, _ fs.DirEntry, err error) error {
+		paths = append(paths, path)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// Directories come after their contents, so that the owner cannot change them meanwhile.
+	for _, path := range slices.Backward(paths) {
+		// In a container without the capability, root cannot give files away and keeps them.
+		if err := root.Lchown(path, o.user, o.group); err != nil && !errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("cannot give the files to user %d: %w", o.user, err)
+		}
+	}
+	return nil
+}

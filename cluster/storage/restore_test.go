@@ -1,0 +1,90 @@
+package storage
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func restoreInto(t *testing.T, dir string, replace bool) {
+	t.Helper()
+	m := fsm.New()
+	m.Apply(1, fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}}})
+	if _, _, err := (Restoration{NodeID: "a", DataDir: dir, Replace: replace}).Restore(m); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
+	for name, startedBefore := range map[string]bool{"new": false, "waiting for other nodes": true} {
+		dir := t.TempDir()
+		if startedBefore {
+			if _, err := LoadIdentity(dir, "a"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		inside := filepath.Join(dir, "data")
+		restoreInto(t, inside, false)
+		if _, err := LoadIdentity(dir, "a"); err == nil || !strings.Contains(err.Error(), "--data "+inside) {
+			t.Errorf("%s: %v", name, err)
+		}
+
+		// Once a node has run on the data, it may have been moved aside deliberately.
+		id, err := LoadIdentity(inside, "a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := id.start(inside, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := LoadIdentity(dir, "a"); err != nil {
+			t.Errorf("%s, beside used data: %v", name, err)
+		}
+	}
+}
+
+func TestRootWritesFilesForTheDirectorysOwner(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files to another user")
+	}
+	want, volume := owner{65534, 65533}, t.TempDir()
+	old := filepath.Join(volume, "old")
+	if err := os.Mkdir(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(old, want.user, want.group); err != nil {
+		t.Fatal(err)
+	}
+	check := func(after string) {
+		t.Helper()
+		err := filepath.WalkDir(volume, func(path string, _ fs.DirEntry, err error) error {
+			if got := ownerOf(path); path != volume && got != want {
+				t.Errorf("after %s, %s belongs to %v", after, path, got)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	restoreInto(t, old, false)
+	check("a restore")
+	restoreInto(t, old, true)
+	check("a forced restore")
+	restoreInto(t, filepath.Join(old, "inside"), false)
+	check("a restore into a new directory")
+	remains, err := Examine(old)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remains.Close()
+	if _, err := remains.Recover(filepath.Join(volume, "new")); err != nil {
+		t.Fatal(err)
+	}
+	check("a recovery")
+}

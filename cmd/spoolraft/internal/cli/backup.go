@@ -30,8 +30,8 @@ func backupCommand() *cobra.Command {
 		f backupFlags
 	)
 	c := &cobra.Command{
-		Use:   "backup FILE|DIR",
-		Short: "Back up a running cluster to a file",
+		Use:   "backup FILE|DIR|-",
+		Short: "Back up a running cluster to a file or a stream",
 		Long: `Back up a running cluster to a file. The backup is a consistent snapshot that includes
 every change acknowledged before it started. It is written to a .part file and renamed
 once its checksums match. The next backup replaces a .part file left by a killed command.
@@ -39,9 +39,12 @@ once its checksums match. The next backup replaces a .part file left by a killed
 Given a directory, the command names the file after the current time. --keep removes older
 backups, and --every repeats the backup until the command is stopped, even after a failure.
 
-The file contains every payload and the secret that signs leases, so protect it like the
-data directories. Requires an API key with the admin scope. Any node can serve a backup;
-use a follower to keep load off the leader.
+Given -, a named pipe or a device, the command streams the backup and prints its summary to
+standard error. A failed stream is incomplete, so check the exit code (in Bash: set -o pipefail).
+
+A backup contains every payload and the secret that signs leases, so protect it like the
+data directories. Requires an API key with the backup or admin scope. Any node can serve a
+backup; use a follower to keep load off the leader.
 
 If no reachable node has a good copy of a payload, the backup is saved without it. The command
 then lists the affected messages and removes no older backups.
@@ -50,6 +53,7 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 5 if it was saved but lacks payloads, or older backups could not be removed.`,
 		Example: `  spoolraft backup cluster.backup
   spoolraft backup /var/backups/spoolraft --every 6h --keep 28
+  spoolraft backup - | gzip > cluster.backup.gz
   spoolraft backup verify cluster.backup`,
 		GroupID: groupServer,
 		Args:    cobra.ExactArgs(1),
@@ -57,15 +61,22 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 	c.Flags().IntVar(&f.keep, "keep", 0, "number of backups to keep in the directory (0: all)")
 	c.Flags().Var(&f.every, "every", "interval between backups into the directory (0: back up once)")
 	r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		info, err := os.Stat(args[0])
+		dir := err == nil && info.IsDir() && args[0] != standardStream
+		switch {
+		case !dir && (f.keep != 0 || f.every != 0):
+			return usagef("--keep and --every need a directory, but %s is not one", args[0])
+		case f.keep < 0:
+			return usagef("--keep must be at least 1, or 0 for all")
+		case args[0] == standardStream, err == nil && isFile(c.OutOrStdout(), info):
+			return r.stream(c, api, c.OutOrStdout())
+		case err == nil && !dir && !info.Mode().IsRegular():
+			return r.streamToFile(c, api, args[0])
+		}
 		ctx, stop := untilSignal(c.Context())
 		defer stop()
 		c.SetContext(ctx)
-		info, err := os.Stat(args[0])
-		if dir := err == nil && info.IsDir(); !dir && (f.keep != 0 || f.every != 0) {
-			return usagef("--keep and --every need a directory, but %s is not one", args[0])
-		} else if f.keep < 0 {
-			return usagef("--keep must be at least 1, or 0 for all")
-		} else if !dir {
+		if !dir {
 			return r.backUp(c, api, args[0]+partSuffix, args[0])
 		}
 		return r.backUpInto(c, api, args[0], f)
@@ -133,11 +144,16 @@ func (r *remote) backUp(c *cobra.Command, api *client.Client, part, path string)
 	if err != nil {
 		return err
 	}
+	return r.summarize(c, c.OutOrStdout(), path, s, lost)
+}
+
+// summarize prints the contents of a complete backup. It fails if the backup lacks payloads.
+func (r *remote) summarize(c *cobra.Command, to io.Writer, path string, s snapshot.Summary, lost snapshot.Losses) (err error) {
 	warnOfLosses(c.ErrOrStderr(), lost)
 	if r.json {
-		err = printJSON(c.OutOrStdout(), newBackupLine(path, s, lost))
+		err = printJSON(to, newBackupLine(path, s, lost))
 	} else {
-		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", path, contents(s))
+		_, err = fmt.Fprintf(to, "%s: %s\n", path, contents(s))
 		err = outputError(err)
 	}
 	if err == nil && len(lost) > 0 {

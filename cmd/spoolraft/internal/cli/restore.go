@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -17,15 +19,17 @@ import (
 func backupVerifyCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use:   "verify FILE",
+		Use:   "verify FILE|-",
 		Short: "Check that a backup can be restored",
 		Long: `Check that a backup can be restored, and print a summary of its contents. This needs no
 server and no disk space, and no more memory than a node that holds the same data. Messages
 whose payloads were damaged when the backup was made are listed on standard error.
+With -, the backup is read from standard input.
 
 Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer version.`,
-		Example: `  spoolraft backup verify cluster.backup`,
-		Args:    cobra.ExactArgs(1),
+		Example: `  spoolraft backup verify cluster.backup
+  spoolraft backup - | spoolraft backup verify -`,
+		Args: cobra.ExactArgs(1),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -41,38 +45,58 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 		if asJSON {
 			return printJSON(c.OutOrStdout(), newBackupLine(args[0], s, lost))
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "%s is whole: %s\n", args[0], contents(s))
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s is whole: %s\n", sourceName(args[0]), contents(s))
 		return outputError(err)
 	}
 	return c
 }
 
-// readBackup loads the state machine from a backup file in one pass. It calls spill along the
+// readBackup loads the state machine from a backup in one pass. It calls spill along the
 // way to move payloads out of memory.
 func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
-	file, err := os.Open(path)
+	source, size, err := openBackup(c, path)
 	if err != nil {
 		return nil, snapshot.Summary{}, err
 	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, snapshot.Summary{}, err
+	defer source.Close()
+	buffered := bufio.NewReader(source)
+	if err := checkUnwrapped(buffered); err != nil {
+		return nil, snapshot.Summary{}, fmt.Errorf("%s %w", sourceName(path), err)
 	}
 	limitMemory()
 	line := newProgressLine(c.ErrOrStderr())
 	defer line.clear()
-	watched := &watchedReader{ctx: c.Context(), r: file, progress: func(read int64) { line.show("reading the backup", read, info.Size()) }}
+	watched := &watchedReader{ctx: c.Context(), r: buffered, progress: func(read int64) { line.show("reading the backup", read, size) }}
 	m, s, err := snapshot.Load(watched, nil, spill)
 	switch {
 	case err == nil:
 		return m, s, nil
 	case c.Context().Err() != nil:
 		return nil, s, context.Cause(c.Context())
-	case storage.IsNoSpace(err):
-		return nil, s, fmt.Errorf("%w. This backup needs about %d MiB of free space", err, info.Size()>>20+64)
+	case storage.IsNoSpace(err) && size > 0:
+		return nil, s, fmt.Errorf("%w. This backup needs about %d MiB of free space", err, size>>20+64)
 	}
-	return nil, s, fmt.Errorf("%s cannot be restored: %w", path, err)
+	return nil, s, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
+}
+
+// openBackup opens a file or standard input. The size is 0 if it is unknown.
+func openBackup(c *cobra.Command, path string) (source io.ReadCloser, size int64, err error) {
+	if path == standardStream {
+		return io.NopCloser(c.InOrStdin()), 0, nil
+	}
+	info, err := os.Stat(path)
+	if err == nil {
+		size = info.Size()
+	}
+	file, err := os.Open(path)
+	return file, size, err
+}
+
+func sourceName(path string) string {
+	if path == standardStream {
+		return "the backup on standard input"
+	}
+	return path
 }
 
 func restoreCommand() *cobra.Command {
@@ -81,10 +105,12 @@ func restoreCommand() *cobra.Command {
 		withoutKeys bool
 	)
 	c := &cobra.Command{
-		Use:   "restore FILE --node-id NAME --data DIR",
+		Use:   "restore FILE|- --node-id NAME --data DIR",
 		Short: "Create a new cluster from a backup",
 		Long: `Create a new cluster from a backup. The command writes the data directory of the first
-node. Start that node, then start the others with empty directories.
+node. Start that node with the same --data, then start the others with empty directories.
+With -, the backup is read from standard input. If root runs the command, the files get the
+owner of the directory.
 
 Messages, deduplication keys, spools and channels are restored as of the backup. Delays
 and retention periods that have ended since take effect when the node starts. All leases
@@ -101,7 +127,8 @@ A directory that holds a node's data is rejected. --force moves that data aside,
 node is running on it. Nodes of the old cluster can join the new one only with empty directories.
 
 Exit codes: 0 if the backup was restored; 1 if it was not, and nothing changed.`,
-		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft/data`,
+		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft
+  spoolraft backup - | spoolraft restore - --node-id copy --data copy`,
 		GroupID: groupServer,
 		Args:    cobra.ExactArgs(1),
 	}

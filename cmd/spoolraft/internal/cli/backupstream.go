@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+// standardStream is the file name that stands for standard input or output.
+const standardStream = "-"
+
+// isFile reports whether w is the given file, as standard output is for the name /dev/stdout.
+func isFile(w io.Writer, info fs.FileInfo) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	own, err := file.Stat()
+	return err == nil && os.SameFile(own, info)
+}
+
+// streamToFile streams a backup to a named pipe or a device, which a rename would replace.
+func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return Failure{fmt.Errorf("no backup was made: %w", err)}
+	}
+	err = r.stream(c, api, file)
+	if closed := file.Close(); err == nil && closed != nil {
+		return incompleteStream(closed)
+	}
+	return err
+}
+
+// stream writes a backup to w, and checks it on the way. There is no file to remove after a
+// signal, so signals end the process at once, even while a write blocks.
+func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error {
+	if isTerminalWriter(w) {
+		return usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")
+	}
+	ctx, stop := context.WithCancel(c.Context())
+	defer stop()
+	body, err := api.Backup(ctx)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	out := &meter{w: w, progress: c.ErrOrStderr(), reported: time.Now()}
+	s, lost, err := snapshot.Scan(io.TeeReader(&patient{body, time.Duration(r.timeout), stop}, out), nil)
+	if err != nil {
+		return incompleteStream(err)
+	}
+	return r.summarize(c, c.ErrOrStderr(), standardStream, s, lost)
+}
+
+func incompleteStream(err error) error {
+	return Failure{fmt.Errorf("the backup is incomplete, so discard what was written: %w", err)}
+}
+
+// wrappers lists the formats into which backups are commonly piped, by their first bytes.
+var wrappers = []struct{ prefix, what, undo string }{
+	{"\x1f\x8b", "compressed with gzip", "gzip -dc"},
+	{"\x28\xb5\x2f\xfd", "compressed with zstd", "zstd -dc"},
+	{"\xfd7zXZ\x00", "compressed with xz", "xz -dc"},
+	{"BZh", "compressed with bzip2", "bzip2 -dc"},
+	{"age-encryption.org/", "encrypted with age", "age -d"},
+	{"-----BEGIN AGE ", "encrypted with age", "age -d"},
+	{"-----BEGIN PGP ", "encrypted with GnuPG", "gpg -d"},
+	{"Salted__", "encrypted with OpenSSL", "openssl enc -d"},
+	{"RCLONE\x00\x00", "encrypted with rclone", "rclone cat of its crypt remote"},
+}
+
+// checkUnwrapped rejects input that is empty, compressed or encrypted, which would otherwise be
+// reported as a damaged backup.
+func checkUnwrapped(r *bufio.Reader) error {
+	start, err := r.Peek(32)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return fmt.Errorf("cannot be read: %w", err)
+	case len(start) == 0:
+		return errors.New("is empty: the command that should have written it has probably failed")
+	}
+	for _, w := range wrappers {
+		if bytes.HasPrefix(start, []byte(w.prefix)) {
+			return fmt.Errorf("is %s: pipe it through %s, and give - as the file name", w.what, w.undo)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+//go:build !windows
+
+package cli
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestBackupToStandardOutput(t *testing.T) {
+	t.Chdir(t.TempDir())
+	whole := wholeBackup(t)
+	got, _ := run(t, "", []string{"backup", "-"}, whole)
+	if got.code != ExitDone || got.stdout != whole.body || !strings.Contains(got.stderr, "cluster c") {
+		t.Fatalf("%+v", got)
+	}
+	for _, line := range []string{"backup verify -", "restore - --node-id n1 --data restored"} {
+		if got := runAlone(whole.body[:len(whole.body)-1], strings.Fields(line)); got.code != ExitFailed || len(allFiles(t)) > 0 {
+			t.Errorf("%s of a truncated stream: %+v", line, got)
+		}
+		if got := runAlone(whole.body, strings.Fields(line)); got.code != ExitDone {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+}
+
+func TestAFailedStreamIsAnError(t *testing.T) {
+	cut := wholeBackup(t)
+	cut.body = cut.body[:len(cut.body)-1]
+	if got, _ := run(t, "", []string{"backup", "-"}, cut); got.code != ExitFailed || !strings.Contains(got.stderr, "incomplete") {
+		t.Errorf("a truncated response: %+v", got)
+	}
+	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{wholeBackup(t)}}))
+	uploader, out := io.Pipe()
+	uploader.Close()
+	if code := Run(t.Context(), []string{"backup", "-"}, strings.NewReader(""), out, io.Discard); code != ExitFailed {
+		t.Errorf("a backup to a closed pipe exits with %d", code)
+	}
+}
+
+func TestBackupKeepsSpecialFiles(t *testing.T) {
+	whole, dir := wholeBackup(t), t.TempDir()
+	pipe, link := filepath.Join(dir, "pipe"), filepath.Join(dir, "stdout")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	piped := make(chan []byte, 1)
+	go func() {
+		data, _ := os.ReadFile(pipe)
+		piped <- data
+	}()
+	got, _ := run(t, "", []string{"backup", pipe}, whole)
+	if info, err := os.Lstat(pipe); err != nil || info.Mode().IsRegular() || got.code != ExitDone || string(<-piped) != whole.body {
+		t.Errorf("a backup to a named pipe: %+v, %v", got, err)
+	}
+
+	// The link stands for /dev/stdout, with the output redirected to a file.
+	out, err := os.Create(filepath.Join(dir, "redirected"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	if err := os.Symlink(out.Name(), link); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{whole}}))
+	code := Run(t.Context(), []string{"backup", link}, strings.NewReader(""), out, io.Discard)
+	if data, err := os.ReadFile(out.Name()); err != nil || code != ExitDone || string(data) != whole.body {
+		t.Errorf("a backup to a link to standard output exits with %d and writes %q, %v", code, data, err)
+	}
+}
+
+func TestVerifyNamesWhatIsNoBackup(t *testing.T) {
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	_, _ = io.WriteString(w, wholeBackup(t).body)
+	w.Close()
+	for input, want := range map[string]string{zipped.String(): "gzip -dc", "": "is empty"} {
+		if got := runAlone(input, []string{"backup", "verify", "-"}); got.code != ExitFailed || !strings.Contains(got.stderr, want) {
+			t.Errorf("want %q, got %+v", want, got)
+		}
+	}
+}

@@ -7,10 +7,10 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 )
@@ -24,6 +24,7 @@ func healthcheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "healthcheck",
 		Short:   "Check whether the node in this container is ready",
+		Long:    "Check whether the node in this container is ready. Without flags, the command finds the node's\naddress as serve does: in the environment, and in the file that " + EnvName(flagConfig) + " names.",
 		Example: `  spoolraft healthcheck --http :8080`,
 		Args:    cobra.NoArgs,
 		Hidden:  true,
@@ -33,11 +34,12 @@ func healthcheckCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		scheme, address := "http://", plain
 		if !c.Flags().Changed("http") {
-			switch encrypted := cmp.Or(https, os.Getenv(EnvName("https"))); {
-			case encrypted != "" || os.Getenv(EnvName("tls")) != "":
+			node := configWithoutFlags()
+			switch encrypted := cmp.Or(https, node.HTTPS); {
+			case encrypted != "" || node.TLS != "":
 				scheme, address = "https://", cmp.Or(encrypted, DefaultHTTPS)
 			default:
-				address = cmp.Or(os.Getenv(EnvName("http")), plain)
+				address = cmp.Or(node.HTTP, plain)
 			}
 		}
 		host, port, err := net.SplitHostPort(address)
@@ -53,6 +55,16 @@ func healthcheckCommand() *cobra.Command {
 		return nil
 	}
 	return c
+}
+
+// configWithoutFlags returns the settings in the environment and the configuration file. It
+// ignores invalid ones, because the node may have flags that override them.
+func configWithoutFlags() *Config {
+	config, flags := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	config.AddFlags(flags)
+	_ = fromEnv(flags)
+	_ = config.fromFile(flags)
+	return config
 }
 
 // askReady requests the node's readiness endpoint. It skips certificate verification, because

@@ -18,9 +18,9 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// Commands returns the dev, serve and healthcheck commands.
+// Commands returns the commands that run a node or serve its container.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand()}
+	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand(), idleCommand()}
 }
 
 func serveCommand() *cobra.Command {

@@ -1,0 +1,24 @@
+package server
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestHealthcheckReadsTheConfigurationFile(t *testing.T) {
+	node := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer node.Close()
+	address, path := node.Listener.Addr().String(), filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(path, []byte("tls: certs\nhttps: "+address+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(EnvName(flagConfig), path)
+	t.Setenv(EnvName("http"), address) // A check that ignored the file would send plain HTTP here.
+	c := healthcheckCommand()
+	if err := c.RunE(c, nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,3 +1,2 @@
-// Package certs loads TLS certificates for the API and for peers, and creates certificates for
-// development.
+// Package certs loads the TLS certificates of the API and of peers, and issues them.
 package certs

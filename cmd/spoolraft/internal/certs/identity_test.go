@@ -2,8 +2,6 @@ package certs
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
@@ -15,23 +13,21 @@ import (
 )
 
 // issueFor issues a certificate for n1, after differ has modified a valid template.
-func issueFor(t *testing.T, ca *authority, dir string, differ func(*x509.Certificate)) {
+func issueFor(t *testing.T, ca *Authority, dir string, differ func(*x509.Certificate)) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, keyPEM, err := newKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := newTemplate("n1")
+	template := newTemplate("n1", year)
 	template.DNSNames = []string{"n1", "n1.internal"}
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	differ(template)
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.certificate, &key.PublicKey, ca.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, ca.certificate, key.Public(), ca.key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := writeKey(filepath.Join(dir, KeyFile), key); err != nil {
-		t.Fatal(err)
-	}
+	write(t, dir, KeyFile, keyPEM)
 	write(t, dir, CertificateFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
@@ -42,10 +38,9 @@ func write(t *testing.T, dir, name string, data []byte) {
 	}
 }
 
-func newAuthority(t *testing.T) *authority {
+func newAuthority(t *testing.T) *Authority {
 	t.Helper()
-	dir := t.TempDir()
-	ca, err := makeAuthority(filepath.Join(dir, AuthorityFile), filepath.Join(dir, authorityKeyFile))
+	ca, err := CreateAuthority(t.TempDir(), "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +52,7 @@ func newAuthority(t *testing.T) *authority {
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {
-		by            *authority
+		by            *Authority
 		differ        func(*x509.Certificate)
 		peer, clients string // the expected error for each use; empty if the certificate is valid
 	}{
@@ -71,7 +66,7 @@ func TestUnfitCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			write(t, dir, AuthorityFile, ca.pem)
+			write(t, dir, AuthorityFile, ca.Trusted)
 			for node, want := range map[string]string{"n1": test.peer, "": test.clients} {
 				issueFor(t, ca, dir, func(*x509.Certificate) {})
 				i := New(dir, node)
@@ -99,7 +94,7 @@ func TestUnfitCertificates(t *testing.T) {
 // TestConcatenatedCAFiles covers the ways in which users concatenate and save CA files.
 func TestConcatenatedCAFiles(t *testing.T) {
 	ca, next := newAuthority(t), newAuthority(t)
-	old, now := string(bytes.TrimSpace(ca.pem)), string(next.pem)
+	old, now := string(bytes.TrimSpace(ca.Trusted)), string(next.Trusted)
 	for name, test := range map[string]struct {
 		file string
 		ok   bool

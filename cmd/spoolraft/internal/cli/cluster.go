@@ -16,11 +16,12 @@ import (
 func clusterCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cluster",
-		Short:   "Inspect a cluster, change its members or leader, or recover it",
+		Short:   "Prepare or inspect a cluster, change its members or leader, or recover it",
 		GroupID: groupServer,
 		Long: `Inspect a cluster, add and remove nodes, or transfer leadership. These commands work
-through any node and need an API key with the admin scope. recover and reinstate work
-on the data directory of a stopped node. See docs/operations/membership.md.`,
+through any node and need an API key with the admin scope. prepare writes the files of new
+nodes. recover and reinstate work on the data directory of a stopped node.
+See docs/operations/membership.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		Example: `  spoolraft cluster status
@@ -28,7 +29,7 @@ on the data directory of a stopped node. See docs/operations/membership.md.`,
   spoolraft cluster remove n2
   spoolraft cluster transfer n3`,
 	}
-	c.AddCommand(clusterStatusCommand(), clusterAddCommand(), clusterRemoveCommand(), clusterTransferCommand(), clusterRecoverCommand(), clusterReinstateCommand())
+	c.AddCommand(clusterPrepareCommand(), clusterStatusCommand(), clusterAddCommand(), clusterRemoveCommand(), clusterTransferCommand(), clusterRecoverCommand(), clusterReinstateCommand())
 	return c
 }
 

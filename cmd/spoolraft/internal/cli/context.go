@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
@@ -22,6 +23,7 @@ type savedContext struct {
 	API   string `json:"api"`
 	Key   string `json:"key,omitempty"`
 	Spool string `json:"spool,omitempty"`
+	CA    string `json:"ca,omitempty"` // PEM certificates to trust instead of the system's CAs
 }
 
 // savedContexts is the content of contexts.json.
@@ -115,6 +117,9 @@ func (r *remote) settle(f *pflag.FlagSet) error {
 			return err
 		}
 	}
+	if err := r.answer.trust(from.CA); err != nil {
+		return Failure{fmt.Errorf("the saved context cannot be used: %w", err)}
+	}
 	r.api = cmp.Or(from.API, defaultAPI)
 	if r.context != "" {
 		r.key = cmp.Or(r.key, from.Key, keySet)
@@ -144,7 +149,10 @@ file that only you can read.`,
 }
 
 func contextSetCommand() *cobra.Command {
-	var given savedContext
+	var (
+		given  savedContext
+		caFile string
+	)
 	c := &cobra.Command{
 		Use:     "set NAME --api ADDRESS",
 		Short:   "Create or replace a context",
@@ -158,6 +166,13 @@ func contextSetCommand() *cobra.Command {
 			if _, err := r.clientOf(r.addresses()); err != nil {
 				return err
 			}
+			if caFile != "" {
+				ca, err := certs.ReadTrusted(caFile)
+				if err != nil {
+					return usagef("--ca: %v", err)
+				}
+				given.CA = string(ca)
+			}
 			all, err := readContexts()
 			if err != nil {
 				return err
@@ -169,6 +184,7 @@ func contextSetCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&given.API, "api", "", "API address; separate several nodes with commas for failover")
 	f.StringVar(&given.Key, "key", "", "API key to save (default: each command reads SPOOLER_KEY)")
+	f.StringVar(&caFile, "ca", "", "`file` with the CA certificates to trust; the context keeps a copy (default: the system's CAs)")
 	f.StringVar(&given.Spool, "spool", "", "spool (namespace) to use (default: default)")
 	return c
 }

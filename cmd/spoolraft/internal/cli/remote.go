@@ -3,6 +3,8 @@ package cli
 import (
 	"bytes"
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -137,15 +139,32 @@ var transport = func() *http.Transport {
 type responseRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
 	keyed atomic.Bool // whether the last request had a receive key, which the client drops for older clusters
+
+	trusting *http.Transport // replaces the shared transport if a context has its own CAs
+}
+
+// trust makes later requests verify servers with these PEM certificates, unless there are none.
+func (a *responseRecorder) trust(pem string) error {
+	if pem == "" {
+		return nil
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(pem)) {
+		return errors.New("its CA certificate is invalid: save it again with spoolraft context set --ca")
+	}
+	a.trusting = transport.Clone()
+	a.trusting.TLSClientConfig = &tls.Config{RootCAs: roots}
+	return nil
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	next := cmp.Or(a.trusting, transport)
 	if r.Method == http.MethodHead {
-		return transport.RoundTrip(r) // Do not record the client's background search for the leader.
+		return next.RoundTrip(r) // Do not record the client's background search for the leader.
 	}
 	a.keyed.Store(r.URL.Query().Has("receiveKey"))
-	res, err := transport.RoundTrip(r)
+	res, err := next.RoundTrip(r)
 	if err == nil && res.Header.Get("Content-Type") != "application/octet-stream" {
 		body := new(bytes.Buffer) // Each response gets its own buffer, because a command may have concurrent requests.
 		a.body.Store(body)

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/prepare"
+)
+
+func clusterPrepareCommand() *cobra.Command {
+	var (
+		request prepare.Request
+		context string
+	)
+	c := &cobra.Command{
+		Use:   "prepare DIR [NAME=HOST]...",
+		Short: "Write the configuration, certificates and keys of a secure cluster",
+		Long: `Write the configuration, certificates and keys of a secure cluster. Each node gets a
+directory in DIR/nodes, to be installed as /etc/spoolraft. HOST is the IP address or host
+name of its machine, and defaults to NAME. The command contacts no server.
+
+DIR also gets the cluster's CA and an admin key, so keep it private. To use your own CA, put
+ca.crt and ca.key there first. The command saves a context for the cluster.
+
+Run the command again to add a node, or with --renew to issue new certificates, which are
+valid for a year. It never replaces a key or a configuration file.`,
+		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --host queue.internal
+  spoolraft cluster prepare prod n4=10.0.0.4
+  spoolraft cluster prepare prod --renew`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	f := c.Flags()
+	f.StringSliceVar(&request.Add.Hosts, "host", nil, "further host names and IP addresses for every certificate, such as a load balancer's, separated by commas")
+	f.BoolVar(&request.Renew, "renew", false, "issue new certificates for the existing nodes")
+	f.StringVar(&context, "context", "", "name of the context to save (default: the name of DIR)")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if request.Dir = args[0]; strings.Contains(request.Dir, "=") {
+			return usagef("the first argument must be a directory, but %s looks like a node", request.Dir)
+		}
+		for _, text := range args[1:] {
+			request.Add.Nodes = append(request.Add.Nodes, prepare.ParseNode(text))
+		}
+		dir, err := filepath.Abs(request.Dir)
+		if err != nil {
+			return Failure{err}
+		}
+		return prepareCluster(c, request, cmp.Or(context, filepath.Base(dir)))
+	}
+	return c
+}
+
+func prepareCluster(c *cobra.Command, request prepare.Request, context string) error {
+	all, err := readContexts()
+	if err != nil {
+		return err
+	}
+	saved, known := all.Contexts[context]
+	if known && !belongsTo(saved, request.Dir) {
+		return usagef("the context %s belongs to another cluster, so nothing was written: choose another name with --context", context)
+	}
+	result, err := request.Run()
+	switch {
+	case errors.As(err, new(prepare.InputError)):
+		return usageError{err.Error()}
+	case err != nil && len(result.Added)+len(result.Renewed) == 0:
+		return Failure{fmt.Errorf("no node was prepared: %w", err)}
+	case err != nil:
+		return partly(err, "only some nodes were prepared; run the same command again")
+	}
+	saved.API, saved.CA, saved.Key = result.API(), string(result.Trusted), cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
+	all.Contexts[context] = saved
+	if err := all.write(); err != nil {
+		return partly(err, "the nodes were prepared, but the context was not saved")
+	}
+	var b strings.Builder
+	nodes := filepath.Join(request.Dir, prepare.NodesDir)
+	if len(result.Added) > 0 {
+		fmt.Fprintf(&b, "Prepared %s in %s. Install each directory as /etc/spoolraft on its machine.\n", strings.Join(result.Added, ", "), nodes)
+	}
+	if len(result.Renewed) > 0 {
+		fmt.Fprintf(&b, "Renewed the certificates of %s in %s. Copy each tls.crt to its machine.\n", strings.Join(result.Renewed, ", "), nodes)
+	}
+	fmt.Fprintf(&b, "Saved the context %s. To use it, run: spoolraft context use %[1]s\n", context)
+	_, err = fmt.Fprint(c.OutOrStdout(), b.String())
+	return outputError(err)
+}
+
+// belongsTo reports whether a context has the admin key or the CAs of a prepared directory.
+func belongsTo(saved savedContext, dir string) bool {
+	if _, err := os.Stat(filepath.Join(dir, prepare.NodesDir)); err != nil {
+		return false // The cluster is new, even if its CA is not.
+	}
+	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile)) // Without one, only the key can match.
+	return saved.Key != "" && saved.Key == prepare.AdminKey(dir) || saved.CA != "" && saved.CA == string(ca)
+}

@@ -1,0 +1,162 @@
+package cli
+
+import (
+	"crypto/tls"
+	"io/fs"
+	"maps"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+)
+
+// inEmptyHome runs the test in an empty directory, which also holds the saved contexts.
+func inEmptyHome(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
+		t.Setenv(name, dir)
+	}
+	t.Setenv("SPOOLER_API", "")
+	t.Setenv("SPOOLER_KEY", "")
+}
+
+// allFiles returns the contents of the files under the working directory.
+func allFiles(t *testing.T) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := fs.WalkDir(os.DirFS("."), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		files[path] = string(data)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// prepares runs cluster prepare, checks its exit code and error, and returns the existing files
+// that it changed.
+func prepares(t *testing.T, line string, code int, stderr string) (changed []string) {
+	t.Helper()
+	before := allFiles(t)
+	if got := runAlone("", strings.Fields("cluster prepare "+line)); got.code != code || !strings.Contains(got.stderr, stderr) {
+		t.Fatalf("%s: %+v, want exit code %d and %q", line, got, code, stderr)
+	}
+	after := allFiles(t)
+	if code != ExitDone && !maps.Equal(before, after) {
+		t.Errorf("%s failed, but wrote files", line)
+	}
+	for path := range before {
+		if before[path] != after[path] {
+			changed = append(changed, filepath.Base(path))
+		}
+	}
+	slices.Sort(changed)
+	return changed
+}
+
+func TestPrepareNeverReplacesASecret(t *testing.T) {
+	inEmptyHome(t)
+	prepares(t, "prod n1=10.0.0.1 n2=n2.internal", ExitDone, "")
+	for _, step := range []struct{ line, changes string }{
+		{"prod n1=10.0.0.1 n2=n2.internal", ""},
+		{"prod n3=[fd00::3]", "cluster.json contexts.json"},
+		{"prod --renew", "tls.crt tls.crt tls.crt"},
+		{"prod --renew --host queue.internal", "cluster.json tls.crt tls.crt tls.crt"},
+	} {
+		if got := strings.Join(prepares(t, step.line, ExitDone, ""), " "); got != step.changes {
+			t.Errorf("%s changed %q, want %q", step.line, got, step.changes)
+		}
+	}
+	files := allFiles(t)
+	for _, name := range []string{"keys", "gossip.keys", "sqs.keys", "ca.crt"} {
+		if first := files["prod/nodes/n1/"+name]; first == "" || first != files["prod/nodes/n3/"+name] {
+			t.Errorf("the added node has another %s", name)
+		}
+	}
+	for path, text := range files {
+		if strings.HasPrefix(path, "prod/nodes/") && (strings.Contains(text, files["prod/ca.key"]) || strings.Contains(text, strings.TrimSpace(files["prod/admin.key"]))) {
+			t.Errorf("%s contains the CA's key or the admin key", path)
+		}
+	}
+	if config := files["prod/nodes/n3/config.yaml"]; !strings.Contains(config, `"[fd00::3]:7946"`) || !strings.Contains(config, "expect: 3") {
+		t.Errorf("the added node has the configuration\n%s", config)
+	}
+	renewed := certs.New("prod/nodes/n2", "n2")
+	if _, err := renewed.Reload(false); err != nil {
+		t.Fatal(err)
+	}
+	if got := renewed.Certificate().Leaf.DNSNames; !slices.Equal(got, []string{"n2", "n2.internal", "queue.internal"}) {
+		t.Errorf("the renewed certificate names %q", got)
+	}
+}
+
+func TestPrepareRejectsMistakes(t *testing.T) {
+	inEmptyHome(t)
+	for line, want := range map[string]string{
+		"prod":                           "no nodes",
+		"n1=10.0.0.1 n2=10.0.0.2":        "must be a directory",
+		"prod 10.0.0.1":                  "needs a name",
+		"prod n1=10.0.0.1,n2=10.0.0.2":   "with spaces",
+		"prod n1=10.0.0.1:8443":          "without a port",
+		"prod n1=10.0.0.256":             "IP address",
+		"prod n1=0.0.0.0":                "IP address",
+		"prod ../n1=10.0.0.1":            "node name",
+		"prod n1=10.0.0.1 n2=10.0.0.1":   "its own machine",
+		"prod n1=10.0.0.1 N1=10.0.0.2":   "already has the address",
+		"prod n1=n2 n2=10.0.0.2":         "could act as that node",
+		"prod n1 n2 --host n1":           "could act as that node",
+		"prod n1 --host https://queue.a": "shared host",
+	} {
+		prepares(t, line, ExitUsage, want)
+	}
+	prepares(t, "prod n1 n2", ExitDone, "")
+	prepares(t, "prod n1=10.0.0.9", ExitUsage, "already has the address")
+	prepares(t, "prod --host queue", ExitUsage, "--renew")
+	prepares(t, "other/prod n1", ExitUsage, "belongs to another cluster")
+
+	if err := os.WriteFile("prod/nodes/n2/gossip.keys", certs.NewMasterKey(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	prepares(t, "prod n3", ExitFailed, "gossip.keys differs")
+	if err := os.Remove("prod/ca.key"); err != nil {
+		t.Fatal(err)
+	}
+	prepares(t, "prod --renew", ExitFailed, "private key is needed")
+	prepares(t, "prod --context again", ExitDone, "")
+	if err := os.Remove("prod/cluster.json"); err != nil {
+		t.Fatal(err)
+	}
+	prepares(t, "prod n1 n2", ExitFailed, "does not list the node n1")
+}
+
+func TestAContextTrustsItsOwnCA(t *testing.T) {
+	inEmptyHome(t)
+	prepares(t, "prod n1=127.0.0.1", ExitDone, "")
+	prepares(t, "other n1=127.0.0.1", ExitDone, "")
+	pair, err := tls.LoadX509KeyPair("prod/nodes/n1/tls.crt", "prod/nodes/n1/tls.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewUnstartedServer(&fake{t: t, replies: []reply{{status: 200, body: `{"keys":[]}`}}})
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	server.StartTLS()
+	defer server.Close()
+	for ca, want := range map[string]int{"prod/ca.crt": ExitDone, "other/ca.crt": ExitFailed} {
+		if got := runAlone("", []string{"context", "set", "c", "--api", server.URL, "--key", "secret", "--ca", ca}); got.code != ExitDone {
+			t.Fatalf("%+v", got)
+		}
+		if got := runAlone("", []string{"key", "list", "--context", "c"}); got.code != want {
+			t.Errorf("with %s: %+v", ca, got)
+		}
+	}
+}

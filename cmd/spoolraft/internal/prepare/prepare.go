@@ -1,0 +1,221 @@
+package prepare
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
+	"github.com/spoolraft/spoolraft/durable"
+)
+
+// The names in a prepared directory.
+const (
+	AdminKeyFile = "admin.key"
+	NodesDir     = "nodes"
+	layoutFile   = "cluster.json"
+
+	configFile     = "config.yaml"
+	keysFile       = "keys"
+	gossipKeysFile = certs.GossipKeysFile
+	sqsKeysFile    = "sqs.keys"
+	backupFile     = "backup.env"
+)
+
+// sharedFiles have the same content on every node.
+var sharedFiles = []string{keysFile, gossipKeysFile, sqsKeysFile, backupFile}
+
+// Request says what to prepare.
+type Request struct {
+	Dir   string
+	Add   Layout // the nodes and hosts to add to those that Dir already has
+	Renew bool   // whether to issue new certificates for the nodes that Dir already has
+}
+
+// Result describes a prepared directory.
+type Result struct {
+	Layout
+	Added, Renewed []string // the names of nodes
+	Trusted        []byte   // the CA certificates that clients must trust
+}
+
+// AdminKey returns the API key in a prepared directory, or "" if it has none.
+func AdminKey(dir string) string {
+	key, _ := textfile.ReadASCII(filepath.Join(dir, AdminKeyFile))
+	return strings.TrimSpace(string(key))
+}
+
+// Run prepares the directory. After an error, the result lists the nodes that were finished.
+func (r Request) Run() (result Result, err error) {
+	before, err := r.readLayout()
+	if err != nil {
+		return result, err
+	}
+	if result.Layout, err = before.with(r.Add); err != nil {
+		return result, err
+	}
+	if len(before.Nodes) > 0 && len(result.Hosts) > len(before.Hosts) && !r.Renew {
+		return result, inputErrorf("the existing certificates lack the new host: add --renew to issue them again")
+	}
+	added := result.Nodes[len(before.Nodes):]
+	if err := durable.MakeDir(filepath.Join(r.Dir, NodesDir)); err != nil {
+		return result, err
+	}
+	if len(added) == 0 && !r.Renew { // The CA's key may have been locked away.
+		result.Trusted, err = certs.ReadTrusted(filepath.Join(r.Dir, certs.AuthorityFile))
+		return result, err
+	}
+	ca, err := r.authority(len(before.Nodes) == 0)
+	if err != nil {
+		return result, err
+	}
+	result.Trusted = ca.Trusted
+	var shared map[string][]byte
+	switch {
+	case len(before.Nodes) == 0:
+		shared, err = r.createShared(result.Layout)
+	case len(added) > 0:
+		shared, err = r.readShared(before.Nodes)
+	}
+	if err != nil {
+		return result, err
+	}
+	text, _ := json.MarshalIndent(result.Layout, "", "  ") // It cannot fail for strings.
+	if err := durable.WriteFile(filepath.Join(r.Dir, layoutFile), append(text, '\n')); err != nil {
+		return result, err
+	}
+	if r.Renew {
+		for _, n := range before.Nodes {
+			if err := ca.Renew(r.dirOf(n), n.Name, result.hostsOf(n)); err != nil {
+				return result, err
+			}
+			result.Renewed = append(result.Renewed, n.Name)
+		}
+	}
+	for _, n := range added {
+		if err := r.writeNode(n, result.Layout, ca, shared); err != nil {
+			return result, err
+		}
+		result.Added = append(result.Added, n.Name)
+	}
+	return result, nil
+}
+
+func (r Request) dirOf(n Node) string { return filepath.Join(r.Dir, NodesDir, n.Name) }
+
+// readLayout returns the nodes that have been prepared. A node whose directory is missing was
+// either deleted by the operator or never finished, and does not count.
+func (r Request) readLayout() (l Layout, err error) {
+	path := filepath.Join(r.Dir, layoutFile)
+	text, err := textfile.Read(path)
+	if err == nil {
+		err = text.JSON(&l)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l, err
+	}
+	entries, err := os.ReadDir(filepath.Join(r.Dir, NodesDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l, err
+	}
+	for _, e := range entries {
+		listed := slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.Name == e.Name() })
+		if e.IsDir() && !listed && !strings.HasPrefix(e.Name(), ".") {
+			return l, fmt.Errorf("%s does not list the node %s: restore that file, or move the node's directory away", path, e.Name())
+		}
+	}
+	l.Nodes = slices.DeleteFunc(l.Nodes, func(n Node) bool { return !exists(r.dirOf(n)) })
+	return l, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// authority opens the directory's CA. It creates one only for a new cluster that has neither of
+// the CA's files.
+func (r Request) authority(newCluster bool) (*certs.Authority, error) {
+	key := filepath.Join(r.Dir, certs.AuthorityKeyFile)
+	switch {
+	case exists(key):
+		return certs.OpenAuthority(r.Dir)
+	case newCluster && !exists(filepath.Join(r.Dir, certs.AuthorityFile)):
+		return certs.CreateAuthority(r.Dir, "spoolraft cluster CA "+rand.Text()[:8])
+	}
+	return nil, fmt.Errorf("the CA's private key is needed to issue certificates: put it back at %s", key)
+}
+
+// createShared creates the secrets of a new cluster. It reuses an admin key that exists.
+func (r Request) createShared(l Layout) (map[string][]byte, error) {
+	path := filepath.Join(r.Dir, AdminKeyFile)
+	if !exists(path) {
+		if err := durable.WriteFile(path, []byte(client.NewKey()+"\n")); err != nil {
+			return nil, err
+		}
+	}
+	admin, backup := AdminKey(r.Dir), client.NewKey()
+	if len(strings.Fields(admin)) != 1 {
+		return nil, fmt.Errorf("%s must contain one API key and nothing else: correct or delete it", path)
+	}
+	return map[string][]byte{
+		keysFile: fmt.Appendf(nil, "sha256:%s scopes=send,receive,read,admin name=admin\nsha256:%s scopes=backup name=backup\n",
+			client.KeyID(admin), client.KeyID(backup)),
+		gossipKeysFile: certs.NewMasterKey(),
+		sqsKeysFile:    certs.NewMasterKey(),
+		backupFile:     fmt.Appendf(nil, "SPOOLER_API=%s\nSPOOLER_KEY=%s\n", l.API(), backup),
+	}, nil
+}
+
+// readShared returns the shared files of the existing nodes, which include any keys that the
+// operator has rotated. It fails if the nodes disagree.
+func (r Request) readShared(nodes []Node) (map[string][]byte, error) {
+	shared := make(map[string][]byte)
+	for i, n := range nodes {
+		for _, name := range sharedFiles {
+			data, err := os.ReadFile(filepath.Join(r.dirOf(n), name))
+			if err != nil {
+				return nil, err
+			}
+			if i > 0 && !bytes.Equal(data, shared[name]) {
+				return nil, fmt.Errorf("the file %s differs between %s and %s, so it is unclear which one a new node needs: make them equal", name, r.dirOf(nodes[0]), r.dirOf(n))
+			}
+			shared[name] = data
+		}
+	}
+	return shared, nil
+}
+
+// writeNode builds a node's directory under a temporary name, and then renames it.
+func (r Request) writeNode(n Node, l Layout, ca *certs.Authority, shared map[string][]byte) error {
+	dir, err := os.MkdirTemp(filepath.Join(r.Dir, NodesDir), ".unfinished-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := ca.Issue(dir, n.Name, l.hostsOf(n)); err != nil {
+		return err
+	}
+	// An operator's own CA may have constraints under which no node would accept the certificate.
+	if _, err := certs.New(dir, n.Name).Reload(false); err != nil {
+		return err
+	}
+	for name, data := range shared {
+		if err := durable.WriteFile(filepath.Join(dir, name), data); err != nil {
+			return err
+		}
+	}
+	if err := durable.WriteFile(filepath.Join(dir, configFile), l.config(n)); err != nil {
+		return err
+	}
+	return os.Rename(dir, r.dirOf(n))
+}

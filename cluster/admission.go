@@ -18,6 +18,7 @@ type admission struct {
 // accept passes commands to the batcher or settles them at once. A receive that would find
 // nothing needs no log entry. accept overwrites the slice.
 func (a *admission) accept(items ...*item) {
+	a.weigh(items)
 	items = a.rejectIfFull(a.trimIfFull(a.versions.filter(items)))
 	batch := items[:0]
 	for _, i := range items {
@@ -32,6 +33,19 @@ func (a *admission) accept(items ...*item) {
 	}
 	if len(batch) > 0 {
 		a.batcher.submit(batch...)
+	}
+}
+
+// copyOverheadBytes is the weight of storing one more copy, without its payload.
+const copyOverheadBytes = 120
+
+// weigh charges each publish for the copies that it may store beyond the first.
+func (a *admission) weigh(items []*item) {
+	for _, i := range items {
+		if c := i.cmd; c.Topic != "" {
+			_, subscriptions := a.replica.fanout(c.Spool, c.Topic)
+			i.copyBytes = max(subscriptions-1, 0) * (c.DataBytes() + max(len(c.Sends()), 1)*copyOverheadBytes)
+		}
 	}
 }
 

@@ -209,7 +209,7 @@ func (b *batcher) propose(p *proposal) {
 	cmds := b.room[:0]
 	for _, i := range p.items {
 		cmds = append(cmds, *i.cmd)
-		size += i.bytes() + 64
+		size += i.encodedBytes() + 64
 	}
 	r := b.raft()
 	if r == nil {

@@ -150,10 +150,10 @@ func (c *capacity) fullDisk() (full *fsm.FullNode) {
 }
 
 // onApplied adds a batch's estimated memory to the budget.
-func (c *capacity) onApplied(b *fsm.Batch) {
+func (c *capacity) onApplied(b *fsm.Batch, results []fsm.Result) {
 	bytes := 0
 	for i := range b.Commands {
-		bytes += b.Commands[i].Footprint()
+		bytes += b.Commands[i].Footprint() * max(len(results[i].Targets), 1)
 	}
 	c.memory.Add(int64(bytes))
 	c.reserve()

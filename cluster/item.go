@@ -19,6 +19,8 @@ type item struct {
 	keys  *keySet
 	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
+
+	copyBytes int // what the further copies of a publish weigh; the leader sets it before it queues the item
 }
 
 const (
@@ -39,8 +41,12 @@ func (i *item) settle(r fsm.Result, err error) {
 	i.to.settle(i.slot, r, err)
 }
 
-// bytes estimates the item's size in a log entry or a frame.
-func (i *item) bytes() int {
+// bytes returns the item's share of a log entry or a frame. It includes the copies of a publish,
+// which bounds the work of applying one entry.
+func (i *item) bytes() int { return i.encodedBytes() + i.copyBytes }
+
+// encodedBytes estimates the length of the item's encoding.
+func (i *item) encodedBytes() int {
 	return itemOverheadBytes*(1+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)
 }
 
@@ -60,15 +66,15 @@ type sink interface {
 
 // flightKey identifies a deduplication key that is in flight.
 type flightKey struct {
-	spool, queue string
-	key          fsm.Fingerprint
+	spool, queue, topic string
+	key                 fsm.Fingerprint
 }
 
 // eachKey calls f with everything by which a retry of the command can be recognized: its
 // deduplication keys, and the leased message of a repeatable ack-and-send.
 func eachKey(c *fsm.Command, f func(flightKey)) {
 	if c.Keyed && (c.Op == fsm.OpSend || c.Op == fsm.OpAckAndSend) {
-		f(flightKey{c.Spool, c.Queue, c.Key})
+		f(flightKey{c.Spool, c.Queue, c.Topic, c.Key})
 	}
 	if c.Repeatable && c.Op == fsm.OpAckAndSend {
 		leased := flightKey{spool: c.Spool}

@@ -10,6 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/publish"
 	"github.com/spoolraft/spoolraft/cluster/internal/seam"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
@@ -44,6 +45,7 @@ type Node struct {
 	progress  progress
 
 	// These parts handle requests.
+	router     *publish.Router
 	noticed    *noticedEntries
 	forwarder  *forwarder
 	admission  *admission
@@ -80,7 +82,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.tuning.useHooks(seam.From(ctx))
 	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newNodeMetrics(), heavyReads: make(chan struct{}, maxHeavyReads)}
 	n.life, n.raft = newLifecycle(n.log, n.suspendRaft), newRaftView()
-	n.batcher = newBatcher(cfg.Memory)
+	n.batcher, n.router = newBatcher(cfg.Memory), n.newRouter()
 	hooks := storage.Hooks{
 		Fsync: n.onLogWritten, Leads: n.raft.isLeader, Applied: n.everApplied, Fatal: n.onStorageError, Stop: n.life.tasks.stop,
 		Silence: func(stalled bool) { n.leader.setDiskStalled(stalled) }, NeedsEntries: n.needsEntries,

@@ -7,12 +7,17 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/publish"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // Do proposes one command and waits for its result. Any error wraps exactly one of
 // [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 func (n *Node) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	if c.Topic != "" {
+		out := n.route(ctx, []fsm.Command{*c})[0]
+		return out.Result, out.Err
+	}
 	return n.do(ctx, c, nil)
 }
 
@@ -30,6 +35,13 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 // Do. They are applied in order, but not atomically. If two have the same deduplication key,
 // the second is reported as a duplicate of the first and not as in flight.
 func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
+	if publish.Concerns(cs) {
+		return n.route(ctx, cs)
+	}
+	return n.doAll(ctx, cs)
+}
+
+func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	call := newCall(len(cs), nil)
 	for i := range cs {
 		call.items[i].cmd = &cs[i]
@@ -146,6 +158,7 @@ func wellFormed(c *fsm.Command) bool {
 		spooled && !fsm.ValidName(c.Spool),
 		named && !fsm.ValidName(c.Name),
 		c.Queue != "" && !fsm.ValidName(c.Queue), c.Op == fsm.OpOpenJob && (c.JobOrder == nil || c.To != "" && !fsm.ValidName(c.To)),
+		c.Topic != "" && !fsm.ValidTopicName(c.Topic), !c.Route.Valid(),
 		!c.Patch.Valid(), c.DataBytes() > fsm.MaxPayloadBytes, len(c.Reason) > fsm.MaxReasonBytes, len(c.UID) > 64, len(c.ClusterID) > 64:
 		return false
 	}

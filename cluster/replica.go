@@ -236,6 +236,12 @@ func (r *replica) spoolState(spool string) fsm.Code {
 	return r.m.SpoolState(spool)
 }
 
+func (r *replica) fanout(spool, topic string) (filters fsm.FilterVersion, subscriptions int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Fanout(spool, topic)
+}
+
 // receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.
 func (r *replica) receivable(spool, queue string) (p fsm.Prospect, nowMs int64) {
 	r.mu.RLock()
@@ -289,7 +295,7 @@ func (n *Node) answer(l *raft.Log, a *appliedBatch) {
 // count the duplicates in entries that were already in the log at startup, because the previous
 // process counted them.
 func (n *Node) applied(b *fsm.Batch, a *appliedBatch) {
-	n.capacity.onApplied(b)
+	n.capacity.onApplied(b, a.results)
 	n.waits.Applied(b, a.results)
 	for i := range a.results {
 		hit := a.results[i].Code == fsm.CodeDuplicate || a.results[i].Code == fsm.CodeDedupClaimed

@@ -1,0 +1,156 @@
+package publish
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filter"
+)
+
+// filters holds one version of a topic's filters in compiled form. It is never modified.
+type filters struct {
+	version      fsm.FilterVersion
+	all          []numbered // by number
+	onAttributes bool       // whether any filter applies to attributes
+	bytes        int        // the length of their texts
+}
+
+// numbered is a filter with the number of its subscription.
+type numbered struct {
+	number uint64
+	*filter.Filter
+}
+
+func versionOf(t *fsm.TopicStats) fsm.FilterVersion {
+	return fsm.FilterVersion{Topic: t.Number, Revision: t.FilterRevision}
+}
+
+func parse(s *fsm.Subscription) (*filter.Filter, error) {
+	if s.FilterOnPayload {
+		return filter.Parse(s.Filter, filter.OnPayload)
+	}
+	return filter.Parse(s.Filter, filter.OnAttributes)
+}
+
+func parses(s *fsm.Subscription) bool {
+	if s == nil {
+		return false
+	}
+	_, err := parse(s)
+	return err == nil
+}
+
+// compile fails if a node with a later version stored a filter that this one does not understand.
+// Guessing its result could drop a copy.
+func compile(t *fsm.TopicStats) (*filters, error) {
+	f := &filters{version: versionOf(t)}
+	for _, s := range t.Subscriptions {
+		if s.Filter == "" {
+			continue
+		}
+		compiled, err := parse(&s.Subscription)
+		if err != nil {
+			return nil, fsm.NotAppliedError(fmt.Sprintf("this node does not understand the filter of the subscription %s: %v", s.Queue, err))
+		}
+		f.all = append(f.all, numbered{s.Number, compiled})
+		f.onAttributes = f.onAttributes || !s.FilterOnPayload
+		f.bytes += len(s.Filter)
+	}
+	slices.SortFunc(f.all, func(a, b numbered) int { return cmp.Compare(a.number, b.number) })
+	return f, nil
+}
+
+// route sets the route of a publish, or of each of its items. It does not modify what c points
+// to. If f is nil, the command needs no change.
+func (f *filters) route(c *fsm.Command) {
+	if f == nil {
+		return
+	}
+	if c.Op == fsm.OpSendInOrder {
+		sends := slices.Clone(c.Sends())
+		for i := range sends {
+			f.route(&sends[i])
+		}
+		c.Ordered = &fsm.OrderedSends{Sends: sends}
+		return
+	}
+	route := &fsm.Route{Filters: f.version}
+	if c.Route != nil {
+		route.Delays = c.Route.Delays
+	}
+	var attributes []filter.Attribute
+	if f.onAttributes {
+		attributes = attributesOf(c.Envelope)
+	}
+	message := filter.NewMessage(attributes, c.Payload)
+	for _, s := range f.all {
+		if !s.Match(message) {
+			route.Excluded = append(route.Excluded, s.number)
+		}
+	}
+	c.Route = route
+}
+
+// tagAttributeType marks a field of the protocol data that holds an attribute's name, a space
+// and the attribute's data type in SQS and SNS.
+const tagAttributeType = 'a'
+
+func attributesOf(e fsm.Envelope) []filter.Attribute {
+	var types map[string]string
+	for tag, value := range e.ProtocolFields() {
+		if tag != tagAttributeType {
+			continue
+		}
+		if types == nil {
+			types = make(map[string]string)
+		}
+		name, dataType, _ := strings.Cut(value, " ")
+		types[name] = dataType
+	}
+	values := e.Attributes()
+	attributes := make([]filter.Attribute, 0, len(values))
+	for name, value := range values {
+		attributes = append(attributes, filter.Attribute{Name: name, Type: types[name], Value: value})
+	}
+	return attributes
+}
+
+const (
+	maxCachedBytes = 8 << 20 // of filter texts
+	entryBytes     = 256     // what a topic is charged beyond its texts
+)
+
+// cache holds the newest filters that a node has compiled for each topic. It does not learn of
+// deleted topics, so it starts over when it is full.
+type cache struct {
+	mu      sync.RWMutex
+	byTopic map[uint64]*filters
+	bytes   int
+}
+
+// atLeast returns the filters of a version or of a later one, or nil.
+func (c *cache) atLeast(v fsm.FilterVersion) *filters {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if f := c.byTopic[v.Topic]; f != nil && f.version.Revision >= v.Revision {
+		return f
+	}
+	return nil
+}
+
+func (c *cache) put(f *filters) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.byTopic[f.version.Topic]; old != nil {
+		c.bytes -= entryBytes + old.bytes
+	}
+	if c.byTopic == nil || c.bytes+entryBytes+f.bytes > maxCachedBytes {
+		c.byTopic, c.bytes = make(map[uint64]*filters), 0
+	}
+	c.byTopic[f.version.Topic] = f
+	c.bytes += entryBytes + f.bytes
+}

@@ -1,0 +1,153 @@
+package publish
+
+import (
+	"context"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// patience is how long a publish is retried while its topic's filters keep changing.
+const patience = 3 * time.Second
+
+const errFiltersChange fsm.NotAppliedError = "the filters of the topic kept changing while the message was routed"
+
+// Router proposes commands, and adds a [fsm.Route] to those that publish. It is safe for
+// concurrent use.
+type Router struct {
+	// LocalVersion returns the version of a topic's filters in this node's state.
+	LocalVersion    func(spool, topic string) fsm.FilterVersion
+	ReadStale, Read Reader
+	// Propose proposes commands in order and returns their outcomes.
+	Propose func(context.Context, []fsm.Command) []fsm.Outcome
+
+	cache cache
+}
+
+// Reader runs a query.
+type Reader func(context.Context, fsm.Query) (fsm.Answer, error)
+
+// Concerns reports whether any of the commands names a topic, and so must pass through a [Router].
+func Concerns(cs []fsm.Command) bool {
+	for i := range cs {
+		if cs[i].Topic != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// Do proposes the commands and returns an outcome for each.
+func (r *Router) Do(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
+	outs, open := make([]fsm.Outcome, len(cs)), make([]int, len(cs))
+	for i := range open {
+		open[i] = i
+	}
+	begun := time.Now()
+	open = r.attempt(ctx, r.localFilters, cs, open, outs)
+	for len(open) > 0 {
+		if open = r.attempt(ctx, r.currentFilters, cs, open, outs); time.Since(begun) > patience {
+			break
+		}
+	}
+	return outs
+}
+
+// publishes reports whether a command sends a message to a topic, as opposed to managing one.
+func publishes(c *fsm.Command) bool {
+	switch c.Op {
+	case fsm.OpSend, fsm.OpSendInOrder, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
+		return c.Topic != ""
+	}
+	return false
+}
+
+// source returns the filters of a topic, or nil if it has none.
+type source func(ctx context.Context, spool, topic string) (*filters, error)
+
+// attempt routes and proposes the commands with the given indexes, and sets their outcomes. It
+// returns the indexes of those whose routes were stale.
+func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, open []int, outs []fsm.Outcome) (stale []int) {
+	var topics onceEach
+	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]
+	for _, i := range open {
+		c := cs[i]
+		if c.Op == fsm.OpSubscribe && !parses(c.Subscription) {
+			outs[i] = fsm.Outcome{Result: fsm.Result{Code: fsm.CodeInvalidCommand}}
+			continue
+		}
+		if publishes(&c) {
+			f, err := topics.get(ctx, from, c.Spool, c.Topic)
+			if err != nil {
+				outs[i] = fsm.Outcome{Err: err}
+				continue
+			}
+			f.route(&c)
+		}
+		routed, indexes = append(routed, c), append(indexes, i)
+	}
+	if len(routed) == 0 {
+		return nil
+	}
+	for n, out := range r.Propose(ctx, routed) {
+		if out.Err == nil && out.Result.Code == fsm.CodeStaleRoute {
+			stale, out = append(stale, indexes[n]), fsm.Outcome{Err: errFiltersChange}
+		}
+		outs[indexes[n]] = out
+	}
+	return stale
+}
+
+// onceEach remembers what a source returned for each topic.
+type onceEach []lookup
+
+type lookup struct {
+	spool, topic string
+	filters      *filters
+	err          error
+}
+
+func (o *onceEach) get(ctx context.Context, from source, spool, topic string) (*filters, error) {
+	for _, l := range *o {
+		if l.spool == spool && l.topic == topic {
+			return l.filters, l.err
+		}
+	}
+	f, err := from(ctx, spool, topic)
+	*o = append(*o, lookup{spool, topic, f, err})
+	return f, err
+}
+
+// localFilters returns the newest filters that this node knows without asking the leader.
+func (r *Router) localFilters(ctx context.Context, spool, topic string) (*filters, error) {
+	version := r.LocalVersion(spool, topic)
+	if version == (fsm.FilterVersion{}) {
+		return nil, nil
+	}
+	if f := r.cache.atLeast(version); f != nil {
+		return f, nil
+	}
+	return r.load(ctx, r.ReadStale, spool, topic)
+}
+
+// currentFilters returns the filters that the leader has.
+func (r *Router) currentFilters(ctx context.Context, spool, topic string) (*filters, error) {
+	return r.load(ctx, r.Read, spool, topic)
+}
+
+// load returns nil if the topic cannot be found. The state machine then decides about the command.
+func (r *Router) load(ctx context.Context, read Reader, spool, topic string) (*filters, error) {
+	a, err := read(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: spool, Topic: topic})
+	if err != nil || a.Code != fsm.CodeOK || a.Topics[0].FilterRevision == 0 {
+		return nil, err
+	}
+	t := &a.Topics[0]
+	if f := r.cache.atLeast(versionOf(t)); f != nil {
+		return f, nil
+	}
+	f, err := compile(t)
+	if err == nil {
+		r.cache.put(f)
+	}
+	return f, err
+}

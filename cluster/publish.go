@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/publish"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func (n *Node) newRouter() *publish.Router {
+	return &publish.Router{ReadStale: n.ReadStale, Read: n.Read, Propose: n.doAll, LocalVersion: func(spool, topic string) fsm.FilterVersion {
+		version, _ := n.replica.fanout(spool, topic)
+		return version
+	}}
+}
+
+// route proposes commands of which some name a topic. All attempts share one deadline.
+func (n *Node) route(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
+	ctx, cancel := n.withDeadline(ctx)
+	defer cancel()
+	return n.router.Do(ctx, cs)
+}

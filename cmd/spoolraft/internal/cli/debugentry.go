@@ -28,6 +28,7 @@ type commandLine struct {
 	Op            string         `json:"op"`
 	Spool         string         `json:"spool,omitempty"`
 	Queue         string         `json:"queue,omitempty"`
+	Topic         string         `json:"topic,omitempty"`
 	Name          string         `json:"name,omitempty"` // the name of a channel or a connector
 	Group         string         `json:"group,omitempty"`
 	Token         *tokenLine     `json:"token,omitempty"`
@@ -58,7 +59,8 @@ type resultLine struct {
 	Outcome        string     `json:"outcome"`
 	Kind           string     `json:"kind,omitempty"` // the error kind, if the command was rejected
 	ID             string     `json:"id,omitempty"`
-	IDs            []string   `json:"ids,omitempty"` // the ids of the received messages
+	IDs            []string   `json:"ids,omitempty"`    // the ids of the received messages
+	Copies         int        `json:"copies,omitempty"` // the number of queues that a publish reached
 	Retries        *uint32    `json:"retries,omitempty"`
 	LeaseExpiresAt *time.Time `json:"leaseExpiresAt,omitempty"`
 }
@@ -86,6 +88,8 @@ var opNames = map[fsm.Op]string{
 	fsm.OpMoveMark: "mark_move", fsm.OpMarkAndSend: "mark_and_send",
 	fsm.OpOpenJob: "job_open", fsm.OpStopJob: "job_stop", fsm.OpWork: "job_work",
 	fsm.OpSendInOrder: "send_in_order", fsm.OpDeadLetter: "dead_letter", fsm.OpPurge: "queue_purge",
+	fsm.OpCreateTopic: "topic_create", fsm.OpUpdateTopic: "topic_update", fsm.OpDeleteTopic: "topic_delete",
+	fsm.OpSubscribe: "subscribe", fsm.OpUnsubscribe: "unsubscribe",
 }
 
 // refusalKinds names the state machine's error codes. It uses the API's error kind if there is
@@ -102,6 +106,9 @@ var refusalKinds = map[fsm.Code]string{
 	fsm.CodeSpoolExists: "spool_exists", fsm.CodeSpoolNotEmpty: "spool_not_empty", fsm.CodeSpoolLimit: "spool_limit",
 	fsm.CodeJobNotFound: "job_not_found", fsm.CodeJobExists: "job_exists", fsm.CodeJobLimit: "job_limit", fsm.CodeTargetNotFound: "queue_not_found",
 	fsm.CodeReceiveKeySpent: "receive_key_spent", fsm.CodePredecessorFailed: "predecessor_failed", fsm.CodeNoDeadLetterQueue: "no_dead_letter_queue",
+	fsm.CodeTopicNotFound: "topic_not_found", fsm.CodeTopicExists: "topic_exists", fsm.CodeTopicReplaced: "topic_replaced", fsm.CodeTopicLimit: "topic_limit",
+	fsm.CodeSubscriptionNotFound: "subscription_not_found", fsm.CodeSubscriptionLimit: "subscription_limit",
+	fsm.CodeNoSubscription: "no_subscription", fsm.CodeCopiesTooLarge: "payload_too_large", fsm.CodeStaleRoute: "stale_route",
 }
 
 func describeEntry(e storage.LogEntry, payloads bool) logLine {
@@ -154,7 +161,7 @@ func instantOf(t time.Time) *time.Time {
 func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	l := commandLine{
 		Op: opNames[c.Op], Spool: c.Spool, Queue: c.Queue, DelaySeconds: c.DelaySeconds, Max: c.Count, UID: c.UID, ClusterID: c.ClusterID, Version: c.Rules,
-		Settings: settingsOf(c.Patch), Name: c.Name, Group: c.Envelope.Group(),
+		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Group: c.Envelope.Group(),
 	}
 	if l.Op == "" {
 		l.Op = fmt.Sprintf("command %d", c.Op)
@@ -174,6 +181,13 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 		l.PayloadBytes, l.PayloadDigest = &size, hex.EncodeToString(sum[:8])
 		if payloads {
 			l.Payload = []byte(c.Payload)
+		}
+	case fsm.OpCreateTopic, fsm.OpUpdateTopic:
+		if p := c.TopicPatch; p != nil && p.DedupWindowSeconds != nil {
+			l.Settings["dedupWindowSeconds"] = *p.DedupWindowSeconds
+		}
+		if p := c.TopicPatch; p != nil && p.RequireMatch != nil {
+			l.Settings["requireMatch"] = *p.RequireMatch
 		}
 	case fsm.OpDeleteQueue:
 		l.Mode = "force"
@@ -224,8 +238,8 @@ func settingsOf(p fsm.Patch) map[string]any {
 func messageID(queue, message uint64) string { return fmt.Sprintf("%d-%d", queue, message) }
 
 func describeResult(c *fsm.Command, r *fsm.Result) *resultLine {
-	l := &resultLine{Outcome: outcomeDone}
-	if r.ID != (fsm.MessageID{}) && c.Op != fsm.OpReceiveMany {
+	l := &resultLine{Outcome: outcomeDone, Copies: len(r.Targets)}
+	if r.ID != (fsm.MessageID{}) && c.Op != fsm.OpReceiveMany && c.Op != fsm.OpSubscribe && c.Op != fsm.OpUnsubscribe {
 		l.ID = messageID(r.ID.Queue, r.ID.Message)
 	}
 	for _, d := range r.Deliveries {

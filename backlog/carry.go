@@ -11,21 +11,22 @@ import (
 )
 
 const (
-	// ambiguousMask changes the first byte of a payload for which there are two different texts. It
-	// then fails its checksum, and is fetched.
+	// ambiguousMask corrupts the first byte of a copy if two different payloads have its identity.
+	// The copy then fails its checksum, so the repairer fetches the right payload.
 	ambiguousMask = 0x55
 	// maxCarryFiles is how many files a carry keeps open.
 	maxCarryFiles = 32
 )
 
-// carry copies payloads into planned files, from texts that a snapshot is about to replace. The
-// files stay partial until a [Repairer] has checked them and fetched the rest.
+// carry copies payloads from this node's log or state into planned files, before a snapshot
+// replaces that log and state. The files stay partial until a [Repairer] has checked them and
+// fetched the remaining payloads.
 type carry struct {
-	mask   byte // changes the first byte of each copy
+	mask   byte // is XORed into the first byte of each copy
 	wanted []wantedPayload
 }
 
-// wantedPayload is a payload that may be among the texts, and its place in a planned file.
+// wantedPayload is a payload that the carry looks for, with its position in a planned file.
 type wantedPayload struct {
 	Identity
 	in      *file
@@ -37,12 +38,14 @@ func (c *carry) want(bornMs int64, p *fsm.Placed) {
 	c.wanted = append(c.wanted, wantedPayload{Identity: Identity{bornMs, p.Bytes, p.Sum}, in: p.In.(*file), at: p.At})
 }
 
-// search returns the position of the first wanted payload with an identity. Only [carry.copy] sorts them.
+// search returns the index of the first wanted payload with an identity. It works only after
+// [carry.copy] has sorted them.
 func (c *carry) search(id Identity) (int, bool) {
 	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
 }
 
-// copy writes the wanted payloads among the texts to their places, and fsyncs them.
+// copy compares each payload that texts yields with the wanted ones. It writes the matches to their
+// planned positions, and fsyncs the files.
 func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil

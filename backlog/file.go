@@ -49,7 +49,7 @@ func (s *Store) remove(path string) {
 // String returns the file's path.
 func (f *file) String() string { return f.path }
 
-// unsound reports whether the file is known or suspected to lack a payload.
+// unsound reports whether a payload in the file is known or suspected to be missing or damaged.
 func (f *file) unsound() bool {
 	return f.suspect.Load() || f.verdict.Load() != nil || f.partial.Load()
 }
@@ -61,7 +61,8 @@ func (f *file) ReadFailed() {
 	}
 }
 
-// reading bounds how many files are open at a time, because the log needs descriptors too.
+// reading is a semaphore that limits the files that are open for reading, because the log also
+// needs file descriptors.
 var reading = make(chan struct{}, 32)
 
 // open opens the file for reading under the name that it has now.

@@ -23,7 +23,8 @@ type Files struct {
 	used  map[string]*file
 }
 
-// Name implements snapshot.Places. The snapshot that is being written keeps the file.
+// Name implements snapshot.Places. It also records that the snapshot which is being written needs
+// the file.
 func (f *Files) Name(of fsm.Place) string {
 	x := of.(*file)
 	name := filepath.Base(x.path)
@@ -49,8 +50,8 @@ func (f *Files) each(visit func(*file)) {
 	}
 }
 
-// Place implements snapshot.Places. A file that is not on the disk is no error: its payloads
-// cannot be read until they have been fetched from another node.
+// Place implements snapshot.Places. A missing file is not an error, but its payloads cannot be read
+// until they have been fetched from another node.
 func (f *Files) Place(name string) (fsm.Place, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,7 +86,7 @@ func (f *Files) DropUnused() {
 	f.found = nil
 }
 
-// Left returns the files in the directory of a store that no process has open. It never deletes
+// Left returns the files that a stopped node has left in a store's directory. It never deletes
 // them.
 func Left(dir string) (*Files, error) { return find(dir, nil) }
 

@@ -7,17 +7,20 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file keeps the payloads of messages that moved before [fsm.PayloadIdentity].
+// This file recovers the payloads of messages that moved between queues before the cluster adopted
+// [fsm.PayloadIdentity].
 //
-// Such a move recorded no birth, so a node that missed it can only guess its copy from the length and
-// the checksum. Among millions of messages some guesses are wrong, so a guess is a last resort. It is
-// stored in the payload's place with its first byte inverted. No read accepts it there, a copy from
-// another member overwrites it, and it needs no record that a restart could lose.
+// Such a move did not record the message's original id and time. A node that missed the move can
+// therefore recognize its own copy only by length and checksum, which is a guess. Among millions of
+// messages some guesses are wrong, so a guess is a last resort. The node stores it at the payload's
+// position with its first byte inverted. Ordinary reads then reject it, a copy from another member
+// overwrites it, and it needs no separate record that a restart could lose.
 
 const guessMask = 0xff
 
-// Reread returns what is in the place of a payload that could not be read: the payload, if it has been
-// repaired since, a guess, or nil. A guess may be used only if no member has a good copy.
+// Reread reads a payload's position again after a read has failed. It returns the payload if that
+// has been repaired since, or else a guess, or else nil. The caller may use a guess only if no
+// member has a good copy.
 func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	b = make([]byte, p.Bytes)
 	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller has already seen this error.
@@ -32,7 +35,7 @@ func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	return nil, false
 }
 
-// shapes are the lengths and checksums of the texts that a node has.
+// shapes holds the length and checksum of each payload that this node has.
 type shapes []uint64
 
 func shape(bytes, sum uint32) uint64 { return uint64(bytes)<<32 | uint64(sum) }
@@ -41,7 +44,7 @@ func (s *shapes) addText(text []byte) {
 	*s = append(*s, shape(uint32(len(text)), crc32.Checksum(text, castagnoli)))
 }
 
-// addState adds the payloads of a state, and prepares [shapes.has].
+// addState adds the payloads of a state, and then sorts the list for [shapes.has].
 func (s *shapes) addState(state *fsm.Image) {
 	for q := range state.Queues() {
 		for m := range q.Messages() {
@@ -61,7 +64,8 @@ func (s shapes) has(p *fsm.Placed) bool {
 	return ok && p.Bytes > 0
 }
 
-// guessable visits the texts of the node's state and log, without their times.
+// guessable visits the payloads in the node's state and log. It passes 0 as their birth time,
+// because a guess compares only the length and checksum.
 func (in *Intake) guessable(visit visitText) error {
 	var from fsm.PlaceReader
 	for q := range in.have.Queues() {

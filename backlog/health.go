@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// maxNamed is how many messages a [Tally] names.
+// maxNamed is the maximum number of message ids in a [Tally].
 const maxNamed = 10
 
 // Health says which payloads a node lacks.
@@ -23,7 +23,7 @@ type Health struct {
 	Lost Tally
 }
 
-// Tally counts messages, and names the first ones.
+// Tally counts messages, and keeps the ids of the first few.
 type Tally struct {
 	Count int
 	Named []fsm.MessageID
@@ -43,8 +43,8 @@ type verdict struct {
 
 func (v *verdict) whole() bool { return v.pending.Count+v.unavailable.Count+v.lost.Count == 0 }
 
-// note records a payload that was not fetched. After an I/O error, this node's own copy may be
-// good, so the payload is never lost.
+// note records a payload that was not fetched. After an I/O error, this node's own copy may still
+// be good, so the payload counts as pending and never as lost.
 func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	switch {
 	case o == Pending || ioError:
@@ -58,8 +58,8 @@ func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	}
 }
 
-// reconsider makes a file due at once, and counts its unavailable payloads as missing again. A
-// member that has them may have returned.
+// reconsider schedules another repair of the file immediately, because a member that has its
+// unavailable payloads may have returned. Those payloads count as missing again.
 func (f *file) reconsider() {
 	if v := f.verdict.Load(); v != nil {
 		again := *v
@@ -83,9 +83,9 @@ func (s *Store) wake() {
 	}
 }
 
-// Replace makes a machine that was restored from a snapshot the node's state, by calling swap.
-// Before that it updates the store's health, so that the node never appears to be up to date
-// and complete while payloads are missing. It also finds files that are too short.
+// Replace calls swap, which makes a machine that was restored from a snapshot the node's state. It
+// updates the store's health first, so that the node never appears to be complete while payloads
+// are missing. It also marks truncated files for repair.
 func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()
@@ -102,8 +102,8 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.wake()
 }
 
-// survey updates the store's health, and returns the unsound files in the order of their messages.
-// It also counts the extents of the state.
+// survey updates the store's health, and returns the files that need repair, in the order of their
+// messages. It also counts the state's extents.
 func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

@@ -57,9 +57,10 @@ func (i *Importer) Relieve(m *fsm.Machine) error {
 	return to.finish()
 }
 
-// Adopt brings the payloads that a machine has in other places into the directory, so that a
-// snapshot there can refer to them. It links files where the file system allows, which takes no
-// space, and otherwise copies the live payloads. progress can end the work with an error.
+// Adopt brings the payloads that a machine has in other files into the importer's directory, so
+// that a snapshot there can refer to them. It creates hard links if the file system allows, because
+// they take no space. Otherwise it copies the live payloads. If progress returns an error, Adopt
+// stops.
 func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error) error {
 	if m.PayloadSizes().Placed > 0 {
 		if err := durable.MakeDir(i.store.dir); err != nil {
@@ -94,7 +95,8 @@ func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error)
 	return durable.SyncDir(i.store.dir)
 }
 
-// link reports whether a place is a file that the directory now has under the same name.
+// link hard-links a place's file into the directory under the same name, and reports whether that
+// worked.
 func (i *Importer) link(place fsm.Place) bool {
 	f, ok := place.(*file)
 	if !ok {
@@ -104,5 +106,5 @@ func (i *Importer) link(place fsm.Place) bool {
 	return path == f.path || os.Link(f.path, path) == nil
 }
 
-// Close leaves the files to the node that starts on the directory.
+// Close releases the files without deleting them, so that a node can start on the directory.
 func (i *Importer) Close() { i.store.Close() }

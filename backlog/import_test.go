@@ -34,7 +34,7 @@ func TestAdoptCopiesWhatItCannotLink(t *testing.T) {
 	}
 }
 
-// TestForget frees the memory, keeps the hash, and does not make the payloads look damaged.
+// Forget frees the memory, keeps the hash, and does not make the payloads look damaged.
 func TestForget(t *testing.T) {
 	m := stocked(t, fileBytes, strings.Repeat("x", 100_000))
 	hash := m.Hash()

@@ -33,12 +33,14 @@ type Intake struct {
 	inMemory uint64 // bytes of payloads that were left in the snapshot
 
 	log              Log
-	fromMs, toMs     int64  // No message of the log was born outside these times.
-	shapes           shapes // empty if every move since the node's state has recorded a birth
+	fromMs, toMs     int64  // the earliest and latest birth times of the messages in the log
+	shapes           shapes // used for guesses; empty if the node's state has adopted [fsm.PayloadIdentity]
 	fromLog, guesses carry
 
-	planned        *file
-	plannedToCarry *file // These payloads have their own files, so that few are written at once.
+	planned *file
+	// Payloads that are copied from the log or guessed get separate files, so that a carry has to
+	// keep only a few files open.
+	plannedToCarry *file
 	writing        *file
 	to             *os.File // the open handle of writing
 	piece          []byte   // buffered data that is not written yet
@@ -69,13 +71,14 @@ func (in *Intake) ReadLog(log Log) error {
 	return err
 }
 
-// logged visits the texts of the log.
+// logged visits the payloads in the log.
 func (in *Intake) logged(visit visitText) error {
 	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
 
 // Place changes a message's record so that it says where the payload is on this node. After an
-// error the snapshot cannot be finished, but further calls still prepare [Intake.Reclaim].
+// error the snapshot cannot be finished, but the caller may continue, so that [Intake.Reclaim]
+// learns which payloads are needed.
 func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	want, birth := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}, m.BirthIn(queue)
 	absent := m.Placed != nil
@@ -113,7 +116,8 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	return in.err
 }
 
-// find returns this node's copy of a payload, and notes that its place is needed.
+// find returns this node's copy of a payload. If the copy is in a file, find marks its blocks as
+// needed.
 func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *fsm.Placed, ok bool) {
 	if text, placed, ok = in.have.Payload(&want); !ok {
 		if want.ID, ok = in.locator.Find(birth.ID); ok {
@@ -126,7 +130,8 @@ func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *f
 	return text, placed, ok
 }
 
-// planAbsent gives a place to a payload that this node's state lacks, and notes where else to look for it.
+// planAbsent reserves a position for a payload that this node's state lacks. It also records
+// whether to look for the payload in the log or among the guesses.
 func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	mayGuess := in.shapes.has(p)
 	if !mayBeLogged && !mayGuess {
@@ -142,8 +147,8 @@ func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	}
 }
 
-// plan gives a payload its place at the end of a file that does not exist yet, and returns that
-// file. It begins a new one if last is nil or full.
+// plan reserves a payload's position at the end of a file that is not written yet, and returns that
+// file. It starts a new file if last is nil or full.
 func (in *Intake) plan(last *file, p *fsm.Placed) *file {
 	if last == nil || last.bytes >= fileBytes {
 		last = in.store.file(in.store.path(rand.Text()), 0)
@@ -209,7 +214,7 @@ func (in *Intake) Finish() error {
 	return durable.SyncDir(in.store.dir)
 }
 
-// Abort removes the written files at once, because the disk may be full of them.
+// Abort removes the written files immediately, because they may have filled the disk.
 func (in *Intake) Abort() {
 	if in.to != nil {
 		in.to.Close()

@@ -158,8 +158,8 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// An image never sees only some of a file's payloads. Reclaiming space with such an image would
-// free the others.
+// An image must never refer to only some of a file's live payloads, because reclaiming space with
+// such an image would free the others.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup

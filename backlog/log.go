@@ -12,8 +12,8 @@ import (
 
 // This file finds payloads in the log, which has a second copy of the newest ones.
 
-// reorderMs is how much earlier than its predecessor an entry's time may be. A leader stamps
-// entries in order, but two of its goroutines may append them the other way round.
+// reorderMs is how far an entry's time may lie before that of the previous entry. A leader assigns
+// times in order, but two of its goroutines may append their entries in the opposite order.
 const reorderMs = 250
 
 // Log is a range of a node's log entries, applied or not.
@@ -27,7 +27,7 @@ type Log struct {
 	Read func(index uint64) (*fsm.Batch, error)
 }
 
-// Identity is what a payload is recognized by in a [Log].
+// Identity holds the properties that identify a payload in a [Log].
 type Identity struct {
 	BornMs     int64
 	Bytes, Sum uint32
@@ -41,10 +41,12 @@ func (a Identity) compare(b Identity) int {
 	return cmp.Or(cmp.Compare(a.BornMs, b.BornMs), cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Sum, b.Sum))
 }
 
-// visitText receives a text, which is valid until it returns, and the birth time of its message.
+// visitText receives a payload and the birth time of its message. The payload is valid only until
+// the function returns.
 type visitText func(bornMs int64, text []byte) error
 
-// texts visits the texts up to a log time. A state's header corrects the times of the entries after it.
+// texts visits the payloads in the entries up to a log time. Like the state machine, it never lets
+// the time decrease: an entry that follows the state has at least the state's time.
 func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
 	var nowMs int64
 	var b []byte
@@ -72,8 +74,8 @@ func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error
 	return nil
 }
 
-// timeFrom returns the time of the nearest entry that has one, going in steps of 1 or -1. It
-// returns 0 if there is none.
+// timeFrom returns the time of the nearest entry that has one. It searches forward if step is 1,
+// and backward if step is -1. It returns 0 if it finds none.
 func (l Log) timeFrom(index uint64, step int64) (int64, error) {
 	for ; max(l.First, 1) <= index && index <= l.Last; index += uint64(step) {
 		if batch, err := l.Read(index); err != nil {

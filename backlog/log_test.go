@@ -135,8 +135,8 @@ func TestAnIntakeReplacesADamagedPayloadFromAnAppliedEntry(t *testing.T) {
 	}
 }
 
-// If a move recorded no birth, the intake guesses the payload from a file or the log. No read
-// accepts the guess, because it may be the payload of another message.
+// If a move did not record the message's original id and time, the intake guesses the payload from
+// a file or the log. Reads reject the guess, because it may be the payload of another message.
 func TestAMoveWithoutABirthLeavesAGuess(t *testing.T) {
 	a, b := colliding()
 	for _, inLog := range []bool{false, true} {

@@ -29,7 +29,7 @@ type pile struct {
 	err   error
 }
 
-// written is a run and where it begins in the file.
+// written is a run of payloads with its offset in the file.
 type written struct {
 	run fsm.Run
 	at  int64

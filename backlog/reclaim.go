@@ -25,14 +25,16 @@ func (n neededBlocks) add(p *fsm.Placed) {
 	}
 }
 
-// Reclaim frees the disk space of the payloads that the snapshot does not need, although the
-// snapshot could not be stored. A full disk then has room for the next attempt. index is the
-// snapshot's log index, and every one of its messages must have been passed to [Intake.Place].
+// Reclaim is for a snapshot that could not be stored because the disk is full. It frees the space
+// of the payloads that this snapshot does not need, so that the next attempt can succeed. index is
+// the snapshot's log index, and every one of its messages must have been passed to [Intake.Place].
 //
-// A snapshot is committed, so a message that this node has at an earlier index and the snapshot
-// lacks is gone permanently. The node treats what its old state still refers to as missing.
+// This is safe because a snapshot is committed. If this node has a message at an earlier index and
+// the snapshot lacks it, the message is gone permanently. If the node's old state still refers to a
+// freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
-	// The messages of a snapshot without adopted rules are not placed.
+	// If the cluster has adopted no log version, the messages were not passed to Place, so it is
+	// unknown which payloads are needed.
 	if have := in.have.Header(); have.Index > index || have.Rules == 0 {
 		return
 	}
@@ -43,9 +45,9 @@ func (in *Intake) Reclaim(index uint64) {
 	}
 }
 
-// Reclaim frees the space of the payloads that these files have and a later state does not need. It
-// is for a node whose disk is too full for the snapshot that would release the files. The state must
-// not be older than the snapshot that refers to them.
+// Reclaim frees the space of those payloads in the files that a later state no longer needs. It is
+// for a node whose disk is too full to write the snapshot that would release the files. The state
+// must not be older than the snapshot that refers to them.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {
@@ -57,7 +59,7 @@ func (f *Files) Reclaim(later *fsm.Image) {
 // freeRest frees the blocks of a file that are not needed.
 func (n neededBlocks) freeRest(f *file) {
 	switch needed := n[f]; {
-	case f.compacted.Load(): // Until the next snapshot, a restart reads the payloads that were copied from it.
+	case f.compacted.Load(): // Keep the file, because until the next snapshot a restart would read it and not the compacted copy.
 	case needed == nil:
 		f.store.remove(f.path)
 	default:

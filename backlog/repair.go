@@ -26,8 +26,9 @@ const (
 
 const (
 	repairWorkers = 4 // files that are repaired at a time, so that network and disk overlap
-	// A round walks all extents of the state. It repairs roundFiles files, or one for each
-	// extentsPerFile extents, so that the walks together take linear time.
+	// Each round scans all extents of the state. It then repairs roundFiles files or, in a large
+	// state, one file for every extentsPerFile extents. That keeps the total time of the scans
+	// linear in the size of the state.
 	roundFiles     = 8 * repairWorkers
 	extentsPerFile = 1 << 15
 	// A partial file is fsynced after this many bytes, so that the log's fsync never waits for much.
@@ -115,7 +116,7 @@ const (
 // round attempts to repair some of the files that are due.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
-		runtime.GC() // removes the files that only the previous state needed, before more are written
+		runtime.GC() // Delete the files that only the previous state needed, before more are written.
 	}
 	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {
@@ -143,7 +144,8 @@ func (r *Repairer) round(ctx context.Context) progress {
 	for range repairWorkers {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(due)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				// A whole round can be larger than the reserve of a small disk.
+				// Check the free space for each file, because a whole round can be larger than the
+				// reserve of a small disk.
 				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f, payloads[i]) {
 					advanced.Store(true)
 				}
@@ -183,11 +185,11 @@ func (r *Repairer) due(unsound []*file, most int) []*file {
 // the file's first attempt or wrote anything.
 func (r *Repairer) repair(ctx context.Context, f *file, payloads iter.Seq[fsm.Stored]) bool {
 	first := f.verdict.Load() == nil
-	f.suspect.Store(false) // A read that fails from here on asks for another attempt.
+	f.suspect.Store(false) // If a read fails after this point, it sets the flag again and causes another attempt.
 	a := &attempt{Repairer: r, file: f}
 	err := errors.Join(a.run(ctx, payloads), a.close())
 	if err != nil {
-		a.verdict.pending.add(1) // The file is not complete, whatever was written.
+		a.verdict.pending.add(1) // After an error, the file counts as incomplete even if some payloads were written.
 		a.verdict.pendingBytes = max(a.verdict.pendingBytes, f.bytes-a.fetchedBytes, 1)
 		r.warn("cannot write to a payload file; retrying. Check the disk", "file", f.path, "error", err)
 	}
@@ -219,7 +221,7 @@ type attempt struct {
 
 	batch      []fsm.Stored
 	batchBytes int
-	unread     map[fsm.MessageID]bool // in the batch because of an I/O error, so perhaps not damaged
+	unread     map[fsm.MessageID]bool // payloads that are requested because of an I/O error, and may be undamaged
 	buffer     []byte
 
 	verdict                             verdict
@@ -345,8 +347,9 @@ func (a *attempt) close() error {
 	return to.Close()
 }
 
-// complete gives a partial file its final name. It extends the file over the messages at its end
-// that are gone, so that the next start does not take it for a truncated one.
+// complete gives a partial file its final name. If the last messages of the file are gone, their
+// payloads were never written. It therefore extends the file to its planned size, so that the next
+// start does not mistake it for a truncated one.
 func (a *attempt) complete() error {
 	if err := a.open(); err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The scrubber charges at least this much for a payload and for a read, so that its rate also
-// bounds the cost of very small payloads and of scattered ones.
+// The scrubber counts each payload and each read as at least this many bytes, so that its rate also
+// limits the cost of very small or scattered payloads.
 const (
 	minPayloadCost = 64
 	minReadCost    = 32 << 10
@@ -68,7 +68,8 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	return false
 }
 
-// check reads the payloads of an extent. The first bad one leaves the whole file to the [Repairer].
+// check reads the payloads of an extent. At the first bad one it stops, and the [Repairer] then
+// checks the whole file.
 func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes int64) {
 	f, ok := extent[0].In.(*file)
 	if !ok || f.unsound() {

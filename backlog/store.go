@@ -28,7 +28,7 @@ type Store struct {
 
 	written atomic.Int64 // bytes of payloads
 
-	woken     chan struct{} // holds a token when a file may need repair
+	woken     chan struct{} // signals that a file may need repair
 	replaced  atomic.Bool   // the state was replaced by one with missing payloads
 	surveying sync.Mutex    // keeps the survey of an old state from overwriting that of a new one
 	health    atomic.Pointer[Health]
@@ -63,8 +63,9 @@ func (s *Store) Close() {
 // Written returns how many bytes of payloads this process has moved into files.
 func (s *Store) Written() int64 { return s.written.Load() }
 
-// Image returns an image of the machine that knows of all payloads in each file that it refers to.
-// Only such an image can tell which parts of a file are free.
+// Image returns an image of the machine that was not taken in the middle of a move to a new file.
+// It therefore refers to all live payloads of each of its files, which a caller must know before it
+// frees parts of a file.
 func (s *Store) Image(m Machine) *fsm.Image {
 	s.moving.Lock()
 	defer s.moving.Unlock()

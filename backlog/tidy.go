@@ -54,9 +54,9 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	return w
 }
 
-// Compact takes one step, beginning with the sparsest files. It does nothing while the originals
-// of the last step exist: a backup or a transfer that still reads them must not make compaction
-// fill the disk. The machine can be relieved meanwhile.
+// Compact takes one step, beginning with the sparsest files. It does nothing while the originals of
+// the last step still exist. Otherwise compaction could fill the disk while a backup or a transfer
+// is reading them. Payloads can be spilled concurrently.
 //
 // Payloads that cannot be read stay where they are. The step then continues with the others, and
 // returns the first [*fsm.UnreadError].
@@ -98,7 +98,7 @@ func (c *Compactor) waiting(live map[*file]int64) bool {
 	if len(c.emptied) == 0 {
 		return false
 	}
-	inUse := make(map[string]bool, len(live)) // after an error, a step leaves payloads behind
+	inUse := make(map[string]bool, len(live)) // After an error, a step leaves live payloads in the original file.
 	for f := range live {
 		inUse[f.path] = true
 	}

@@ -38,11 +38,13 @@ type Env struct {
 	// Later runs a function in the background, for work that remains after a delivery's
 	// response. The function must return when its context ends.
 	Later func(run func(context.Context))
-	// Memory is the store of channels that keep their keys in this process, or nil. A channel
-	// with another store still honors its keys there; see [Channel.HandOver].
+	// Memory is the store of channels that keep their keys in this process, or nil. A channel that
+	// has switched to another store still checks the keys that it left here; see
+	// [Channel.HandOver].
 	Memory *MemoryStore
-	// Replicated is the cluster's own store, or nil. It takes the successes that another store
-	// fails to settle, if the channel consults [OtherStores.Cluster].
+	// Replicated is the cluster's own store, or nil. If a channel's store fails to settle a
+	// successful delivery, the channel settles it here instead, provided that it consults
+	// [OtherStores.Cluster].
 	Replicated Store
 
 	// unsettled holds the successful deliveries that no store has settled yet. It maps a

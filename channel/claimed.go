@@ -40,7 +40,7 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	}
 	done := false
 	defer func() {
-		if !done { // this includes a step that panics
+		if !done { // A step that panics also leaves done false.
 			_ = ch.end(ctx, c, released, storeTimeout)
 		}
 	}()
@@ -128,7 +128,7 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			ch.endLater(c, as)
 			return nil
 		}
-		if errors.Is(err, ErrClaimLost) { // a repeat has the key now, and may release it
+		if errors.Is(err, ErrClaimLost) { // A repeated delivery holds the key now, and may release it.
 			ch.endLater(c, as)
 			return err
 		}
@@ -180,9 +180,9 @@ type pendingEnd struct {
 	until time.Time // after this time, the claim or key would have expired anyway
 }
 
-// endLater retries the end of a claim in the background. It does not release the claim of a
-// record, because the record's next attempt has the same owner and a late release would free
-// its key.
+// endLater retries a settlement or release in the background. It skips the release of a Kafka
+// record's claim, because the record's next attempt has the same owner, and a late release would
+// free that attempt's key.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
@@ -207,7 +207,8 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	}
 }
 
-// retryEnds processes pending ends until none is left. Several goroutines may run it at once.
+// retryEnds processes the pending settlements and releases until none is left. Several goroutines
+// may run it at once.
 func (ch *Channel) retryEnds(ctx context.Context) {
 	for wait := endRetry; ; {
 		next, ok := ch.pendingEnds.take()
@@ -245,7 +246,7 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	over, err := now.tryEnd(ctx, c.claim, c.as)
-	if errors.Is(err, fsm.ErrClosed) { // the node is shutting down, unless the store has just been replaced
+	if errors.Is(err, fsm.ErrClosed) { // The node is shutting down, or the store has just been replaced.
 		next, _ := ch.env.Channel(ch.name)
 		return next == now
 	}
@@ -256,7 +257,8 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	return over
 }
 
-// take returns the next end. If there is none, the calling worker must exit.
+// take returns the next pending settlement or release. If there is none, the calling worker must
+// exit.
 func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -269,7 +271,8 @@ func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	return pendingEnd{}, false
 }
 
-// putBack moves an end to the back of the queue, so that it does not block unrelated ones.
+// putBack moves a settlement or release to the back of the queue, so that it does not block
+// unrelated ones.
 func (u *pendingEnds) putBack(c pendingEnd) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -162,8 +162,8 @@ func (l *load) forwardTo(r *http.Request) {
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType := neededToDecode(l.contentType)
-	// A webhook channel forwards headers by default, but queues cannot store attributes until
-	// the cluster has adopted ChannelOptions.
+	// A webhook channel forwards headers by default. Until the cluster has adopted ChannelOptions,
+	// queues cannot store them as attributes, so the message has none.
 	if len(l.headers) == 0 && l.group == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}

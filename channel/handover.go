@@ -8,7 +8,8 @@ import (
 // handOverBatch is how many keys are taken from memory at once.
 const handOverBatch = 1_000
 
-// inherits reports whether the process may hold keys that the channel's store lacks.
+// inherits reports whether this process's memory store may still hold keys from before the channel
+// switched to another store.
 func (ch *Channel) inherits() bool {
 	return ch.env.Memory != nil && ch.store != nil && ch.store != Store(ch.env.Memory)
 }
@@ -40,7 +41,7 @@ func (ch *Channel) HandOver(ctx context.Context) {
 				moved++
 			}
 		}
-		if moved == 0 { // the store fails, or deliveries are still running
+		if moved == 0 { // The store is failing, or the remaining keys belong to running deliveries.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

@@ -7,12 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Every store keeps an owner with each key and reports it when it rejects a claim. The
-// owner of an HTTP delivery can therefore carry what a repeat needs to know, and no store
-// needs more room for it:
+// Every store keeps a 16-byte owner with each key, and reports it when it rejects a claim. An HTTP
+// delivery uses its owner to record the body's digest and the final status, which a repeated
+// delivery needs. The stores therefore need no extra field:
 //
 //	bytes 0-5    random; with markFinal, the first two hold the final status
-//	bytes 6-9    a mark, which tells this layout from an owner that is entirely random
+//	bytes 6-9    a mark, which distinguishes this layout from an entirely random owner
 //	bytes 10-15  the digest of the body, or zero if bodies are not compared
 //
 // The layout is stored, so it must not change.
@@ -73,8 +73,8 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	return refusal
 }
 
-// completed returns the claim to settle after a workflow has completed. A final 4xx status
-// is kept with the key, because clients take an ordinary duplicate for a success.
+// completed returns the claim to settle after a workflow has completed. It stores a final 4xx
+// status with the key, because a client would mistake an ordinary duplicate response for a success.
 func (l *load) completed(c Claim) Claim {
 	if l.final && l.answer.Status >= 400 {
 		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)

@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// lapseGrace is how long a delivery waits before it takes over a lapsed claim. After an outage,
-// the claim's owner may be about to settle it, and retries every lastEndRetry.
+// lapseGrace is how long a delivery waits before it takes over a lapsed claim. After an outage of
+// the store, the claim's owner may be about to settle it, because the owner retries at intervals of
+// lastEndRetry.
 const lapseGrace = 4 * lastEndRetry
 
 // Lookup returns the decision that a claim would get, without making the claim.
@@ -46,8 +47,9 @@ func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// adoptKey copies a key that is settled in an earlier store to the channel's own. It is for a
-// [Reading], whose position passes a duplicate only if the replicated store has its key.
+// adoptKey copies a settled key from one of the channel's earlier stores to its current one. A
+// [Reading] needs this, because it skips a duplicate record only if the replicated store has the
+// record's key.
 func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
 	switch {
@@ -90,7 +92,8 @@ type channelKey struct {
 	key     fsm.Fingerprint
 }
 
-// lookUpUnsettled finds a success of this node that no store may know yet.
+// lookUpUnsettled finds a delivery that succeeded on this node, but that no store may have recorded
+// yet.
 func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
 	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
 		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil

@@ -44,7 +44,8 @@ func HasSignature(h http.Header) bool {
 	return false
 }
 
-// read parses the signature of a delivery, and rejects it if no body could make it valid.
+// read parses the signature of a delivery. It rejects a signature that is invalid regardless of the
+// body.
 func (s *Signature) read(h http.Header, now time.Time) (signed, error) {
 	form := signatureForms[s.Form]
 	header := form.headers[max(0, slices.IndexFunc(form.headers, func(name string) bool { return len(h[name]) > 0 }))]
@@ -147,9 +148,10 @@ func (ch *Channel) isChallenge(d *Delivery) bool {
 	return signatureForms[ch.config.Signature.Form].challenges && d.Header.Get(challengeHeader) != ""
 }
 
-// respondToChallenge proves that the channel has the secret. The extension asks for a response
-// even without a valid signature, which is safe because the proof uses a key of its own. The
-// secret is the one that signed the request, or else the last.
+// respondToChallenge proves that the channel has the secret. The Standard Webhooks extension
+// requires a response even to a request without a valid signature. That is safe, because the proof
+// uses a separate key. The channel uses the secret that signed the request, or else its last
+// secret.
 func (ch *Channel) respondToChallenge(d *Delivery) error {
 	d.Webhook = true
 	if d.Read != nil {

@@ -149,8 +149,9 @@ func (ch *Channel) send(r *http.Request) (response *http.Response, connected boo
 	return response, has.Load(), err
 }
 
-// noResponse classifies the failure of a request that a server may have received. An outage
-// looks the same as a record that hangs or crashes the server, so the configuration decides.
+// noResponse classifies the failure of a request that a server may have received. The channel
+// cannot distinguish an outage from a record that hangs or crashes the server, so the configuration
+// decides whether the attempt counts as failed.
 func (l *load) noResponse(err error) error {
 	if l.failOnNoResponse {
 		return err
@@ -202,10 +203,11 @@ func withURL(err error, text string) error {
 	return err
 }
 
-// keyForCall returns the key that a channel_call hands to the called channel's steps.
-// Only one user of a key gets it unchanged: this channel's own HTTP steps if they send it,
-// and otherwise the first call. Every other call gets a key derived from its position.
-// All nodes must agree on that key, so derivation begins when the cluster adopts it.
+// keyForCall returns the key that a channel_call step passes to the called channel's steps. A
+// server would treat two requests with one key as duplicates, so only one recipient gets the
+// original key: this channel's own HTTP steps if they send it, and otherwise the first call. Every
+// other call gets a key that is derived from its position. All nodes must compute the same key, so
+// keys are derived only once the cluster has adopted ChannelOptions.
 func (ch *Channel) keyForCall(step int, l *load) string {
 	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||

@@ -84,8 +84,8 @@ func (l *line) levels(timesMs []int64) []Level {
 	return all
 }
 
-// lines holds the lines of all queues or all spools. One that has always been empty has no
-// line.
+// lines holds the lines of all queues or all spools. A queue or spool that has always been empty
+// has no line.
 type lines[K comparable] map[K]*line
 
 // reading is the current level of a queue or spool that has existed since sinceMs.

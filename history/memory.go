@@ -69,7 +69,7 @@ type Answer struct {
 	TimesMs []int64
 	Spool   []Level
 	Queues  []QueuePast `json:",omitempty"`
-	Whole   bool        // whether the history is complete, so that no other node's can reach further back
+	Whole   bool        // whether the history is complete, so that no other node can have an older sample
 }
 
 // Beyond reports whether a reaches further back than b.
@@ -91,7 +91,7 @@ type Queue struct {
 	Level
 }
 
-// due reports whether a step has begun since the last sample.
+// due reports whether a new step has begun since the last sample.
 func (past *past) due(p Period, nowMs int64) bool {
 	n, step := len(past.timesMs), p.Step().Milliseconds()
 	return n == 0 || nowMs/step > past.timesMs[n-1]/step

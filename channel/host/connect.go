@@ -27,7 +27,9 @@ type connection struct {
 
 	evictions atomic.Pointer[evictions] // nil if the store has not reported any
 
-	gate // a connection that is being closed has already been replaced
+	// gate counts the deliveries that use the connection. If it rejects a delivery, the connection
+	// has already been replaced.
+	gate
 }
 
 // setHealth records the result of the latest test of the store.
@@ -53,7 +55,8 @@ type link struct {
 	h       *Host
 	probe   func(context.Context, channel.Store) error // tests the store
 	tried   chan struct{}                              // closed when the first attempt to connect has ended
-	// connector is set for a previous store. It is the name of a connector that still leads there, or "".
+	// connector is set only for a store that channels no longer write to. It is the name of a
+	// connector that still points to that store, or "".
 	connector atomic.Value
 
 	mu   sync.Mutex

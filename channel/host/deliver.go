@@ -131,9 +131,9 @@ func (h *Host) called(name string) (*channel.Channel, bool) {
 	return x.channel, true
 }
 
-// unknownWebhook rejects a signed delivery to a channel that this node does not know. The
-// channel may be new, and only the leader could tell. A 503 makes the sender retry, and
-// keeps unauthenticated requests away from the leader.
+// unknownWebhook rejects a signed delivery to a channel that this node does not know. The channel
+// may be new, but the node does not ask the leader on behalf of an unauthenticated request. It
+// returns 503, which makes the sender retry.
 func unknownWebhook() *channel.Refusal {
 	r := quarantined()
 	r.Message = "This node has no loaded webhook channel with this name. Nothing was processed. Check the channel's name in the URL. If the channel was just created, retry after the time in Retry-After."

@@ -113,8 +113,8 @@ func (t *stepTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.Transport.RoundTrip(r)
 }
 
-// markOf returns the value of [MarkHeader] for a cluster. It hashes the ID, because the ID
-// admits a peer to a cluster without encryption.
+// markOf returns the value of [MarkHeader] for a cluster. It hashes the cluster's ID, because
+// without TLS that ID is enough to join the cluster.
 func markOf(clusterID string) string {
 	sum := sha256.Sum256([]byte("channels of " + clusterID))
 	return hex.EncodeToString(sum[:8])
@@ -143,8 +143,8 @@ func (t *stepTransport) check(address string) error {
 	return err
 }
 
-// lenient reports whether violations of the rules added after the first release only cause a
-// warning.
+// lenient reports whether a violation only causes a warning, if its rule was added after the first
+// release.
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
 // Check rejects a configuration that contains a literal secret. It is called before the

@@ -25,8 +25,8 @@ func (c *connection) checkEvictions(ctx context.Context) {
 		return
 	}
 	now := &evictions{Evictions: report}
-	// Evictions before the first check have no date. They count as recent unless the store
-	// has been configured not to evict since.
+	// It is unknown when the evictions before the first check happened. They count as recent,
+	// unless the store's current settings prevent evictions.
 	evicted := report.Possible
 	if before := c.evictions.Load(); before != nil {
 		now.noticed, evicted = before.noticed, report.Total != before.Total // a restart resets the total

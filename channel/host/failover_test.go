@@ -197,8 +197,8 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	}
 }
 
-// repeatAll repeats every delivery. A key may run twice only if it had not finished when the
-// replica last caught up, and had begun when the primary was killed.
+// repeatAll repeats every delivery. A key may run twice only if its first delivery overlapped the
+// time between the replica's last synchronization and the primary's death.
 func (tr *traffic) repeatAll(r *rig, replicated map[string]string, killed int) {
 	var rejected, twice int
 	for i, key := range tr.keys {

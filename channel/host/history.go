@@ -57,7 +57,7 @@ func parseHistory(document string) (s storeHistory) {
 func (s storeHistory) using(l location, retention time.Duration, now time.Time) storeHistory {
 	if s.Current != (location{}) && !s.Current.same(l) {
 		s.Previous = slices.DeleteFunc(slices.Clone(s.Previous), func(p retiredStore) bool { return p.same(l) || p.until().Before(now) })
-		if s.Current.Backend != channel.BackendMemory { // the channel copies those keys instead
+		if s.Current.Backend != channel.BackendMemory { // Keys in memory are copied to the new store, so they need no entry here.
 			s.Previous = append(s.Previous, retiredStore{s.Current, now.UnixMilli() + s.RetentionMs})
 		}
 		s.Generation++
@@ -84,8 +84,8 @@ func (h *Host) locationOf(config *channel.Config) (location, bool) {
 	return location{Backend: channel.BackendRaft}, true
 }
 
-// recorder keeps the replicated histories up to date during one load. Every node tries, and
-// the version of the document lets one of them succeed.
+// recorder keeps the replicated histories up to date during one load. Every node tries to write
+// them, and a check of the document's version lets only one write succeed.
 type recorder struct {
 	h      *Host
 	stored map[string]fsm.DocumentInfo // the histories that update has not seen yet
@@ -126,14 +126,17 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	// The end of an upgrade changes no document, so only a retry notices it.
+	// Histories cannot be stored until the cluster has adopted KeyStores. That event triggers no
+	// reload, so record a failure to schedule a retry.
 	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)
 	defer cancel()
 	c.Kind = fsm.KeyStoresDocument
-	if c.Version == 0 { // such a write is unconditional, and this node may be behind
+	// A write without a version would overwrite any document. This node may be behind, so it first
+	// asks the leader whether one exists.
+	if c.Version == 0 {
 		a, err := node.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: c.Kind, Name: c.Name})
 		if r.failed = err != nil; r.failed || a.Code == fsm.CodeOK {
 			return

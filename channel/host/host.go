@@ -118,7 +118,8 @@ func newOwner() (o fsm.Owner) {
 // run loads the channels, and does so again whenever something has changed.
 func (h *Host) run() {
 	for {
-		// Histories come first, so that none is newer than the configuration it is compared with.
+		// Read the histories first, so that none is newer than the configuration that it is
+		// compared with.
 		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)

@@ -64,7 +64,7 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	case config.Deduplication != nil:
 		p.conn, p.problem = h.storeOf(config.Deduplication)
 		p.loading = p.conn == nil && p.problem == problem{}
-		// Memory knows none of the connector's keys, so deny must not fall back to it.
+		// A channel with deny must not fall back to memory, which has none of the connector's keys.
 		if p.problem.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
 			p.conn = h.inMemory
 		}

@@ -6,11 +6,11 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// kafkaMetric is one of a channel that consumes topics.
+// kafkaMetric describes one metric of a channel that consumes Kafka topics.
 type kafkaMetric struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
-	read func(s *channel.KafkaStatus) float64 // negative: not known
+	read func(s *channel.KafkaStatus) float64 // returns a negative value if the figure is unknown
 }
 
 func kafkaGauge(name, help string, read func(s *channel.KafkaStatus) float64) kafkaMetric {

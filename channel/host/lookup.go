@@ -10,13 +10,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// switchGrace is how long a channel with a previous store waits after it is loaded. Another node may
-// have checked for a change of store just before the change, and be about to claim a key in the old one.
+// switchGrace is how long a channel waits after it is loaded, if it has recently changed its store.
+// Another node may have missed the change by a moment, and may be about to claim a key in the old
+// store.
 const switchGrace = 500 * time.Millisecond
 
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
 
-// previousStore is a store that a channel has left, and checks until its keys have expired.
+// previousStore is a store that a channel used before. The channel still checks it until its keys
+// have expired.
 type previousStore struct {
 	until time.Time
 	link  *link // nil for the replicated store
@@ -143,8 +145,8 @@ func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (
 	return unclaimed, nil
 }
 
-// requires reports whether deliveries are rejected while a previous store fails. An operator
-// gives up such a store by changing or deleting its connector, as after a failover.
+// requires reports whether deliveries are rejected while a previous store fails. To stop requiring
+// such a store, for example after a failover, an operator changes or deletes its connector.
 func (x *hosted) requires(s previousStore) bool {
 	return x.config.Deduplication.Deny && s.link.connector.Load() != ""
 }

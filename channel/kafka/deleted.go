@@ -17,8 +17,8 @@ func (i *ingress) countDeleted(at place, from, end int64) {
 		"Kafka deleted records before they were read", "topic", at.topic, "partition", at.partition, "records", end-from)
 }
 
-// partitionID identifies a partition. It differs from that of the same partition in a recreated
-// topic.
+// partitionID identifies a partition. It includes the topic's ID, so it changes if the topic is
+// recreated.
 type partitionID struct {
 	place
 	topicID kadm.TopicID
@@ -41,8 +41,9 @@ func (i *ingress) noteLeftover(id partitionID, from, end int64) {
 	}
 }
 
-// countLeftovers counts the leftovers of deleted topics as deleted records. It forgets any
-// other leftover once the metadata is certain to be newer than that leftover.
+// countLeftovers counts the leftovers of deleted topics as deleted records. It forgets a leftover
+// of any other topic once the metadata is certainly newer than the leftover, because that proves
+// that the topic was not deleted.
 func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()

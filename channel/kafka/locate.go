@@ -39,8 +39,8 @@ func (s *session) locate(r *run) {
 	}
 }
 
-// tryLocate makes one attempt to locate a partition. It can be interrupted between any two of
-// its steps. The next attempt, on this node or another, then reaches the same decision.
+// tryLocate makes one attempt to locate a partition. It is safe to interrupt at any point, because
+// the next attempt reaches the same decision, on this node or another.
 func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	log, err := s.logOf(ctx, p.at)
 	if err != nil {
@@ -92,7 +92,8 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 	switch {
 	case c.by == noAuthor:
 	case c.by == otherCluster && m != nil, m.restored() && c.by != thisCluster && c.Offset > marked.Offset:
-		// The records up to the commit were processed for a cluster whose messages this one lacks.
+		// Another spoolraft cluster processed the records up to the commit, and this cluster does
+		// not have the resulting messages.
 		s.in.Logger.Warn("ignoring a Kafka offset that was committed for another spoolraft cluster",
 			"topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset)
 	default:

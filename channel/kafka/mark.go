@@ -22,8 +22,9 @@ func sourceOf(cluster, group string, id kadm.TopicID, partition int32) string {
 	return fmt.Sprintf("%q %q %x %d", cluster, group, id[:], partition)
 }
 
-// take makes this node the only writer of a named number in the Raft log. The number is
-// initially 0. The result is nil if the cluster cannot store such numbers yet.
+// take makes this node the only writer of a named counter in the replicated state, such as a
+// partition's offset. A new counter is 0. The result is nil if the cluster does not support such
+// counters yet.
 func (i *ingress) take(ctx context.Context, source string) (*channel.Reading, error) {
 	if i.in.Mark == nil {
 		return nil, nil
@@ -38,7 +39,7 @@ func (i *ingress) take(ctx context.Context, source string) (*channel.Reading, er
 	return reading, nil
 }
 
-// set stores a number, unless the Raft log has it already.
+// set stores a counter's value, unless it has that value already.
 func set(ctx context.Context, r *channel.Reading, value int64) error {
 	if r.Next() == value {
 		return nil
@@ -69,8 +70,9 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// The origin is taken and written before the offset. A node that has lost the origin can
-	// therefore move the offset only within the epoch that it read.
+	// The origin is always taken and written before the offset. If another node takes the origin
+	// over, this node can no longer record a new epoch, so it can move the offset only within the
+	// epoch that it has recorded.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -83,7 +85,8 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// a stored epoch shows an upgrade that this node has not applied yet
+		// A stored epoch proves that the cluster has adopted epochsSince, even if this node has not
+		// applied that entry yet.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }
@@ -110,7 +113,7 @@ func (m *mark) adopt(ctx context.Context) error {
 	return set(ctx, m.origin, m.self|m.origin.Next()&epochBits)
 }
 
-// enter records the leader epoch of the records that the mark is about to pass.
+// enter records the leader epoch of the next records, before the mark moves past them.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
 	if !m.epochs {
 		return nil

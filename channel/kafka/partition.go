@@ -31,7 +31,7 @@ type partition struct {
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
 	fetchFailed bool  // no records have arrived since a fetch failed
-	rechecked   int64 // the offset of the last record whose earlier epoch caused the partition to be located again
+	rechecked   int64 // the offset at which a decreasing leader epoch last caused the partition to be located again
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the record at position cannot be delivered or dead-lettered yet
@@ -112,8 +112,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// Only an exactly-once enqueue moves the mark by itself. This moves it past all other
-		// records, including dead letters and transaction markers.
+		// Only an exactly-once enqueue moves the mark as part of the delivery. For all other
+		// records, including dead letters and transaction markers, the mark is moved here.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false
@@ -178,8 +178,8 @@ func together(batch []*kgo.Record) []*kgo.Record {
 	return batch
 }
 
-// deliver delivers records and returns their results, up to the first failure. It returns nil
-// if the run ends before its turn.
+// deliver delivers records and returns their results, up to the first failure. It returns nil if
+// the run ends while it waits for the concurrency limit.
 func (s *session) deliver(r *run, records []*kgo.Record) []error {
 	if !s.turns.take(r.working) {
 		return nil

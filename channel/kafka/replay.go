@@ -162,7 +162,7 @@ func (r *replay) countLeft(ctx context.Context) error {
 		}
 		start, err := starts.of(at)
 		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
-		if _, checked := located[at]; err == nil && !checked { // a truncation can hide letters below the commit
+		if _, checked := located[at]; err == nil && !checked { // If the log was truncated, unread letters may lie below the commit.
 			var log *partitionLog
 			if log, err = r.logOf(ctx, at); err == nil {
 				next, err = r.keepInHistory(ctx, log, next)

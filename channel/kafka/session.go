@@ -270,8 +270,8 @@ func (s *session) seek() {
 	}
 }
 
-// assigned pauses each new partition until it has been located. The client would otherwise
-// start at the group's commit, which may not be valid.
+// assigned pauses each new partition until [session.locate] has chosen its position. The client
+// would otherwise start at the group's commit, which may not be valid.
 func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,8 +48,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// The ends are listed first, so they predate the moment when any node begins to read. Each
-	// end lies before the records of open transactions.
+	// The end offsets are listed first, so that they are from before any node begins to read. They
+	// exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -78,9 +78,9 @@ func (i *ingress) brokersTag() int64 {
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
 }
 
-// beginTopic stores a topic's starts, unless the channel has already done so for this Kafka
-// cluster or these brokers. A different cluster at the same brokers has been rebuilt, so all of
-// its records are new.
+// beginTopic stores where each partition of a topic starts, unless the channel has already done so
+// for this Kafka cluster or these brokers. If the same brokers now report a different cluster,
+// Kafka has been rebuilt, so all of its records are new.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -165,6 +165,6 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 		return nowhere, err
 	}
 	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})
-	start.Epoch = noEpoch // the stored epoch was the leader's, which can be later than that of the last record
+	start.Epoch = noEpoch // The stored epoch is the leader's at that time, which can be later than that of the last record.
 	return start, err
 }

@@ -141,12 +141,13 @@ func respondsWithoutTLS(o *redis.Options) bool {
 // Close implements [channel.RemoteStore].
 func (s *store) Close() error { return s.client.Close() }
 
-// A claim is stored as the text "OWNER REST", and expires when the store may forget it. REST is
-// "settled", or the number of milliseconds that the Redis key has left to live when the claim
-// lapses.
+// A claim is stored as the text "OWNER REST" in a Redis key that expires when the claim may be
+// forgotten. REST is "settled" or a number of milliseconds. An unsettled claim lapses when the
+// key's remaining lifetime falls to that number.
 
-// rejectTaken begins the scripts claim and lookup. They return 0 for a free key, -1 for a
-// duplicate, and otherwise the milliseconds until the other claim lapses. The key's holder follows.
+// rejectTaken is the first part of the scripts claim and lookup. Each returns two values. The first
+// is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until the other claim
+// lapses. The second is the owner that holds the key.
 const rejectTaken = `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if rest == 'settled' then return {-1, owner} end

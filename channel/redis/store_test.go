@@ -284,7 +284,8 @@ func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	}
 }
 
-// TestKeyOptionsWorkInRedis covers what a claim's owner carries through the scripts.
+// The body's digest and the final status are stored in a claim's owner, so the Redis scripts must
+// preserve it.
 func TestKeyOptionsWorkInRedis(t *testing.T) {
 	r := newRig(t, "deny")
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Key", "compare_body": true}, "steps": [{"http": {"url": "http://server/", "answer": {"final_statuses": [402]}}}]}`))

@@ -34,7 +34,7 @@ type Identity struct {
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
 	Strict       bool        `json:"strict,omitempty"`    // see MadeLenient
-	Private      bool        `json:"private,omitempty"`   // see [Config]
+	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
 	Started      int64       `json:"started,omitempty"`   // the number of the latest start
 	Starts       []int64     `json:"starts,omitempty"`    // the numbers of recent starts, oldest first
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster

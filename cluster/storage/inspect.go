@@ -155,7 +155,7 @@ func (i *Inspection) findSnapshots() error {
 	return err
 }
 
-// damaged classifies an error from reading a file and adds it to the list of damage.
+// damaged classifies an error from reading a file, and records it for [Inspection.Damages].
 func (i *Inspection) damaged(path string, err error) Damage {
 	d, known := Damage{Path: path, What: err.Error()}, DamagedError{}
 	i.later = i.later || OfLaterVersion(err)

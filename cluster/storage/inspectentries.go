@@ -37,7 +37,7 @@ type LogEntry struct {
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
-	Damage  string       // for EntryDamaged and EntryLater: why all up to the next yielded entry is unreadable
+	Damage  string       // for EntryDamaged and EntryLater: why this entry and those before the next yielded one are unreadable
 
 	Replayed bool
 }
@@ -55,7 +55,7 @@ func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
 				return false
 			}
 			if next = index + 1; l == nil {
-				next = 0 // the error says how much is missing
+				next = 0 // The error describes the missing entries, so do not report them again as a gap.
 			}
 			if err != nil {
 				return yield(i.damagedEntry(index, err))

@@ -151,9 +151,9 @@ func (l *lateFlush) deferSync(file types.WritableFile) bool {
 // errNotFlushed is returned only to the WAL, after the node has already failed.
 var errNotFlushed = errors.New("the fsync of the log failed")
 
-// written waits for the fsync of the data written so far. It does not wait for a write that has
-// written nothing yet, because that write may be waiting for the caller. Unlike wait, it always
-// returns, because the WAL calls it while holding its lock.
+// written waits for the fsync of the data written so far. If a write has begun but has no data yet,
+// written returns immediately, because that write may be waiting for the caller. Unlike wait, it
+// also returns after a failed fsync, because the WAL calls it while holding its lock.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {

@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// sizeMarkBytes is how much log lies between two marks, unless a single write is larger.
+// sizeMarkBytes is the distance between two marks in the log, unless a single write is larger.
 const sizeMarkBytes = 128 << 10
 
 // logSizes converts between bytes and entries of the log. Raft counts what it keeps in entries,
@@ -67,14 +67,14 @@ func (s *logSizes) within(first uint64, bytes int64) uint64 {
 	return end.index - after.index + uint64(share*float64(after.index-before.index))
 }
 
-// EntriesWithin returns how many of the newest entries fit into bytes. If the whole log does, it
-// counts further entries of the average size.
+// EntriesWithin returns how many of the newest entries fit into bytes. If the whole log fits, it
+// assumes that the remaining space holds entries of the average size.
 func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
 	first, _ := s.FirstIndex() // After an error, it is 0 and no mark is dropped.
 	return s.sizes.within(first, bytes)
 }
 
-// count records entries that the log holds and the newest snapshot at startup does not.
+// count records the size of entries that come after the snapshot from which this process started.
 func (s *checkedLog) count(first, last uint64, bytes int64) {
 	s.Bytes.Add(bytes)
 	s.Entries.Add(int64(last - first + 1))
@@ -82,7 +82,8 @@ func (s *checkedLog) count(first, last uint64, bytes int64) {
 }
 
 // countUnread records the entries that a start does not read, because the snapshot covers them.
-// It gives them the size of the log's files, which errs on the side of cutting them.
+// Their size is unknown, so it uses the size of all log files. That overestimate can only make the
+// node truncate the log sooner.
 func (s *checkedLog) countUnread(first, last uint64) {
 	if first > 0 && first <= last {
 		s.sizes.add(first, last, DiskTaken(s.Path))

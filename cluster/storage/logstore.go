@@ -66,7 +66,9 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
-	if s.room != nil && !s.leads() && !s.cut.Load() { // After a truncation, a failure would stop the node; see failed.
+	// Directly after a truncation, rejecting the entries would stop the node, so the write is
+	// attempted even if the disk is nearly full. See failed.
+	if s.room != nil && !s.leads() && !s.cut.Load() {
 		if err := s.room(); err != nil {
 			return s.refused(logs, err)
 		}
@@ -97,8 +99,8 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// abandon gives up the log's present files, because one is damaged. New entries go to a new
-// segment, and a start needs none of the old ones once a snapshot covers them.
+// abandon stops using the log's current files, because one of them is damaged. New entries go to a
+// new segment. Once a snapshot covers the old segments, a start no longer needs them.
 func (s *checkedLog) abandon() {
 	s.mustSeal.Store(s.wal != nil)
 	last, _ := s.LastIndex() // It fails only if the log is closed.
@@ -134,9 +136,10 @@ func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 // there once a snapshot covers it.
 func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
-// refused reports to Raft that the disk had no space for entries. A leader's configuration entry
-// stops the node instead: Raft would adopt that configuration although it is in no log, and take it
-// for committed once any other entry with its index is.
+// refused tells Raft that the disk had no space for entries. If they include a configuration entry
+// and this node is the leader, it stops the node instead. Raft would otherwise adopt a
+// configuration that is in no log, and would consider it committed as soon as another entry with
+// the same index is committed.
 func (s *checkedLog) refused(logs []*raft.Log, err error) error {
 	if s.leads() && slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
 		s.fault.hold(DiskError{s.Path, true, err})
@@ -333,8 +336,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.deletionsEnded.Add(1)
 	done()
 	if err != nil && toEnd {
-		// After a failed attempt, the WAL takes its last segment for sealed although the index is
-		// missing. A second attempt would list it that way, and make its entries unreadable.
+		// After a failed attempt, the WAL believes that its last segment is sealed, although the
+		// segment has no index. A second attempt would record it as sealed, which would make its
+		// entries unreadable.
 		s.fault.hold(DiskError{s.Path, true, err})
 	}
 	if err != nil {
@@ -344,14 +348,15 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	return nil
 }
 
-// continuesFrom reports whether the log holds the last entry of a snapshot, and therefore continues
-// it.
+// continuesFrom reports whether the log holds the last entry of a snapshot, which proves that its
+// later entries follow from that snapshot.
 func (s *checkedLog) continuesFrom(from *raft.SnapshotMeta) bool {
 	var l raft.Log
 	return s.Read(from.Index, &l) == nil && l.Term == from.Term
 }
 
-// ErrStaleLog stops a node that has run into hashicorp/raft#697.
+// ErrStaleLog stops a node whose log contradicts a snapshot that it has installed, a case that the
+// library mishandles (hashicorp/raft#697).
 var ErrStaleLog = errors.New("the leader sent a snapshot that replaces uncommitted entries, " +
 	"and Raft can load it only at startup: start the node again")
 

@@ -28,7 +28,7 @@ func (o owner) take(dir, name string) error {
 	if os.Geteuid() != 0 || o.user == 0 {
 		return nil
 	}
-	// The root keeps a symbolic link from leading to a file outside dir.
+	// os.Root prevents a symbolic link from leading to a file outside dir.
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -42,9 +42,11 @@ func (o owner) take(dir, name string) error {
 	if err != nil {
 		return err
 	}
-	// Directories come after their contents, so that the owner cannot change them meanwhile.
+	// Transfer each directory after its contents, so that the new owner cannot change those
+	// contents during the transfer.
 	for _, path := range slices.Backward(paths) {
-		// In a container without the capability, root cannot give files away and keeps them.
+		// In a container without CAP_CHOWN, root cannot change the owner, so the files stay as they
+		// are.
 		if err := root.Lchown(path, o.user, o.group); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("cannot give the files to user %d: %w", o.user, err)
 		}

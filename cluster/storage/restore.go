@@ -82,9 +82,9 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	return clusterID, aside, nil
 }
 
-// checkMovable rejects a mount point before anything is built beside it. It detects one by
-// linking a file into the parent directory, which fails as a rename would. The restore itself
-// reports any other failure.
+// checkMovable rejects a directory that is a mount point, which cannot be renamed, before the
+// restore builds anything beside it. It detects one by hard-linking a file into the parent
+// directory, which fails across file systems. The restore itself reports any other failure.
 func checkMovable(dir string) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return err

@@ -18,13 +18,15 @@ import (
 
 const (
 	scrubBytes = dropStepBytes // the bytes read between two pauses
-	// minEntryCost is charged for an entry of a Bolt log, so that the rate also bounds the cost of small ones.
+	// minEntryCost is the least number of bytes that an entry of a Bolt log counts as, so that the
+	// rate also limits the cost of small entries.
 	minEntryCost = 16 << 10
 )
 
 // Scrub reads what a restart would need: the newest snapshot, and the log from there up to the
-// applied index. If a file is damaged or missing, it asks for a new snapshot, which replaces both
-// with the state in memory. It calls pause after each stretch, and stops if that reports false.
+// applied index. If a file is damaged or missing, it requests a new snapshot, which replaces both
+// with the state in memory. It calls pause after each block of data, and stops if pause reports
+// false.
 func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
 	s.Snapshots.scrub(s.Log.Snapshot(), pause)
 	scrubLog, irreplaceable := s.scrubSegments, []string{IdentityFile, votesFile}
@@ -139,7 +141,7 @@ func (r *scrubReader) Read(b []byte) (int, error) {
 		r.err = err
 		return 0, err
 	}
-	dropCachedPages(f, r.at, int64(len(b))) // The disk is to be checked, not the page cache.
+	dropCachedPages(f, r.at, int64(len(b))) // Read from the disk, and not from the page cache.
 	n, err := f.ReadAt(b, r.at)
 	f.Close()
 	if r.at += int64(n); err != io.EOF {

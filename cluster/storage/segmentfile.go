@@ -73,7 +73,9 @@ func newSegmentFile(f types.WritableFile, err error) (types.WritableFile, error)
 // WriteAt implements types.WritableFile.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 	n, err := f.osFile.WriteAt(b, off)
-	if IsNoSpace(err) { // A shorter write may follow, and must not be followed by a part of this one.
+	// Erase the partial write. Otherwise its remains would follow a later, shorter write, and would
+	// be read as entries.
+	if IsNoSpace(err) {
 		return n, errors.Join(err, erase(f.osFile, off))
 	}
 	f.end = off + int64(n)

@@ -38,7 +38,7 @@ func TestASegmentHoldsOnlyWhatWasWritten(t *testing.T) {
 func TestOnlySmallWritesAreFollowedByZeros(t *testing.T) {
 	const size = 2 * zeroAheadBytes
 	path := filepath.Join(t.TempDir(), "segment")
-	if err := os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600); err != nil { // The ones show what is overwritten.
+	if err := os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600); err != nil { // The file starts with ones, so that the test can see which bytes are overwritten.
 		t.Fatal(err)
 	}
 	f, err := segmentFS{walFiles()}.OpenWriter(filepath.Split(path))
@@ -70,7 +70,7 @@ func mustAppend(t *testing.T, f types.WritableFile, entry []byte, at int) {
 	}
 }
 
-// nearlyFullFile stores only the beginning of a large write, unless that overwrites with zeros.
+// nearlyFullFile stores only the beginning of a large write, unless the write consists of zeros.
 type nearlyFullFile struct {
 	*os.File
 	room int
@@ -84,7 +84,8 @@ func (f *nearlyFullFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, diskFull
 }
 
-// TestAPartialWriteIsErased: a start would read its remains as entries behind a shorter write.
+// If a partial write were not erased and a shorter write followed, the next start would read the
+// remains as entries.
 func TestAPartialWriteIsErased(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "segment"))
 	f, err := newSegmentFile(&nearlyFullFile{file, 2*smallWriteBytes + 1}, err)

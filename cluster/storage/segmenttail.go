@@ -31,8 +31,9 @@ type tailKeeper struct {
 
 var errLostEntries = errors.New("entries that were fsynced are missing")
 
-// settle returns the list of segments to continue with. If the last segment has lost entries that the
-// snapshot covers, it keeps the entries before them, and lists the rest as a segment without a file.
+// settle returns the list of segments to continue with. If the last segment has lost entries that
+// the snapshot covers, settle keeps the entries before the loss, and represents the lost ones as a
+// segment that has no file.
 func (t tailKeeper) settle(state types.PersistentState, commit func(types.PersistentState) error) (types.PersistentState, error) {
 	n := len(state.Segments) - 1
 	if n < 0 || !state.Segments[n].SealTime.IsZero() {
@@ -86,9 +87,9 @@ func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) 
 	return indexStart, errors.Join(err, tail.Close())
 }
 
-// repair erases what follows the last whole write of a segment. It returns the last entry and, if
-// that write filled the segment, where its index begins. A segment that lacks an entry which was
-// fsynced is damaged, and stays as it is unless the snapshot covers that entry.
+// repair erases everything after the last complete write of a segment. It returns the segment's
+// last entry and, if that write filled the segment, the offset of its index. A segment that lacks
+// an fsynced entry is damaged, so repair leaves it unchanged unless the snapshot covers that entry.
 func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err error) {
 	tail, err := segment.NewFiler(t.dir, readOnlyFS{t.files}).RecoverTail(info)
 	if err != nil {
@@ -115,8 +116,9 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
-// erase writes zeros over everything from an offset on. It leaves zeros and holes alone, so it needs
-// no space. It fsyncs each piece, so that the beginning, where reading then stops, is erased first.
+// erase writes zeros over everything from an offset on. It skips zeros and holes, so it needs no
+// free space. It fsyncs each piece in order, so that after a crash a reader already stops at the
+// offset.
 func erase(f types.WritableFile, from int64) error {
 	piece := make([]byte, len(zeros))
 	for at := from; ; at += int64(len(piece)) {
@@ -137,7 +139,7 @@ func erase(f types.WritableFile, from int64) error {
 	}
 }
 
-// readOnlyFS lets the WAL's code recover a segment without the right to change it.
+// readOnlyFS lets the WAL's recovery code read a segment without being able to change it.
 type readOnlyFS struct{ types.VFS }
 
 type readOnlyFile struct{ types.ReadableFile }

@@ -69,7 +69,7 @@ func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) 
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, t)
 	if err != nil {
-		// On a full disk, Raft's store leaves the directory that it has begun.
+		// On a full disk, Raft's store leaves an unfinished directory behind.
 		begun, _ := filepath.Glob(filepath.Join(s.Dir, fmt.Sprintf("%d-%d-*.tmp", term, index)))
 		for _, path := range begun {
 			err = errors.Join(err, os.RemoveAll(path))
@@ -143,8 +143,9 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, r, nil
 }
 
-// open verifies a snapshot and opens it. Raft's CRC-64 of the whole file is several times slower
-// than the checksums of the blocks, so it is only consulted about a snapshot that fails those.
+// open verifies a snapshot and opens it. Checking Raft's CRC-64 of the whole file is several times
+// slower than checking the snapshot's own block checksums, so open uses it only if the block check
+// fails.
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, errMeta := readSnapshotMeta(filepath.Join(s.Dir, id, snapshotMetaFile))
 	f, err := os.Open(StatePath(s.Dir, id))

@@ -13,8 +13,8 @@ import (
 const maxStagingBytes = 8 << 20
 
 // stagingWAL is a WAL that encodes its entries in one reused buffer. raft-wal allocates a buffer
-// for each entry, and accepts another codec only with another file format. So it is given
-// entries without data, and [tailSegment] writes the staged ones in their place.
+// for each entry, and a custom codec would change the file format. stagingWAL therefore passes
+// entries without data to raft-wal, and [tailSegment] writes the encoded entries in their place.
 type stagingWAL struct {
 	*wal.WAL
 	staged *stagedEntries
@@ -51,8 +51,9 @@ func (w *stagingWAL) StoreLogs(logs []*raft.Log) error {
 	return w.WAL.StoreLogs(empty)
 }
 
-// seal ends the last segment, so that the next entry begins a new file. The WAL has no method for
-// that. It gets a write for which nothing is staged, and finds the segment sealed afterwards.
+// seal ends the last segment, so that the next entry begins a new file. raft-wal has no method for
+// that. seal therefore makes a write without staged entries, which [tailSegment] takes as the
+// signal to seal the segment.
 func (w *stagingWAL) seal(last uint64) error {
 	w.staged.mu.Lock()
 	defer w.staged.mu.Unlock()

@@ -64,7 +64,7 @@ type Config struct {
 	Dir      string
 	NodeID   string // must match the identity of an existing directory
 	LogStore string // WAL (the default) or Bolt
-	Private  bool   // the node listens only on loopback; recorded only if it always has
+	Private  bool   // whether the node listens only on loopback; the identity records whether that was true at every start
 	Memory   *budget.Memory
 	Logger   *slog.Logger
 	Tuning
@@ -298,7 +298,8 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 		return err
 	}
 	dir := s.Snapshots.Dir
-	// The previous process may have been killed between naming a snapshot and the fsync of that name.
+	// The previous process may have been killed after it renamed a snapshot, but before it fsynced
+	// the directory.
 	if err := durable.SyncDir(dir); err != nil {
 		return err
 	}

@@ -36,14 +36,17 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
-			s.store.renew() // If the message is gone by now, its payload will never be repaired.
+			// Request a new snapshot. If the message has been removed since this one, its payload
+			// will never be repaired.
+			s.store.renew()
 		}
 		return err
 	})
 }
 
-// Outline returns the snapshot without the payloads that are in files, and how long that is. If
-// it is from before the cluster adopted [fsm.PayloadRepair], Outline is [StoredSnapshot.Whole].
+// Outline returns the snapshot without the payloads that are in files, and its length. If the
+// snapshot is from before the cluster adopted [fsm.PayloadRepair], Outline returns the same as
+// [StoredSnapshot.Whole].
 func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -55,7 +58,7 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	case err != nil:
 		return nil, 0, err
 	case header.Rules < fsm.PayloadRepair:
-		s.store.renew() // so that another attempt can send an outline
+		s.store.renew() // A new snapshot lets a later attempt send an outline.
 		return s.Whole()
 	}
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)

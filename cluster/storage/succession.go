@@ -26,8 +26,8 @@ type succession struct {
 	lastIndex, lastTerm uint64 // the last entry that the state includes
 }
 
-// Loader builds a state. It calls relieve whenever it has added a little, so that the payloads go
-// straight into the files of the new data directory.
+// Loader builds a state. It calls relieve frequently while it does, so that the payloads go to the
+// files of the new data directory instead of accumulating in memory.
 type Loader func(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 
 // loadInto builds a state whose payloads are in the files of a new data directory, except for a

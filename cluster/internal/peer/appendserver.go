@@ -13,7 +13,8 @@ import (
 // maxMergedBytes bounds the requests that a follower stores with one fsync.
 const maxMergedBytes = 2<<20 - 64<<10
 
-// appendListener takes the append streams out of the connections that the library accepts.
+// appendListener wraps the library's listener, so that this package can serve the connections that
+// are append streams.
 type appendListener struct {
 	*streamLayer
 	inbox *inbox
@@ -133,7 +134,9 @@ func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 			return
 		}
 		if !a.Success {
-			for range waiting { // The leader closes the stream. If its writes failed first, it might never read the rejection.
+			// Discard further requests until the leader closes the stream. If this node closed it
+			// first, the leader's writes would fail and it might never read the rejection.
+			for range waiting {
 			}
 		}
 	}

@@ -122,7 +122,8 @@ func (s *streamReader) request() (a *raft.AppendEntriesRequest, notice bool, err
 	return a, notice, s.err
 }
 
-// appendResponse is the response to the oldest requests that have none yet.
+// appendResponse responds to one or more requests at once, beginning with the oldest that has no
+// response yet.
 type appendResponse struct {
 	requests uint64
 	success  bool
@@ -140,7 +141,8 @@ func (s *streamReader) response() (appendResponse, error) {
 	return r, s.err
 }
 
-// lastOf returns the index and term at which a follower's log matches once it has accepted a.
+// lastOf returns the index and term up to which a follower's log matches the leader's after it has
+// accepted the request.
 func lastOf(a *raft.AppendEntriesRequest) (index, term uint64) {
 	if n := len(a.Entries); n > 0 {
 		return a.Entries[n-1].Index, a.Entries[n-1].Term

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// delayPeriod is the length of a sampling period. A round trip counts for one to two periods.
+// delayPeriod is the length of a sampling period. A sample affects the estimate during its own
+// period and the next.
 const delayPeriod = 2 * time.Second
 
 // delays estimates the network's round trip to each follower that has a pipeline. It takes the
@@ -45,8 +46,9 @@ func (d *delays) forget(p *pipeline) {
 	delete(d.of, p)
 }
 
-// RoundTrip returns the network's share of a commit, which is the round trip to the nearer half
-// of the followers. It returns 0 if no follower has a pipeline.
+// RoundTrip estimates how much of a commit's latency is due to the network. A commit needs
+// responses from half of the followers, so this is their median round trip. It returns 0 if no
+// follower has a pipeline.
 func (t *Transport) RoundTrip() time.Duration {
 	all := make([]time.Duration, 0, 8)
 	t.delays.mu.Lock()

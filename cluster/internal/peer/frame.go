@@ -84,8 +84,9 @@ func ReadFrame(r io.Reader) (f Frame, err error) {
 	return f, err
 }
 
-// readBytes reads n bytes into the empty buf, or into a larger one. Beyond the first allocation,
-// memory grows only with what has arrived, so that a false length costs little.
+// readBytes reads n bytes into the empty buf, or into a larger buffer. After the first allocation,
+// the buffer grows only as data arrives, so that a frame with a false length cannot use much
+// memory.
 func readBytes(r io.Reader, buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
 		have := len(buf)

@@ -92,8 +92,8 @@ func (i *inbox) takeTurn() bool {
 
 func (i *inbox) endTurn() { <-i.turn }
 
-// follows reports whether a member is this node's leader. TimeoutNow has no term, so one that a
-// partition has held up would otherwise depose a later leader.
+// follows reports whether a member is this node's leader. A TimeoutNow request has no term, so
+// without this check a request that a network partition has delayed could depose a later leader.
 func (i *inbox) follows(id []byte) bool {
 	r := i.config.Raft.Load()
 	if r == nil {

@@ -38,8 +38,8 @@ type Link struct {
 	pending map[uint64]ResponseFunc
 }
 
-// Process is what the process at the other end has reported about itself. It holds for one
-// link only, because the member's next process may be an older version.
+// Process is what the process at the other end has reported about itself. It is valid only for this
+// link, because the member may restart with an older version.
 type Process struct {
 	Started    int64 // see [Preamble]
 	LastFrame  FrameType

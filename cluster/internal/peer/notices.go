@@ -13,8 +13,8 @@ import (
 // a quorum. Raft accepts it only if the follower has stored that entry too, which is then committed.
 // The follower can therefore apply it a round trip before the leader could tell it so.
 
-// notify sends a commit notice after a request whose entries have extensions, because a follower
-// waits for the results of those.
+// notify sends a commit notice after a request if any of its entries has extensions. Such an entry
+// holds forwarded commands, whose results a follower is waiting for.
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
@@ -29,8 +29,9 @@ func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	return p.w.Flush()
 }
 
-// isQuorumWith reports whether this node and one follower are a quorum of the latest configuration.
-// It reads the current term afterwards, because a later leader's configuration does not apply to term.
+// isQuorumWith reports whether this node and one follower form a quorum of the latest
+// configuration. It then checks that the term is still current, because otherwise it may have read
+// the configuration of a later leader.
 func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
 	r, voters, agreeing := t.config.Raft.Load(), 0, 0
 	for _, s := range r.GetConfiguration().Configuration().Servers {

@@ -45,7 +45,7 @@ func newNoticeStreamIn(t *testing.T, term uint64, voters, nonVoters []string) *t
 
 var threeVoters = []string{"a/1", "b/1", "c/1"}
 
-// awaitedAfter is a request with one entry whose results a follower waits for.
+// awaitedAfter returns a request with one entry that causes a commit notice.
 func awaitedAfter(prev uint64) *raft.AppendEntriesRequest {
 	a := appendAfter(prev, 1)
 	a.Entries[0].Extensions = []byte("ticket")
@@ -113,8 +113,9 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 	}
 }
 
-// TestADeposedLeaderSendsNoNotice covers a request that was held up while this node followed another
-// leader. Its configuration may have shrunk since, and says nothing about the earlier term.
+// TestADeposedLeaderSendsNoNotice covers a request that was delayed until this node had followed
+// another leader. The configuration may have shrunk since, so it cannot prove a quorum for the
+// earlier term.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))

@@ -72,9 +72,10 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 
 // AppendEntries implements raft.AppendPipeline. The response goes to [pipeline.Consumer] only.
 //
-// Raft makes one call for each new entry and one every 50 to 100 ms, with a few entries at most,
-// so a follower that is behind would hardly catch up. The pipeline therefore goes on to the end
-// of the log, and leaves the last entries in a, from which Raft takes its next index.
+// Raft calls this once for each new entry, and otherwise every 50 to 100 ms, with only a few
+// entries each time. A follower that is behind would hardly catch up at that rate. The pipeline
+// therefore keeps sending until the end of the log. It leaves the last entries that it sent in the
+// request, because Raft computes the follower's next index from them.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	var end uint64
 	if r := p.t.config.Raft.Load(); r != nil {
@@ -100,8 +101,8 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEnt
 	}
 }
 
-// read returns entries from first on, enough for one request. It fails unless this node still
-// leads afterwards, because another leader may have replaced them.
+// read returns enough entries for one request, starting at first. It fails unless this node is
+// still the leader afterwards, because another leader may have replaced the entries.
 func (p *pipeline) read(first, last, term uint64) (entries []*raft.Log, err error) {
 	for size := 0; first <= last && size < MaxAppendBytes && len(entries) < maxStreamEntries; first++ {
 		e := new(raft.Log)
@@ -180,9 +181,9 @@ func (p *pipeline) retractNotices() {
 	}
 }
 
-// pop removes the n oldest requests and returns the last of them. If that has no entries, it
-// gets those of the latest removed request that has any, because Raft takes the follower's
-// position from them. pop returns nil if fewer than n requests are pending.
+// pop removes the n oldest requests and returns the last of them. Raft computes the follower's
+// position from that request's entries. If it has none, pop therefore gives it the entries of the
+// latest removed request that has some. pop returns nil if fewer than n requests are pending.
 func (p *pipeline) pop(n uint64) *sentAppend {
 	p.mu.Lock()
 	defer p.mu.Unlock()

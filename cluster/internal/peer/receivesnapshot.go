@@ -85,9 +85,9 @@ func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	}
 }
 
-// withoutCovered removes from a request what this node's snapshot covers. Raft looks for the previous
-// entry in the log only, and would reject the request although that entry is committed. The caller
-// has the turn.
+// withoutCovered removes the entries that this node's snapshot covers from a request. Raft looks
+// for a request's previous entry only in the log, so it would otherwise reject the request although
+// that entry is committed. The caller holds i.turn.
 //
 // A request that contradicts the snapshot stays as it is, so that Raft rejects it.
 func (i *inbox) withoutCovered(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {

@@ -21,9 +21,9 @@ func NewSession(peer member.ID, conn net.Conn) *Session {
 	return &Session{Peer: peer, conn: conn, w: newFrameWriter(conn)}
 }
 
-// Serve passes each request to handle, which must not block, until the connection ends or
-// handle fails. Once the peer has sent a ping, silence for longer than timeout also ends the
-// session, so that the long polls of a dead node do not stay ahead of the others.
+// Serve passes each request to handle, which must not block, until the connection ends or handle
+// fails. Once the peer has sent a ping, the session also ends if the peer is silent for longer than
+// timeout. Otherwise the long polls of a dead node would keep their places ahead of live ones.
 func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 	written := make(chan struct{})
 	go func() {

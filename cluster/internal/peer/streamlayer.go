@@ -105,8 +105,9 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if conn, err = s.track(conn, member.ID(to), false); err != nil {
 		return nil, err
 	}
-	// A paused process can respond after its clone was accepted, which is too late for
-	// [Transport.Disconnect] to close the connection.
+	// The dialed process may have been paused, and a clone may have replaced it as this member
+	// meanwhile. [Transport.Disconnect] could not close this connection then, so check the member's
+	// address again.
 	if now, err := s.locate(member.ID(to)); err != nil || now != address {
 		conn.Close()
 		return nil, errDisplaced
@@ -120,7 +121,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// A clone may have been accepted since the check, before [Transport.Disconnect]
+			// Check the process again. A clone may have replaced it before [Transport.Disconnect]
 			// could see this connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err

@@ -37,7 +37,7 @@ type TransportConfig struct {
 	AcceptsSnapshot func() bool
 	// NeedsSnapshot reports whether a member that rejects entries should get the snapshot instead.
 	NeedsSnapshot func(member.ID) bool
-	// MayOutline reports whether a member may be sent a snapshot without its payloads.
+	// MayOutline reports whether this node may send a member a snapshot without its payloads.
 	MayOutline func(member.ID) bool
 	// AwaitFsync returns once the whole local log is fsynced.
 	AwaitFsync func()
@@ -164,10 +164,10 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
 }
 
-// pastBrokenConnections repeats a request that fails before its timeout, until it has been
-// tried on a new connection. The library keeps broken connections in its pool, and Raft sends
-// the requests of an election only once, so each broken connection would cost an election
-// timeout.
+// pastBrokenConnections retries a request that fails before its timeout, until the request has been
+// tried on a new connection. The library keeps broken connections in its pool, and Raft sends each
+// request of an election only once. Without the retries, each broken connection would cost an
+// election timeout.
 func (t *Transport) pastBrokenConnections(request func() error) error {
 	begun, err := time.Now(), request()
 	for repeats := 0; err != nil && repeats < maxPooled && time.Since(begun) < t.config.Timeout; repeats++ {

@@ -63,7 +63,8 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 		return fmt.Errorf("queue %d (%q) is out of order, or its name is invalid or taken", r.Number, r.Name)
 	case r.State != QueueActive && r.State != QueueDraining, !FullPatch(r.Settings).Valid(), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
 		r.Settings.DeadLetterExpired && r.Settings.DeadLetterQueue == "",
-		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, !r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
+		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, r.UnnamedGrantMs > b.m.nowMs,
+		!r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
 		return fmt.Errorf("queue %d has an impossible state or setting", r.Number)
 	case len(r.Jobs) > MaxJobs:
 		return fmt.Errorf("queue %d has %d jobs, but the limit is %d", r.Number, len(r.Jobs), MaxJobs)
@@ -71,6 +72,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q := b.m.newQueue(r.Number, r.Spool, r.Name, r.CreatedAtMs)
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
+	q.unnamedGrantMs = r.UnnamedGrantMs
 	q.setMetadata(r.Metadata)
 	q.retentionMs = retentionMs(sp, &q.settings)
 	for _, j := range r.Jobs {
@@ -98,7 +100,8 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		r.FirstVisibleMs != 0 && r.FirstVisibleMs < r.CreatedAtMs,
 		r.Retries > MaxMaxRetries, r.LeaseMaxRetries > MaxMaxRetries, !r.fits(), !r.Origin.valid(), !validReason(r.Reason),
 		r.Publication != nil && !ValidTopicName(r.Publication.Topic),
-		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending:
+		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending,
+		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{}), r.TurnMs > b.m.nowMs:
 		return fmt.Errorf("message %d of queue %d has an impossible state", r.Number, q.number)
 	}
 	b.lastNumber, b.lastCreatedAtMs = r.Number, r.CreatedAtMs
@@ -116,7 +119,11 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		x.group = &group
 		q.groups.addUnblocked(r.Number, r.UnblockedAtMs)
 	}
-	q.insert(r.Number, x, r.Payload, r.Placed, r.Origin)
+	q.insert(r.Number, x, r.Tenant, r.Payload, r.Placed, r.Origin)
+	if r.TurnMs != 0 {
+		id, _ := q.tenants.ids.Get(r.Tenant)
+		q.tenants.postpone(id, r.TurnMs)
+	}
 	q.addBirth(r.Number, r.Birth)
 	q.keepID(r.Number, r.KeptID)
 	if p := r.Publication; p != nil {

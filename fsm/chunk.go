@@ -22,6 +22,7 @@ type chunk struct {
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
+	tenants        []tenantID     // nil in a chunk of the unnamed tenant's messages
 }
 
 // noChunk belongs to no machine's epoch, so it is never changed.
@@ -45,6 +46,9 @@ func (k *chunk) push(number uint64, x *message) {
 	k.createdAfterMs = append(k.createdAfterMs, uint32(x.createdAtMs-k.createdAtMs))
 	if x.group != nil {
 		k.groups = append(slices.Grow(k.groups, cap(k.numbers)-len(k.groups)), x.group)
+	}
+	if x.tenant != 0 {
+		k.tenants = append(slices.Grow(k.tenants, cap(k.numbers)-len(k.tenants)), x.tenant)
 	}
 }
 
@@ -78,6 +82,9 @@ func (k *chunk) copy(epoch uint64, room int) *chunk {
 	if k.groups != nil {
 		c.groups = append(make([]*Fingerprint, 0, room), k.groups[k.gone:]...)
 	}
+	if k.tenants != nil {
+		c.tenants = append(make([]tenantID, 0, room), k.tenants[k.gone:]...)
+	}
 	return c
 }
 
@@ -102,6 +109,9 @@ func (k *chunk) cut(from, to int) {
 	if k.groups != nil {
 		k.groups = slices.Delete(k.groups, from, to)
 	}
+	if k.tenants != nil {
+		k.tenants = slices.Delete(k.tenants, from, to)
+	}
 }
 
 // find returns the index of a number, or of the next higher one.
@@ -125,6 +135,9 @@ func (k *chunk) at(i int) (uint64, message) {
 	x := message{payload: k.payloads[i], createdAtMs: atMs, dueMs: atMs, state: StateVisible}
 	if k.groups != nil {
 		x.group = k.groups[i]
+	}
+	if k.tenants != nil {
+		x.tenant = k.tenants[i]
 	}
 	if k.dated {
 		x.firstVisibleMs = atMs

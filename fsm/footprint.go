@@ -5,6 +5,7 @@ package fsm
 const (
 	messageBytes    = 120 // an untouched record, its payload's entry and a dedup key
 	groupBytes      = 240
+	tenantBytes     = 120 // without the name
 	keyedLeaseBytes = 200
 	receiptBytes    = 128
 	reasonBytes     = 64
@@ -26,6 +27,9 @@ func (c *Command) Footprint() int {
 		size = messageBytes + c.DataBytes()
 		if c.Envelope.Group() != "" {
 			size += groupBytes
+		}
+		if name := c.Envelope.Tenant(); name != "" {
+			size += tenantBytes + len(name)
 		}
 	case c.Op == OpReceive, c.Op == OpReceiveMany:
 		if c.ReceiveKey != (Fingerprint{}) {

@@ -104,8 +104,17 @@ func unblockedDigest(number uint64, atMs int64) uint64 {
 	return uint64(digest(11).word(number).word(uint64(atMs)))
 }
 
-// firstReady returns the head or ungrouped message that is ready first.
+// firstReady returns the head or ungrouped message that is ready first, whatever its tenant.
 func (q *queue) firstReady() (timed, bool) {
+	first, ok := q.firstUnnamed()
+	if named, some := q.messages.firstNamed(); some && (!ok || lessTimed(named, first)) {
+		return named, true
+	}
+	return first, ok
+}
+
+// firstUnnamed is like firstReady, for the messages of the unnamed tenant.
+func (q *queue) firstUnnamed() (timed, bool) {
 	first, ok := q.messages.firstWaiting()
 	if head, some := q.groups.ready.Min(); some && (!ok || lessTimed(head, first)) {
 		return head, true

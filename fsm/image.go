@@ -71,7 +71,7 @@ func (i *Image) sweep(q *Query) {
 	switch {
 	case q.Kind == QueryTopic, q.Kind == QueryTopics:
 		return
-	case q.Kind == QueryQueue, q.Kind == QueryMessages:
+	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants:
 		names = []string{q.Queue}
 	case q.Kind != QueryQueues, len(names) == 0:
 		i.m.sweep(math.MaxInt)
@@ -122,13 +122,14 @@ func (s SavedQueue) Record() QueueRecord {
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
+		UnnamedGrantMs: q.unnamedGrantMs,
 	}
 }
 
 // Stats returns the queue's stats as of nowMs, which is the image's time or later.
 func (s SavedQueue) Stats(nowMs int64) Stats { return s.q.stats(nowMs) }
 
-// FirstVisibleMs returns when the next message to be delivered became receivable, or will
+// FirstVisibleMs returns when the message that has been ready longest became receivable, or will
 // become so. It reports false if no message is waiting.
 func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 	first, ok := s.q.firstReady()
@@ -167,6 +168,9 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 			if x.group != nil {
 				r.Group = *x.group
 				r.UnblockedAtMs, _ = s.q.groups.unblocked.Get(number)
+			}
+			if x.tenant != 0 {
+				r.Tenant, r.TurnMs = s.q.tenants.saved(number, x.tenant)
 			}
 			if lease, ok := s.q.keyed.byNumber.Get(number); ok {
 				r.ReceiveKey, r.Position = lease.key, lease.position

@@ -156,6 +156,7 @@ func (a *auditor) step(nowMs int64, cs ...fsm.Command) (r fsm.Result) {
 		a.auditSettlement(before, after, c, &r)
 	}
 	a.auditJob(before, after, &c, &r)
+	a.auditTenants(before, after)
 	a.auditProspects()
 	return r
 }
@@ -291,6 +292,7 @@ func (a *auditor) auditReceive(before view, c *fsm.Command, r *fsm.Result) {
 		granted = append(granted, d.ID)
 		a.backoff[d.ID] = before.queues[c.Queue].Settings.RetryBackoff
 	}
+	a.auditTurns(before, c, r)
 	if len(leases) > 0 && c.ReceiveKey != (fsm.Fingerprint{}) {
 		a.grants[key] = auditedGrant{before.atMs, leases}
 	}
@@ -384,7 +386,7 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 func (a *auditor) auditProspects() {
 	m, deliverable, failed := a.machine.m, map[string]bool{}, map[string]bool{}
 	for _, x := range a.view.messages {
-		deliverable[x.queue] = deliverable[x.queue] || x.State == fsm.StateVisible && len(a.view.predecessors(x)) == 0
+		deliverable[x.queue] = deliverable[x.queue] || a.view.grantable(x)
 		failed[x.queue] = failed[x.queue] || x.State == fsm.StateFailed && (x.Failure != fsm.FailedByExpiry || len(a.view.predecessors(x)) == 0)
 	}
 	dueMs, due := m.NextDueMs()
@@ -406,7 +408,7 @@ func (a *auditor) auditProspects() {
 // command draws a command that deletes no queue and changes no retention, because the auditor
 // does not track those.
 func (a *auditor) command() fsm.Command {
-	c := a.author.deliveryCommand(a.T)
+	c := a.author.command(a.T)
 	switch {
 	case c.Op == fsm.OpOpenJob:
 		if c.AsOf = (fsm.Point{}); len(a.counts) > 0 {
@@ -434,34 +436,39 @@ func (a *auditor) drain(queue string) {
 		a.step(nowMs, fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: leaseOf(r.Deliveries[0])})
 	}
 	for _, x := range a.view.messages {
-		a.require(10, x.queue != queue || x.State != fsm.StateVisible || len(a.view.predecessors(x)) > 0, "message %v is never delivered", x.ID)
+		a.require(10, x.queue != queue || !a.view.grantable(x), "message %v is never delivered", x.ID)
 	}
 }
 
-func TestInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		a := &auditor{
-			T: t, machine: newSubject("machine", oneOf(t, "sweep", 0, noSweep)), author: author{preview: model.New()},
-			notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
-			receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{},
+func TestInvariants(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, false) }) }
+
+// audit applies and checks random commands, with or without tenants.
+func audit(t *rapid.T, tenants bool) {
+	a := &auditor{
+		T: t, machine: newSubject("machine", oneOf(t, "sweep", 0, noSweep)), author: author{preview: model.New(), delivery: true, tenants: tenants},
+		notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
+		receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{},
+	}
+	a.author.adapter = oneOf(t, "adapter", false, false, true)
+	a.machine.lean = oneOf(t, "lean", 0, 2)
+	setup := append(firstCommands(), deliverySetup(t)...)
+	if tenants {
+		setup = append(setup, tenantSetup(t)...)
+	}
+	for _, c := range setup {
+		a.step(1_000_000, c)
+	}
+	for range 80 {
+		switch oneOf(t, "step", "command", "command", "command", "command", "command", "command", "command", "time", "count", "restart") {
+		case "command":
+			a.step(a.view.atMs, a.command())
+		case "time":
+			a.step(clock(t, a.author.preview, a.view.atMs))
+		case "count": // a reader's clock can be ahead of log time
+			a.counts = append(a.counts, a.look(a.view.atMs+oneOf[int64](t, "ahead", 0, 0, 2_000, 6_000)))
+		case "restart":
+			a.machine.take(a.machine.restored(t))
 		}
-		a.author.adapter = oneOf(t, "adapter", false, false, true)
-		a.machine.lean = oneOf(t, "lean", 0, 2)
-		for _, c := range append(firstCommands(), deliverySetup(t)...) {
-			a.step(1_000_000, c)
-		}
-		for range 80 {
-			switch oneOf(t, "step", "command", "command", "command", "command", "command", "command", "command", "time", "count", "restart") {
-			case "command":
-				a.step(a.view.atMs, a.command())
-			case "time":
-				a.step(clock(t, a.author.preview, a.view.atMs))
-			case "count": // a reader's clock can be ahead of log time
-				a.counts = append(a.counts, a.look(a.view.atMs+oneOf[int64](t, "ahead", 0, 0, 2_000, 6_000)))
-			case "restart":
-				a.machine.take(a.machine.restored(t))
-			}
-		}
-		a.drain("a")
-	})
+	}
+	a.drain("a")
 }

@@ -57,6 +57,7 @@ type Job struct {
 	Action Action
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
+	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
 	AsOf   Point
 	Status JobStatus
 
@@ -86,7 +87,8 @@ type Job struct {
 func (j *Job) valid() bool {
 	switch {
 	case !ValidName(j.ID), j.State == StatePending, j.State > StateFailed, (j.Action == ActionMove) != (j.To != "" || j.ToOrigin),
-		j.PerSecond > MaxJobPerSecond, j.PerSecond > 0 && j.Action != ActionMove, j.RestartRetention && j.Action != ActionRecover:
+		j.PerSecond > MaxJobPerSecond, j.PerSecond > 0 && j.Action != ActionMove, j.RestartRetention && j.Action != ActionRecover,
+		j.Tenant != "" && !ValidTenant(j.Tenant):
 		return false
 	case j.ToOrigin:
 		return j.To == ""
@@ -108,6 +110,9 @@ func (j *Job) digest() uint64 {
 	if j.AsOf.Changes > 0 || j.ToOrigin || j.PerSecond > 0 || j.RestartRetention || j.Skipped > 0 {
 		h = h.word(j.AsOf.Changes).flag(j.ToOrigin).word(uint64(j.PerSecond)).flag(j.RestartRetention).
 			word(j.Skipped).word(j.Credit).word(uint64(j.CreditAtMs))
+	}
+	if j.Tenant != "" {
+		h = h.text(j.Tenant)
 	}
 	if j.Blocked > 0 {
 		h = h.word(j.Blocked)
@@ -193,7 +198,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueNotFound}
 	}
 	if i := q.jobs.find(c.Name); i >= 0 {
-		if was := &q.jobs.all[i]; was.Action != c.Action || was.State != c.State || was.To != c.To ||
+		if was := &q.jobs.all[i]; was.Action != c.Action || was.State != c.State || was.To != c.To || was.Tenant != c.Tenant ||
 			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention {
 			return Result{Code: CodeJobExists}
 		}
@@ -233,7 +238,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 // job returns the job that the command describes.
 func (c *Command) job() Job {
 	return Job{
-		ID: c.Name, Action: c.Action, State: c.State, To: c.To, AsOf: c.AsOf, Expected: c.Expected,
+		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Tenant: c.Tenant, AsOf: c.AsOf, Expected: c.Expected,
 		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
 	}
 }
@@ -259,6 +264,10 @@ func (m *Machine) stopJob(sp *spool, c *Command) Result {
 // pick returns at most n next messages for a job, and whether there may be more. It advances
 // j.Through to the last message that it examined.
 func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
+	tenant, known := q.tenants.ids.Get(j.Tenant)
+	if j.Tenant != "" && !known {
+		return nil, false
+	}
 	looks := 0
 	q.messages.ascend(j.Through+1, func(number uint64, x message) bool {
 		if number > j.AsOf.Last.Message {
@@ -266,7 +275,8 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 		}
 		x, stored := q.current(x, nowMs)
 		// A redrive of all states picks leased messages too, to count them as skipped.
-		mine := stored && (j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)
+		mine := stored && (!known || x.tenant == tenant) &&
+			(j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)
 		if more = looks == maxLooks || mine && len(numbers) == n; more {
 			return false
 		}
@@ -285,7 +295,7 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.payloads.get(number, x.payload)
 	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
-	origin := q.originAfterMove(number, &x, deadLetter)
+	origin, tenant := q.originAfterMove(number, &x, deadLetter), q.tenants.name(x.tenant)
 	if c, ok := q.copyOf(number); ok {
 		to.addCopy(to.nextMessage, c)
 	}
@@ -297,7 +307,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	}
 	to.insert(to.nextMessage, message{
 		payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible,
-	}, text, placed, origin)
+	}, tenant, text, placed, origin)
 	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
 		to.addBirth(to.nextMessage, birth)
 	}

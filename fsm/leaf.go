@@ -13,20 +13,24 @@ const (
 	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
-// row is a row of a [table]. Rows of two columns are ordered by both, others by the first.
+// row is a row of a [table]. Rows of two or three columns are ordered by all of them, and longer
+// rows by the first.
 type row interface {
-	~[2]uint64 | ~[4]uint64 | ~[8]uint64 | ~[maxColumns]uint64
+	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[maxColumns]uint64
 }
 
-type rowKey struct{ first, second uint64 }
+type rowKey struct{ first, second, third uint64 }
 
 func (k rowKey) less(o rowKey) bool {
-	return k.first < o.first || k.first == o.first && k.second < o.second
+	return k.first < o.first || k.first == o.first && (k.second < o.second || k.second == o.second && k.third < o.third)
 }
 
 func keyOf[R row](r *R) rowKey {
-	if len(*r) == 2 {
-		return rowKey{(*r)[0], (*r)[1]}
+	switch last := len(*r) - 1; last {
+	case 1:
+		return rowKey{first: (*r)[0], second: (*r)[1]}
+	case 2:
+		return rowKey{(*r)[0], (*r)[1], (*r)[last]}
 	}
 	return rowKey{first: (*r)[0]}
 }
@@ -66,8 +70,11 @@ func (l *leaf[R, V]) field(offset, column int) uint64 {
 func (l *leaf[R, V]) key(i int) rowKey {
 	offset := l.offset(i)
 	k := rowKey{first: l.field(offset, 0)}
-	if len(l.base) == 2 {
+	if len(l.base) <= 3 {
 		k.second = l.field(offset+int(l.widths[0]), 1)
+	}
+	if len(l.base) == 3 {
+		k.third = l.field(offset+int(l.widths[0]+l.widths[1]), 2)
 	}
 	return k
 }

@@ -100,6 +100,9 @@ func TestBacklogMemory(t *testing.T) {
 		{"in one group", 40, func(l *load) { l.fill(n, 1) }},
 		{"in 100 groups", 40, func(l *load) { l.fill(n, 100) }},
 		{"in a group each", 40 + 200, func(l *load) { l.fill(n, n) }},
+		{"of one tenant", 35, func(l *load) { l.fillTenants(n, 1) }},
+		{"of 100 tenants", 35, func(l *load) { l.fillTenants(n, 100) }},
+		{"of a tenant each", 35 + 100, func(l *load) { l.fillTenants(n, n) }},
 	} {
 		l := newLoad(t)
 		bytes := l.growth(func() { tt.fill(l); l.spill() }) / n
@@ -151,11 +154,21 @@ func TestFootprintCoversTheHeap(t *testing.T) {
 	fail := func(l *load) {
 		l.onFirstLease(n, fsm.Command{Op: fsm.OpFail, Reason: "no route to host", Repeatable: true})
 	}
+	deadLetter := func(l *load) {
+		l.each(n/100, func(int) fsm.Command { return fsm.Command{Op: fsm.OpDeadLetter, Queue: "q", Count: 100} })
+	}
 	for _, tt := range []struct {
 		name             string
 		prepare, measure func(*load)
 	}{
 		{"groups", func(*load) {}, waiting},
+		{"tenants", func(*load) {}, func(l *load) { l.fillTenants(n, n) }},
+		{"dead letters with long tenant names", func(l *load) {
+			l.apply(fsm.AdoptRules(fsm.Tenants, false))
+			l.each(n, func(i int) fsm.Command { return sendAs(fmt.Sprintf("%0128d", i)) })
+			receive(l)
+			fail(l)
+		}, deadLetter},
 		{"ordered sends", func(*load) {}, func(l *load) {
 			l.each(n, func(i int) fsm.Command {
 				c := grouped("q", strconv.Itoa(i), payload)
@@ -166,9 +179,7 @@ func TestFootprintCoversTheHeap(t *testing.T) {
 		{"receive keys", waiting, func(l *load) { l.each(n, func(i int) fsm.Command { return keyedRecv("q", strconv.Itoa(i)) }) }},
 		{"receipts and reasons", leased, fail},
 		{"receipts of ack-and-sends", leased, func(l *load) { l.onFirstLease(n, fsm.Command{Op: fsm.OpAckAndSend, Queue: "dead", Repeatable: true}) }},
-		{"dead letters", func(l *load) { leased(l); fail(l) }, func(l *load) {
-			l.each(n/100, func(int) fsm.Command { return fsm.Command{Op: fsm.OpDeadLetter, Queue: "q", Count: 100} })
-		}},
+		{"dead letters", func(l *load) { leased(l); fail(l) }, deadLetter},
 	} {
 		l := newLoad(t)
 		tt.prepare(l)

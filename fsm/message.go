@@ -9,6 +9,7 @@ type message struct {
 	firstReceivedMs  int64        // 0 if not received since [DeliveryOptions]
 	group            *Fingerprint // nil if ungrouped
 	change           uint64       // the queue's change count after this message's last change; see [Point]
+	tenant           tenantID     // not hashed; see [tenants]
 	backoffMs        uint32       // pending: the wait if the lease expires; waiting: the backoff that dueMs includes
 	moves            uint32
 	retries          uint16

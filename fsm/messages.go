@@ -3,43 +3,54 @@ package fsm
 // messages holds the messages of a queue by number, and indexes the waiting ones by the time at
 // which they become visible.
 type messages struct {
-	untouched untouched // untouched messages without a group
-	grouped   untouched // untouched messages with a group
-	others    touched
-	ready     timeline // the waiting messages in others that have no group
-	queued    timeline // the waiting messages in others that have a group
-	failed    timeline // the failed messages, all at time 0 and thus ordered by number
+	untouched  untouched // untouched messages without a group or a tenant
+	grouped    untouched // untouched messages with a group
+	named      untouched // untouched messages with a tenant
+	others     touched
+	ready      timeline // the waiting messages in others that have no group or tenant
+	queued     timeline // the waiting messages in others that have a group
+	namedReady timeline // the waiting messages in others that have a tenant
+	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
 func newMessages(epoch uint64) messages {
 	return messages{
-		untouched: newUntouched(epoch), grouped: newUntouched(epoch), others: touched{table[messageRow, *Fingerprint]{epoch: epoch}},
-		ready: newTimeline(epoch), queued: newTimeline(epoch), failed: newTimeline(epoch),
+		untouched: newUntouched(epoch), grouped: newUntouched(epoch), named: newUntouched(epoch),
+		others: touched{table[messageRow, *Fingerprint]{epoch: epoch}},
+		ready:  newTimeline(epoch), queued: newTimeline(epoch), namedReady: newTimeline(epoch), failed: newTimeline(epoch),
 	}
 }
 
 // fork returns a copy that can change while m stays as it is.
 func (m *messages) fork(epoch uint64) messages {
 	return messages{
-		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), others: touched{m.others.fork(epoch)},
-		ready: m.ready.fork(epoch), queued: m.queued.fork(epoch), failed: m.failed.fork(epoch),
+		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), named: m.named.fork(epoch), others: touched{m.others.fork(epoch)},
+		ready: m.ready.fork(epoch), queued: m.queued.fork(epoch), namedReady: m.namedReady.fork(epoch), failed: m.failed.fork(epoch),
 	}
 }
 
-func (m *messages) len() int { return m.untouched.count + m.grouped.count + m.others.Len() }
+func (m *messages) len() int {
+	return m.untouched.count + m.grouped.count + m.named.count + m.others.Len()
+}
 
 // columnsOf returns where x is stored while it is untouched.
 func (m *messages) columnsOf(x *message) *untouched {
-	if x.group != nil {
+	switch {
+	case x.group != nil:
 		return &m.grouped
+	case x.tenant != 0:
+		return &m.named
 	}
 	return &m.untouched
 }
 
 // waitingOf returns the index for x while it is a waiting message in others.
 func (m *messages) waitingOf(x *message) *timeline {
-	if x.group != nil {
+	switch {
+	case x.group != nil:
 		return &m.queued
+	case x.tenant != 0:
+		return &m.namedReady
 	}
 	return &m.ready
 }
@@ -96,6 +107,11 @@ func (m *messages) get(number uint64) (message, bool) {
 	if x, ok := m.untouched.get(number); ok {
 		return x, true
 	}
+	if m.named.count > 0 {
+		if x, ok := m.named.get(number); ok {
+			return x, true
+		}
+	}
 	return m.grouped.get(number)
 }
 
@@ -104,12 +120,14 @@ func (m *messages) has(number uint64) bool {
 	return ok
 }
 
-// minUntouched returns the first untouched message, with or without a group.
+// minUntouched returns the first untouched message of any kind.
 func (m *messages) minUntouched() (number uint64, x message, ok bool) {
 	number, x, ok = m.untouched.min()
-	if m.grouped.count > 0 {
-		if other, y, _ := m.grouped.min(); !ok || other < number {
-			return other, y, true
+	for _, u := range [...]*untouched{&m.grouped, &m.named} {
+		if u.count > 0 {
+			if other, y, _ := u.min(); !ok || other < number {
+				number, x, ok = other, y, true
+			}
 		}
 	}
 	return number, x, ok
@@ -126,8 +144,10 @@ func (m *messages) min() (uint64, message, bool) {
 
 func (m *messages) max() (uint64, message, bool) {
 	number, x, ok := m.untouched.max()
-	if other, y, some := m.grouped.max(); some && (!ok || other > number) {
-		number, x, ok = other, y, true
+	for _, u := range [...]*untouched{&m.grouped, &m.named} {
+		if other, y, some := u.max(); some && (!ok || other > number) {
+			number, x, ok = other, y, true
+		}
 	}
 	if other, some := m.others.maxKey(); some && (!ok || other.first > number) {
 		x, _ = m.others.find(other.first)
@@ -154,19 +174,14 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	}
 }
 
-// ascendUntouched merges the untouched messages with and without a group. It reports whether
-// it reached the end.
+// ascendUntouched merges the untouched messages of all kinds. It reports whether it reached
+// the end.
 func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
-	next, y, more := m.grouped.ceiling(from)
-	on := m.untouched.ascend(from, func(number uint64, x message) bool {
-		for ; more && next < number; next, y, more = m.grouped.ceiling(next + 1) {
-			if !yield(next, y) {
-				return false
-			}
-		}
-		return yield(number, x)
+	return m.named.merge(from, yield, func(yield func(uint64, message) bool) bool {
+		return m.grouped.merge(from, yield, func(yield func(uint64, message) bool) bool {
+			return m.untouched.ascend(from, yield)
+		})
 	})
-	return on && (!more || m.grouped.ascend(next, yield))
 }
 
 // ascendLikely is like ascend, but skips most messages that cannot be in the given state.
@@ -192,24 +207,29 @@ func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint
 
 // waiting returns the number of visible and delayed messages.
 func (m *messages) waiting() int {
-	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len()
+	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len() + m.named.count + m.namedReady.Len()
 }
 
 // visible returns the number of messages that are visible at nowMs, which must not be before
 // log time.
 func (m *messages) visible(nowMs int64) int {
-	return m.visibleUngrouped(nowMs) + m.grouped.count + m.queued.dueBy(nowMs)
+	return m.visiblePlain(nowMs) + m.visibleNamed(nowMs) + m.grouped.count + m.queued.dueBy(nowMs)
 }
 
-func (m *messages) visibleUngrouped(nowMs int64) int {
-	return m.untouched.count + m.ready.dueBy(nowMs)
-}
+// visiblePlain counts the visible messages that have neither a group nor a tenant.
+func (m *messages) visiblePlain(nowMs int64) int { return m.untouched.count + m.ready.dueBy(nowMs) }
 
-// firstWaiting returns the ungrouped message that is visible first.
+// visibleNamed counts the visible messages that have a tenant.
+func (m *messages) visibleNamed(nowMs int64) int { return m.named.count + m.namedReady.dueBy(nowMs) }
+
+// firstWaiting returns the message without a group or a tenant that is visible first.
 func (m *messages) firstWaiting() (timed, bool) { return firstOf(&m.untouched, &m.ready) }
 
 // firstQueued returns the grouped message that is visible first, whether or not it is blocked.
 func (m *messages) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
+
+// firstNamed returns the message with a tenant that is visible first.
+func (m *messages) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
 
 func firstOf(u *untouched, others *timeline) (timed, bool) {
 	number, x, ok := u.min()

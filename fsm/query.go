@@ -68,6 +68,11 @@ type Stats struct {
 	// Exhausted counts the failed messages whose last lease expired, since [VisibilityTimeouts].
 	Exhausted uint64 `json:",omitempty"`
 
+	// Tenants counts the named tenants that have a message. In a queue that has one, QuietSinceMs
+	// is when the longest wait of a tenant with a visible message and no lease began.
+	Tenants      uint64 `json:",omitempty"`
+	QuietSinceMs int64  `json:",omitempty"`
+
 	// WaitingConsumers counts long polls. They are not replicated, so the leader fills it in.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
@@ -141,7 +146,9 @@ const (
 	QueryTopic  QueryKind = 15 // Topic -> Topics[0]
 	QueryTopics QueryKind = 16 // Match, Limit, After -> Topics, More
 
-	lastQuery = QueryTopics
+	QueryTenants QueryKind = 17 // Queue, Name ("": all), Largest, Limit, After -> Tenants, More
+
+	lastQuery = QueryTenants
 )
 
 // Query asks for a part of the state.
@@ -152,16 +159,19 @@ type Query struct {
 	Names        []string // only these queues; nil: all
 	Match        string   // an unanchored RE2 expression; "": all
 	Limit        int      // at least 1
-	After        string   // the name of a queue, topic, document or spool
+	After        string   // the name of the previous page's last item
 	AfterMessage uint64   // a message's number in the queue
 	State        MessageState
 	Token        Token
 	Document     DocumentKind
-	Name         string // of a document, or the id of a job
+	Name         string // of a document or a tenant, or the id of a job
 
 	Message MessageID   `json:",omitzero"`
 	Key     Fingerprint `json:",omitzero"`
 	Topic   string      `json:",omitempty"`
+
+	// Largest lists the tenants with the most waiting messages first, and ignores After.
+	Largest bool `json:",omitempty"`
 
 	// Abandoned reports whether the caller has stopped waiting. The query then ends early with
 	// an incomplete answer. It may be nil.
@@ -178,6 +188,8 @@ func (q *Query) Needs() Version {
 		return LastVersion + 1
 	case q.Kind == QueryTopic, q.Kind == QueryTopics, q.Topic != "":
 		return Topics
+	case q.Kind == QueryTenants, q.Largest:
+		return Tenants
 	case q.Kind == QueryClaim, q.Document == KeyStoresDocument:
 		return KeyStores
 	case q.Kind == QueryFindStable:
@@ -213,6 +225,7 @@ type Answer struct {
 	Next         string       `json:",omitempty"` // the last queue that was searched, if more remain
 	Claim        *ClaimInfo   `json:",omitempty"` // nil if the key is unknown
 	Topics       []TopicStats `json:",omitempty"`
+	Tenants      []TenantInfo `json:",omitempty"`
 
 	placed *Placed // the payload's location, if it is not loaded
 }

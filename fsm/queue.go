@@ -39,15 +39,17 @@ type queue struct {
 	copies  copies
 	reasons treeMap[uint64, string] // failure reasons by message number
 	groups  groups
+	tenants tenants
 	keyed   keyedLeases
 
 	exhausted  timeline // messages that failed because a lease expired, by when they failed
 	failures   timeline // the same for other failed messages that may move: see indexFailure
 	failedKept timeline // failed messages by the start of their retention
 
-	changes       uint64 // see [Point]
-	lastReceiveMs int64
-	gaps          []Gap // replaced, never modified
+	changes        uint64 // see [Point]
+	lastReceiveMs  int64
+	unnamedGrantMs int64 // the unnamed tenant's last grant since [Tenants]
+	gaps           []Gap // replaced, never modified
 
 	metadata       Metadata
 	metadataDigest uint64
@@ -66,7 +68,7 @@ type queueCounts struct {
 	payloads                  PayloadSizes
 	reserve                   int64
 	works                     bool  // it has a running job, or dead letters to move
-	expiresMs                 int64 // in a queue with groups: the next end of retention, which may unblock one
+	expiresMs                 int64 // the next end of retention, if it may unblock a group or free a tenant's slot
 }
 
 // timed pairs the number of a message or a queue with a time.
@@ -110,7 +112,7 @@ func (q *queue) clearMessages() {
 	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.keptIDs, q.copies = keptIDs{epoch: q.epoch}, copies{epoch: q.epoch}
 	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
-	q.groups, q.keyed = newGroups(q.epoch), newKeyedLeases()
+	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch), newKeyedLeases()
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
 }
 
@@ -130,7 +132,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
 	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.fork(epoch)
 	c.copies, c.topic = q.copies.fork(epoch), q.topic.fork()
-	c.groups, c.keyed = q.groups.fork(epoch), q.keyed.fork()
+	c.groups, c.tenants, c.keyed = q.groups.fork(epoch), q.tenants.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c
 }
@@ -146,11 +148,14 @@ func (q *queue) digest() uint64 {
 		h = h.word(q.jobs.content)
 	}
 	if q.rules >= DeliveryOptions {
-		h = h.word(q.groups.content + q.keyed.content + q.invocations.digest() + q.metadataDigest).
+		h = h.word(q.groups.content + q.tenants.content + q.keyed.content + q.invocations.digest() + q.metadataDigest).
 			word(q.changes).word(uint64(q.lastReceiveMs)).word(t.DeadLettered)
 	}
 	if t.FailedByExpiry > 0 {
 		h = h.word(t.FailedByExpiry)
+	}
+	if q.unnamedGrantMs != 0 {
+		h = h.word(uint64(q.unnamedGrantMs))
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)
@@ -168,8 +173,11 @@ func (q *queue) digest() uint64 {
 // the counts and the content digest.
 
 // insert adds a message with its stored text or, if placed is not nil, with the location of
-// that text.
-func (q *queue) insert(number uint64, x message, text string, placed *Placed, origin *Origin) {
+// that text. An empty tenant is the unnamed one.
+func (q *queue) insert(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
+	if tenant != "" {
+		x.tenant = q.tenants.add(tenant, number, &x)
+	}
 	if x.group != nil {
 		q.groups.add(number, &x)
 	}
@@ -191,6 +199,9 @@ func (q *queue) replace(number uint64, old, x message) message {
 	q.messages.replace(number, old, x)
 	if x.group != nil {
 		q.groups.replace(number, &old, &x)
+	}
+	if x.tenant != 0 {
+		q.tenants.replace(number, &old, &x)
 	}
 	if x.state != StatePending {
 		q.keyed.remove(number)
@@ -215,6 +226,9 @@ func (q *queue) remove(number uint64, x message, atMs int64) {
 		if head, successor := q.groups.remove(number, &x, atMs, &q.messages); successor.state == StateFailed {
 			q.indexFailure(head, &successor)
 		}
+	}
+	if x.tenant != 0 {
+		q.tenants.remove(number, &x)
 	}
 	q.unindex(number, x)
 	q.messages.remove(number, x)

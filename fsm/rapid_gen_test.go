@@ -39,6 +39,7 @@ type author struct {
 	points   []fsm.Point   // the points of queues, as readers saw them
 	delivery bool          // concentrate on the features of version 27
 	adapter  bool          // among those, concentrate on the features for protocol adapters
+	tenants  bool          // concentrate on tenants
 }
 
 // batch draws a batch at nowMs.
@@ -71,6 +72,9 @@ func (a *author) remember(c fsm.Command, r fsm.Result) {
 }
 
 func (a *author) command(t *rapid.T) fsm.Command {
+	if a.tenants {
+		return a.tenantCommand(t)
+	}
 	if a.delivery || seldom(t, "of delivery", 12) {
 		return a.deliveryCommand(t)
 	}

@@ -42,7 +42,7 @@ func listings(page fsm.Query) []fsm.Query {
 	for _, queue := range append([]string{"missing"}, queueNames...) {
 		queries = append(queries, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, Limit: 1000})
 	}
-	return append(queries, documentListings()...)
+	return slices.Concat(queries, documentListings(), tenantListings())
 }
 
 // lightQueries returns queries that can run on the live machine. They cover every queue, and
@@ -127,6 +127,7 @@ type receives struct {
 	first    fsm.Code
 	received int     // how many succeed in a row, up to a limit
 	grouped  bool    // the queue has groups
+	limited  bool    // the queue has a limit for tenants
 	laterMs  []int64 // the due times at which a first receive would have a different outcome
 }
 
@@ -137,7 +138,7 @@ func receivesFrom(m *model.Model, queue string) receives {
 	now := m.At(m.NowMs())
 	r := receives{first: receive(now)}
 	for _, q := range m.Read(fsm.Query{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool, Names: []string{queue}, Limit: 1}).Queues {
-		r.grouped = q.Stats.Groups > 0
+		r.grouped, r.limited = q.Stats.Groups > 0, q.Settings.TenantConcurrency > 0
 	}
 	for code := r.first; code == fsm.CodeOK && r.received < 50; code = receive(now) {
 		r.received++
@@ -159,6 +160,9 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	got := s.m.Receivable(fsm.DefaultSpool, queue, nowMs)
 	if got.Code != want.first && (got.Code != fsm.CodeOK || want.first != fsm.CodeEmpty) {
 		t.Fatalf("%s at %d ms: a receive from %q gives %d; Receivable says %+v", s.name, nowMs, queue, want.first, got)
+	}
+	if want.limited { // The count is a lower bound, and each woken consumer then wakes the next.
+		want.received = min(want.received, 1)
 	}
 	// Expired heads may hide any number of ready groups. One receive uncovers them all.
 	dueMs, due := s.m.NextDueMs()

@@ -37,6 +37,8 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 			m.readMessages(nowMs, &q, &a)
 		case QueryInspect:
 			m.inspect(nowMs, &q, &a)
+		case QueryTenants:
+			m.readTenants(nowMs, &q, &a)
 		case QueryJobs:
 			m.readJobs(nowMs, &q, &a)
 		case QueryFind:
@@ -148,6 +150,8 @@ func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	s.Groups, s.ReadyGroups, s.FailedGroups = uint64(q.groups.len()), uint64(q.groups.ready.dueBy(nowMs)), uint64(q.groups.failed)
 	s.LastReceiveMs, s.DeliverableSinceMs = q.lastReceiveMs, due(q.firstReady())
 	visibleMs := earlier(due(q.messages.firstWaiting()), due(q.messages.firstQueued()))
+	visibleMs = earlier(visibleMs, due(q.messages.firstNamed()))
+	s.Tenants, s.QuietSinceMs = uint64(q.tenants.len()), q.quietSinceMs(nowMs)
 	s.OldestActiveMs = earlier(visibleMs, due(q.pending.Min()))
 	if first, ok := q.failedKept.Min(); ok && !q.settings.DeadLetterExpired {
 		s.FailedExpiresAtMs = first.atMs + q.retentionMs
@@ -176,6 +180,8 @@ func (s *Stats) Add(o *Stats) {
 	s.Groups += o.Groups
 	s.ReadyGroups += o.ReadyGroups
 	s.FailedGroups += o.FailedGroups
+	s.Tenants += o.Tenants
+	s.QuietSinceMs = earlier(s.QuietSinceMs, o.QuietSinceMs)
 	s.WaitingConsumers += o.WaitingConsumers
 	s.OldestMs = earlier(s.OldestMs, o.OldestMs)
 	s.OldestActiveMs = earlier(s.OldestActiveMs, o.OldestActiveMs)

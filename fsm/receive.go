@@ -18,7 +18,7 @@ func (m *Machine) workOfReceive() *int {
 	return &m.receiveWork
 }
 
-// receive leases the message that has been ready longest.
+// receive leases the next message.
 func (m *Machine) receive(sp *spool, c *Command) Result {
 	all, r := m.grant(sp, c, make([]Delivery, 0, 1), 1)
 	if r.Code == CodeOK {
@@ -30,7 +30,7 @@ func (m *Machine) receive(sp *spool, c *Command) Result {
 	return r
 }
 
-// receiveMany leases the messages that have been ready longest.
+// receiveMany leases the next messages.
 func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 	all, r := m.grant(sp, c, nil, int(c.Count))
 	if r.Code == CodeOK {
@@ -86,6 +86,10 @@ func (q *queue) granted(nowMs int64) Result {
 // deliver leases at most count messages, within the queue's rate limit. The first is
 // delivered whatever its size, the others while they fit into the command's MaxBytes.
 func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever bool, work *int) []Delivery {
+	takesTurns := q.takesTurns()
+	if takesTurns && !q.applyOverdue(nowMs, work) {
+		return all
+	}
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
@@ -99,12 +103,15 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 			break
 		}
 		ok := false
-		if x.group != nil && run < c.PerGroup {
+		if x.group != nil && run < c.PerGroup && !q.limited(q.load(0)) {
 			number, x, ok = q.visibleSuccessor(x.group, number, nowMs, work)
 		}
 		if !ok {
-			number, x, ok = q.nextVisible(nowMs, work)
-			run = 0
+			if run = 0; takesTurns {
+				number, x, ok = q.nextInTurn(nowMs)
+			} else {
+				number, x, ok = q.nextVisible(nowMs, work)
+			}
 		}
 		if bytesLeft -= int64(x.payload.size()); !ok || bytesLeft < 0 && len(all) > 0 {
 			break
@@ -129,6 +136,11 @@ func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bo
 		q.lastReceiveMs, after.firstReceivedMs = nowMs, cmp.Or(x.firstReceivedMs, nowMs)
 	}
 	q.change(number, x, after)
+	if x.tenant != 0 {
+		q.tenants.postpone(x.tenant, nowMs)
+	} else if q.rules >= Tenants {
+		q.unnamedGrantMs = nowMs
+	}
 	return q.delivery(number, &after)
 }
 
@@ -167,13 +179,17 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	return d
 }
 
-// deliverable counts the visible heads and ungrouped messages.
+// deliverable counts the visible heads and ungrouped messages, whatever the tenants' limit.
 func (q *queue) deliverable(nowMs int64) int {
-	return q.messages.visibleUngrouped(nowMs) + q.groups.ready.dueBy(nowMs)
+	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
 }
 
-// nextVisible returns the message that has been ready longest. On the way it applies overdue
-// expiries in time order, and each costs one unit of work.
+func (q *queue) deliverableUnnamed(nowMs int64) int {
+	return q.messages.visiblePlain(nowMs) + q.groups.ready.dueBy(nowMs)
+}
+
+// nextVisible returns the message that has been ready longest in a queue without named tenants.
+// On the way it applies overdue expiries in time order, and each costs one unit of work.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		if q.groups.len() > 0 { // An expired head may block the message that should be delivered next.
@@ -182,7 +198,7 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 				continue
 			}
 		}
-		first, waiting := q.firstReady()
+		first, waiting := q.firstUnnamed()
 		lease, leased := q.leases.Min()
 		switch {
 		case leased && lease.atMs <= nowMs && (!waiting || lease.atMs <= first.atMs):
@@ -232,7 +248,7 @@ func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
 
 // Prospect predicts the outcome of a receive.
 type Prospect struct {
-	Code     Code   // CodeOK if a message is visible, CodeEmpty if none is, or the reason for a rejection
+	Code     Code   // CodeOK if a message can be granted, CodeEmpty if none can, or the reason for a rejection
 	Visible  int    // roughly how many receives could succeed; may include expired messages that are not swept yet
 	WakeAtMs int64  // CodeEmpty: when the outcome can change without another command, or 0 for never
 	Queue    uint64 // the queue's number, or 0 if it does not exist
@@ -257,18 +273,17 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 	if _, waitMicros := q.allowance(nowMs); waitMicros > 0 {
 		return Prospect{Code: CodeRateLimited, RetryAfterMs: wholeMs(waitMicros), Queue: q.number}
 	}
-	visible := q.deliverable(nowMs) + q.leases.dueBy(nowMs)
+	visible, firstMs := q.grantable(nowMs)
+	visible += q.leases.dueBy(nowMs)
 	if q.counted.expiresMs <= nowMs {
-		visible++ // One receive is needed to find the groups that the expiries have unblocked.
+		visible++ // One receive is needed to find the groups and slots that the expiries have freed.
 	}
 	if visible > 0 {
 		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}
 	}
-	wakeAtMs := min(q.drainsAtMs(), q.counted.expiresMs)
-	for _, next := range [...]func() (timed, bool){q.firstReady, q.leases.Min} {
-		if first, ok := next(); ok {
-			wakeAtMs = min(wakeAtMs, first.atMs)
-		}
+	wakeAtMs := min(q.drainsAtMs(), q.counted.expiresMs, firstMs)
+	if first, ok := q.leases.Min(); ok {
+		wakeAtMs = min(wakeAtMs, first.atMs)
 	}
 	p := q.emptyUntil(wakeAtMs)
 	p.Failures = m.hasFailuresToClear(q) || q.settings.DeadLetterExpired && q.counted.dueMs <= nowMs

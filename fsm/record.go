@@ -42,6 +42,8 @@ type QueueRecord struct {
 	Gaps          []Gap
 	Metadata      Metadata
 	OffsetFrom    uint64 // see [IDSpace]
+
+	UnnamedGrantMs int64 // the last grant of a message without a tenant, since [Tenants]
 }
 
 // MessageRecord is one stored message.
@@ -78,6 +80,11 @@ type MessageRecord struct {
 	KeptID StableID
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
+
+	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is
+	// that tenant's last grant, if this is its next message and was visible before then.
+	Tenant string
+	TurnMs int64
 }
 
 // ReceiptRecord is a remembered settlement or receive key. Receipts are recorded in the

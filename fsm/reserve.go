@@ -7,6 +7,8 @@ const (
 	chargedBytes   = 64 // the record and index entries of a message
 	untouchedBytes = 14 // their size before the message's first change
 	groupedBytes   = 24 // more for a grouped message, since it leaves gaps in its columns
+	namedBytes     = 24 // more for a message with a tenant, which also has a row in the tenants' index
+	tenantRowBytes = 48 // the record and turn of a tenant, without its name
 
 	// A queue's first leaves are mostly empty. These extra amounts are therefore charged for
 	// each queue, and for each of its first messages.
@@ -25,6 +27,10 @@ func (q *queue) reserve() int64 {
 	charged := n*chargedBytes + q.groups.members.count*groupedBytes + queueBytes + min(n, startMessages)*startBytes
 	used := (n-all.others.Len())*untouchedBytes + all.others.bytes + all.ready.bytes + all.queued.bytes + all.failed.bytes +
 		q.leases.bytes + q.late.bytes + q.pending.bytes + q.exhausted.bytes + q.failures.bytes + q.failedKept.bytes
+	if s := &q.tenants; s.len() > 0 {
+		charged += s.messages*namedBytes + s.len()*tenantRowBytes
+		used += all.namedReady.bytes + s.bytes()
+	}
 	return int64(max(0, charged-used))
 }
 
@@ -72,6 +78,9 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	case OpAckAndSend:
 		if c.Envelope.Group() != "" {
 			return m.spare(q.groups.len())
+		}
+		if c.Envelope.Tenant() != "" {
+			return m.spare(q.tenants.len())
 		}
 	case OpDeadLetter, OpWork: // a move adds an origin, and can split a group or a run of payloads
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {

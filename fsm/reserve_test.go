@@ -58,11 +58,17 @@ func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)
 	for _, tt := range []struct {
-		name           string
-		queues, groups int
-	}{{"one queue", 1, 0}, {"small queues", 128, 0}, {"tiny queues", n / 4, 0}, {"interleaved groups", 1, 100}, {"a group each", 1, n}} {
+		name                    string
+		queues, groups, tenants int
+	}{
+		{"one queue", 1, 0, 0}, {"small queues", 128, 0, 0}, {"tiny queues", n / 4, 0, 0}, {"interleaved groups", 1, 100, 0}, {"a group each", 1, n, 0},
+		{"interleaved tenants", 1, 0, 100}, {"a tenant each", 1, 0, n}, {"tiny queues with tenants", n / 4, 0, n},
+	} {
 		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), tokens: make([]fsm.Token, 0, n)}
 		c.stepMs = yearMs / 20 / int64(n/50+tt.queues)
+		if tt.tenants > 0 {
+			c.apply(fsm.AdoptRules(fsm.Tenants, false))
+		}
 		for i := range tt.queues {
 			c.queues = append(c.queues, strconv.Itoa(i))
 			c.apply(fsm.Command{Op: fsm.OpCreateQueue, Queue: c.queues[i], Patch: fsm.FullPatch(fsm.Settings{
@@ -77,6 +83,9 @@ func TestReserveCoversEveryState(t *testing.T) {
 			s := send(c.queues[i%tt.queues], payloads[:c.random.IntN(1+len(payloads)*(i%64/63))])
 			if tt.groups > 0 {
 				s.Envelope = envelope(strconv.Itoa(i%tt.groups), nil)
+			}
+			if tt.tenants > 0 {
+				s = withTenant(s, tenantNumber(i%tt.tenants))
 			}
 			c.apply(s)
 		}

@@ -125,7 +125,7 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 		group := FingerprintOf(name)
 		x.group = &group
 	}
-	q.insert(number, x, text, nil, nil)
+	q.insert(number, x, c.Envelope.Tenant(), text, nil, nil)
 }
 
 // ackAndSend atomically acks a leased message and appends another. It checks the lease first,

@@ -76,7 +76,10 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	case code == CodeOK && x.state != StatePending:
 		code = CodeStaleToken
 	case c.options()&optLate != 0 && q != nil && m.acceptsLate(c, &x):
-		code = CodeOK
+		// A late renewal of a message without a lease starts one, so the tenant's limit applies.
+		if code = CodeStaleToken; c.Op == OpAck || x.state == StatePending || m.hasFreeSlot(sp, q, x.tenant) {
+			code = CodeOK
+		}
 	}
 	return q, x, code
 }

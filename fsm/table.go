@@ -107,6 +107,14 @@ func (t *table[R, V]) maxKey() (rowKey, bool) {
 	return last.key(last.len() - 1), true
 }
 
+// ceiling returns the first key that is not below k.
+func (t *table[R, V]) ceiling(k rowKey) (rowKey, bool) {
+	var r R
+	c := t.seek(k)
+	_, ok := c.next(&r)
+	return keyOf(&r), ok
+}
+
 // rank returns the number of rows whose key is below k.
 func (t *table[R, V]) rank(k rowKey) int {
 	if t.rows == 0 {
@@ -327,7 +335,7 @@ func timedAt(k rowKey, ok bool) (timed, bool) { return timed{int64(k.first), k.s
 func (t *timeline) Set(x timed) { t.set(&[2]uint64{uint64(x.atMs), x.number}, struct{}{}) }
 
 // Delete removes a message.
-func (t *timeline) Delete(x timed) { t.remove(rowKey{uint64(x.atMs), x.number}) }
+func (t *timeline) Delete(x timed) { t.remove(rowKey{first: uint64(x.atMs), second: x.number}) }
 
 // Min returns the earliest message.
 func (t *timeline) Min() (timed, bool) { return timedAt(t.minKey()) }

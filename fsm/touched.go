@@ -28,7 +28,7 @@ func timeSince(createdAtMs int64, v uint64) int64 {
 }
 
 func (t *touched) put(number uint64, x *message) {
-	state := uint64(x.state) << 1
+	state := uint64(x.tenant)<<4 | uint64(x.state)<<1
 	if x.unlimitedRetries {
 		state++
 	}
@@ -45,7 +45,7 @@ func (r *messageRow) message(group *Fingerprint) message {
 		payload: stored{bits.RotateLeft32(uint32(r[1]), -2), uint32(r[2])}, createdAtMs: createdAtMs, group: group,
 		firstVisibleMs: timeSince(createdAtMs, r[4]), dueMs: timeSince(createdAtMs, r[5]), firstReceivedMs: timeSince(createdAtMs, r[6]),
 		change: r[7], backoffMs: uint32(r[8]), moves: uint32(r[9]), retries: uint16(r[10]), leaseMaxRetries: uint16(r[11]),
-		state: MessageState(r[12] >> 1), unlimitedRetries: r[12]&1 != 0,
+		tenant: tenantID(r[12] >> 4), state: MessageState(r[12] >> 1 & 7), unlimitedRetries: r[12]&1 != 0,
 	}
 }
 

@@ -130,3 +130,18 @@ func (u *untouched) ceiling(from uint64) (number uint64, x message, ok bool) {
 	})
 	return number, x, ok
 }
+
+// merge is like ascend, and also yields the messages of rest, which must ascend from the same
+// number.
+func (u *untouched) merge(from uint64, yield func(uint64, message) bool, rest func(func(uint64, message) bool) bool) bool {
+	next, y, more := u.ceiling(from)
+	on := rest(func(number uint64, x message) bool {
+		for ; more && next < number; next, y, more = u.ceiling(next + 1) {
+			if !yield(next, y) {
+				return false
+			}
+		}
+		return yield(number, x)
+	})
+	return on && (!more || u.ascend(next, yield))
+}

@@ -29,6 +29,7 @@ func (c *Command) valid() bool {
 		has&hasJob != 0 && !c.validJob(),
 		has&hasOrdered != 0 && !c.validSends(),
 		has&hasPatch != 0 && c.Patch.Set&FieldDeadLetterQueue != 0 && c.Patch.To.DeadLetterQueue == c.Queue,
+		options&optEnvelope != 0 && c.Envelope.Tenant() != "" && !ValidTenant(c.Envelope.Tenant()),
 		options&optLease != 0 && c.LeaseSeconds > MaxLeaseTimeoutSeconds,
 		options&optPerGroup != 0 && c.PerGroup > MaxReceiveCount,
 		options&optDelay != 0 && c.DelaySeconds > MaxDelaySeconds,

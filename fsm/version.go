@@ -80,6 +80,9 @@ const (
 
 	// BackupKeys adds the API key scope backup. An earlier node would reject such a key.
 	BackupKeys Version = 28
+
+	// Tenants adds [Envelope.Tenant], [Settings.TenantConcurrency], [Job.Tenant] and [QueryTenants].
+	Tenants Version = 28
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -117,17 +120,21 @@ func (c *Command) Needs() Version {
 	if fieldsOf(c.Op)&hasPatch != 0 {
 		v = max(v, c.Patch.needs())
 	}
-	if c.options() != 0 {
+	options := c.options()
+	if options != 0 {
 		v = max(v, DeliveryOptions)
 	}
 	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
 		v = max(v, KeyStores)
 	}
-	if c.options()&optNoFailedState != 0 {
+	if options&optNoFailedState != 0 {
 		v = max(v, VisibilityTimeouts)
 	}
 	if c.publishes() {
 		v = max(v, Topics)
+	}
+	if options&optTenant != 0 || options&optEnvelope != 0 && c.Envelope.Tenant() != "" {
+		v = max(v, Tenants)
 	}
 	switch c.Op {
 	case OpSendInOrder:

@@ -27,7 +27,8 @@ const (
 	optAttempt
 	optMetadata
 	optNoFailedState
-	optTopic // Topic, Route
+	optTopic  // Topic, Route
+	optTenant // JobOrder.Tenant
 
 	allOptions = 1<<iota - 1
 )
@@ -69,7 +70,7 @@ func (c *Command) options() optionSet {
 		return optRestartRetention.when(c.RestartRetention)
 	case OpOpenJob:
 		return optRestartRetention.when(c.RestartRetention) | optRedrive.when(c.JobOrder != nil && (c.ToOrigin || c.PerSecond > 0)) |
-			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0)
+			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0) | optTenant.when(c.JobOrder != nil && c.Tenant != "")
 	}
 	return 0
 }
@@ -111,6 +112,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	}
 	if set&optTopic != 0 {
 		dst = appendRoute(appendString(dst, c.Topic), c.route())
+	}
+	if set&optTenant != 0 {
+		dst = appendString(dst, c.Tenant)
 	}
 	return dst
 }
@@ -158,6 +162,9 @@ func (d *decoder) options(c *Command) {
 	}
 	if set&optTopic != 0 {
 		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()
+	}
+	if set&optTenant != 0 && c.JobOrder != nil {
+		c.Tenant = d.string(MaxPayloadBytes) // the machine rejects one that is too long
 	}
 	d.expect(set != 0 && set == c.options())
 }

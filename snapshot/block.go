@@ -51,7 +51,7 @@ const (
 	preambleBytes = len(magic) + 4 + 4 // magic, version, checksum
 	frameBytes    = 1 + 4 + 4          // kind, length, checksum
 
-	maxRecordBytes  = 1280 // the longest record, not counting a message's payload
+	maxRecordBytes  = 2048 // the longest record, not counting a message's payload
 	maxPayloadBytes = fsm.MaxPayloadBytes + maxRecordBytes
 )
 

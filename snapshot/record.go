@@ -133,6 +133,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		for i := range q.Jobs {
 			dst = appendUvarints(dst, q.Jobs[i].Blocked)
 		}
+		dst = appendQueueTenants(dst, &q)
 	}
 	return dst
 }
@@ -188,6 +189,9 @@ func appendMessage(dst []byte, m fsm.MessageRecord, files *numbered, version uin
 	}
 	if version >= 4 {
 		dst = appendMessageV4(dst, &m)
+	}
+	if version >= 5 && m.Enveloped {
+		dst = appendMessageTenant(dst, &m)
 	}
 	if b := m.Birth; isBorn(&m) {
 		dst = appendUvarints(dst, b.ID.Queue, b.ID.Message, uint64(b.AtMs), m.KeptID.Queue, m.KeptID.Message)
@@ -420,6 +424,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 		for i := range q.Jobs {
 			q.Jobs[i].Blocked = d.uvarint()
 		}
+		d.queueTenants(&q)
 	}
 	return q
 }
@@ -455,6 +460,9 @@ func (d *decoder) message() fsm.MessageRecord {
 	}
 	if d.version >= 4 {
 		d.messageV4(&m)
+	}
+	if d.version >= 5 && m.Enveloped {
+		d.messageTenant(&m)
 	}
 	if hasBirth {
 		m.Birth, m.KeptID = fsm.Birth{ID: d.messageID(), AtMs: d.int63()}, fsm.StableID(d.messageID())

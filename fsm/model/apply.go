@@ -195,6 +195,7 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 		name:        c.Queue,
 		createdAtMs: m.nowMs,
 		settings:    m.defaults,
+		lastGrantMs: map[string]int64{},
 	}
 	if c.Metadata != nil {
 		q.metadata = fsm.Metadata{Text: c.Metadata.Text, Revision: 1}
@@ -289,6 +290,9 @@ func change(s *fsm.Settings, p fsm.Patch) {
 	}
 	if p.Set&fsm.FieldDeadLetterExpired != 0 {
 		s.DeadLetterExpired = p.To.DeadLetterExpired
+	}
+	if p.Set&fsm.FieldTenantConcurrency != 0 {
+		s.TenantConcurrency = p.To.TenantConcurrency
 	}
 	if s.DeadLetterQueue == "" {
 		s.DeadLetterExpired = false
@@ -430,7 +434,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeInvalidToken)
 	}
 	q, msg, code := m.named(c.Token)
-	if in, moved := m.stored(c.Token); c.Late && moved != nil && m.inTime(c, moved) {
+	if in, moved := m.stored(c.Token); c.Late && moved != nil && m.inTime(c, in, moved) {
 		q, msg, code = in, moved, fsm.CodeOK
 	}
 	if code != fsm.CodeOK {
@@ -477,13 +481,13 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 }
 
 // inTime reports whether a late ack or renewal still takes effect.
-func (m *Model) inTime(c *fsm.Command, msg *message) bool {
+func (m *Model) inTime(c *fsm.Command, q *queue, msg *message) bool {
 	leased := msg.state == fsm.StatePending
 	if m.rules < 28 { // a move that grants a lease did not end one
 		return msg.moves == c.Token.Moves+1 && !leased
 	}
 	parked := msg.state == fsm.StateFailed && !msg.exhausted()
-	return msg.moves > c.Token.Moves && (c.Op == fsm.OpAck || leased || msg.group == "" && !parked)
+	return msg.moves > c.Token.Moves && (c.Op == fsm.OpAck || leased || msg.group == "" && !parked && !q.limited(msg.tenant()))
 }
 
 func (m *Model) recover(c *fsm.Command) fsm.Result {

@@ -22,7 +22,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 27 && usesDeliveryOptions(c) {
 		return false
 	}
-	if m.rules < 28 && c.NoFailedState {
+	if m.rules < 28 && (c.NoFailedState || c.Envelope.Tenant() != "" || c.JobOrder != nil && c.Tenant != "") {
 		return false
 	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {
@@ -84,7 +84,7 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 
 // wellFormedPatch reports whether a patch of queue settings is within bounds. Version 26
 // widened the bounds and added pausing, version 27 added the retry settings, and version 28 the
-// expiry setting.
+// settings for expiry and tenants.
 func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	wide := rules >= 26
 	lease, retries, retention := uint64(43_200), uint64(1_000), uint64(1_209_600)
@@ -98,7 +98,8 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	noRate := rate == fsm.RateLimit{}
 	backoff := p.To.RetryBackoff
 	noBackoff := backoff == fsm.Backoff{}
-	return (p.Set < 32 || wide && p.Set < 64 || rules >= 27 && p.Set < 512 || rules >= 28 && p.Set < 1024) &&
+	return (p.Set < 32 || wide && p.Set < 64 || rules >= 27 && p.Set < 512 || rules >= 28 && p.Set < 2048) &&
+		within(fsm.FieldTenantConcurrency, uint64(p.To.TenantConcurrency), 0, 1_000_000) &&
 		(noBackoff || within(fsm.FieldRetryBackoff, uint64(backoff.InitialSeconds), 1, uint64(backoff.MaxSeconds))) &&
 		within(fsm.FieldRetryBackoff, uint64(backoff.MaxSeconds), 0, 604_800) &&
 		(p.Set&fsm.FieldDeadLetterQueue == 0 || p.To.DeadLetterQueue == "" || name.MatchString(p.To.DeadLetterQueue)) &&

@@ -14,6 +14,9 @@ func wellFormedJob(c *fsm.Command) bool {
 	if c.Action != fsm.ActionMove && (c.ToOrigin || c.PerSecond > 0) || c.Action != fsm.ActionRecover && c.RestartRetention {
 		return false
 	}
+	if c.Tenant != "" && !tenantName.MatchString(c.Tenant) {
+		return false
+	}
 	switch c.Action {
 	case fsm.ActionDiscard:
 		return some && c.To == ""
@@ -48,7 +51,7 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeQueueNotFound)
 	}
 	if was := q.job(c.Name); was != nil {
-		if was.To != c.To || was.Action != c.Action || was.State != c.State ||
+		if was.To != c.To || was.Tenant != c.Tenant || was.Action != c.Action || was.State != c.State ||
 			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention {
 			return refuse(fsm.CodeJobExists)
 		}
@@ -56,7 +59,7 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	}
 	j := fsm.Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Status: fsm.JobRunning, AsOf: m.point(q), OpenedAtMs: m.nowMs, Expected: c.Expected,
-		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
+		Tenant: c.Tenant, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
 	}
 	switch asked := c.AsOf; {
 	case asked == fsm.Point{}:
@@ -202,6 +205,9 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 // concerns reports whether a message was in the job's state at the job's point, and no
 // command has changed it since.
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
+	if j.Tenant != "" && msg.tenant() != j.Tenant {
+		return false
+	}
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {
 		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // A redrive skips a leased message.

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -46,6 +47,7 @@ type queue struct {
 	grants        []grant
 	changes       uint64 // see [fsm.Point]
 	lastReceiveMs int64
+	lastGrantMs   map[string]int64 // by tenant
 	metadata      fsm.Metadata
 }
 
@@ -141,6 +143,7 @@ func (s *spool) copy() *spool {
 		qc.claims = slices.Clone(q.claims)
 		qc.jobs = slices.Clone(q.jobs)
 		qc.grants = slices.Clone(q.grants)
+		qc.lastGrantMs = maps.Clone(q.lastGrantMs)
 		qc.messages = nil
 		for _, msg := range q.messages {
 			mc := *msg

@@ -36,6 +36,8 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.Stats(q)
 	case fsm.QueryMessages:
 		return m.Messages(q)
+	case fsm.QueryTenants:
+		return m.tenants(q)
 	case fsm.QueryJobs:
 		return m.Jobs(q)
 	case fsm.QueryFind, fsm.QueryFindKey:
@@ -206,6 +208,7 @@ func (m *Model) stats(q *queue) fsm.Stats {
 	}
 	if m.rules >= 27 {
 		m.addDeliveryStats(q, &s)
+		m.addTenantStats(q, &s)
 	}
 	return s
 }
@@ -266,6 +269,9 @@ func sum(a, b fsm.Stats) fsm.Stats {
 		OldestActiveMs:     earliest(a.OldestActiveMs, b.OldestActiveMs),
 		FailedExpiresAtMs:  earliest(a.FailedExpiresAtMs, b.FailedExpiresAtMs),
 		LastReceiveMs:      max(a.LastReceiveMs, b.LastReceiveMs),
+
+		Tenants:      a.Tenants + b.Tenants,
+		QuietSinceMs: earliest(a.QuietSinceMs, b.QuietSinceMs),
 
 		SampledAtMs: a.SampledAtMs,
 		StartedAtMs: min(a.StartedAtMs, b.StartedAtMs),

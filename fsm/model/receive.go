@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -32,7 +33,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	}
 	var granted []*message
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
-	for _, msg := range m.deliveryOrder(q, c) {
+	for msg := range m.deliveryOrder(q, c) {
 		bytes += msg.size()
 		if len(granted) > 0 && (c.Op == fsm.OpReceive || len(granted) == int(c.Count) || bytes > int(c.MaxBytes) || m.rateWaitMs(q) > 0) {
 			break
@@ -45,6 +46,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		msg.firstReceivedAtMs = earliest(msg.firstReceivedAtMs, m.since27(m.nowMs))
 		m.lease(q, msg, c)
 		m.changed(q, msg)
+		m.noteGrant(q, msg)
 		granted = append(granted, msg)
 		g.leases = append(g.leases, fsm.Token{Message: msg.number, Moves: msg.moves})
 	}
@@ -114,21 +116,22 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	}
 }
 
-// deliveryOrder lists what a receive without limits would get. Each head of a group is followed
-// by as many consecutive visible messages of its group as the command allows.
-func (m *Model) deliveryOrder(q *queue, c *fsm.Command) (order []*message) {
-	for _, head := range m.deliverable(q) {
-		if order = append(order, head); c.PerGroup <= 1 {
-			continue
-		}
-		for i, next := range q.successors(head) {
-			if i+2 > int(c.PerGroup) || !m.visible(next) {
-				break
+// deliveryOrder yields the messages of a receive, which must lease each before it takes the next.
+// Each head of a group is followed by as many consecutive visible messages of its group as the
+// command and the tenants' limit allow.
+func (m *Model) deliveryOrder(q *queue, c *fsm.Command) iter.Seq[*message] {
+	return func(yield func(*message) bool) {
+		for head := m.selected(q); head != nil && yield(head); head = m.selected(q) {
+			for i, next := range q.successors(head) {
+				if i+2 > int(c.PerGroup) || !m.visible(next) || q.limited(next.tenant()) {
+					break
+				}
+				if !yield(next) {
+					return
+				}
 			}
-			order = append(order, next)
 		}
 	}
-	return order
 }
 
 // deliverable lists the visible heads and ungrouped messages by ready time and number.

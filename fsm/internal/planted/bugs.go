@@ -55,7 +55,7 @@ var bugs = []bug{
 
 	{"changes-counted-before-adoption", released, "is released and must not change", "queue.go", "q.rules >= DeliveryOptions {\n\t\tq.changes++", "BUG || OLD"},
 	{"new-result-before-adoption", released, "is released and must not change", "settle.go", "m.rules >= DeliveryOptions {", "BUG || OLD"},
-	{"options-before-adoption", "TestDeliveryOptionsWaitForAdoption", "code", "version.go", "c.options() != 0", disabled},
+	{"options-before-adoption", "TestDeliveryOptionsWaitForAdoption", "code", "version.go", "options != 0", disabled},
 	{"trace-hides-a-version", "TestNeedsIsTheMaximum", "needs version", "version.go", "v = max(v, TraceContexts)", "OLD; if BUG { return v }"},
 
 	{"exhausted-message-stranded", auditor, "invariant 13:", "deadletter.go", "q.exhausted.Len() > 0; *work--", disabled},

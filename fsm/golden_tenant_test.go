@@ -1,0 +1,21 @@
+package fsm_test
+
+import "github.com/spoolraft/spoolraft/fsm"
+
+// tenantCommands need version 28. Applied after topicCommands, they take effect.
+func tenantCommands() []namedCommand {
+	shared := func(c fsm.Command) fsm.Command {
+		c.Spool, c.Queue = fsm.DefaultSpool, "shared"
+		return c
+	}
+	acme := withTenant(shared(fsm.Command{Op: fsm.OpSend, Payload: "p", Envelope: fullEnvelope}), "acme")
+	purge := &fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "acme"}
+	return []namedCommand{
+		{"create with a limit for tenants", shared(fsm.Command{Op: fsm.OpCreateQueue, Patch: limitTenants("", 1).Patch})},
+		{"send with a tenant", acme},
+		{"send beyond the tenant's limit", acme},
+		{"send without a tenant", shared(fsm.Command{Op: fsm.OpSend, Payload: "p"})},
+		{"receive from two tenants", shared(fsm.Command{Op: fsm.OpReceiveMany, Count: 3, MaxBytes: 1_000})},
+		{"open a job for a tenant", shared(fsm.Command{Op: fsm.OpOpenJob, Name: "purge", JobOrder: purge})},
+	}
+}

@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+)
+
+// TenantInfo describes a named tenant of a queue.
+type TenantInfo struct {
+	Name           string
+	Waiting        uint64 // visible and delayed messages
+	Pending        uint64
+	Failed         uint64
+	Limited        bool  // it has reached [Settings.TenantConcurrency]
+	WaitingSinceMs int64 // when its next message became visible, or 0 if none is visible
+}
+
+// readTenants serves QueryTenants.
+func (m *Machine) readTenants(nowMs int64, query *Query, a *Answer) {
+	q, ok := m.peek(query.Spool, query.Queue, nowMs)
+	switch {
+	case !ok:
+		a.Code = CodeQueueNotFound
+	case query.Limit < 1:
+		a.Code = CodeInvalidCommand
+	case query.Name != "":
+		if id, ok := q.tenants.ids.Get(query.Name); ok {
+			a.Tenants = []TenantInfo{q.describeTenant(q.tenants.get(id), nowMs)}
+		}
+	case query.Largest:
+		a.Tenants, a.More = q.largestTenants(query, nowMs), q.tenants.len() > query.Limit
+	default:
+		q.tenants.ids.Ascend(query.After, func(name string, id tenantID) bool {
+			if a.More = len(a.Tenants) == query.Limit; !a.More && name != query.After {
+				a.Tenants = append(a.Tenants, q.describeTenant(q.tenants.get(id), nowMs))
+			}
+			return !a.More
+		})
+	}
+}
+
+// largestTenants returns the tenants with the most waiting messages. It looks at every tenant,
+// but holds at most twice the query's limit in memory.
+func (q *queue) largestTenants(query *Query, nowMs int64) (largest []TenantInfo) {
+	trim := func() {
+		slices.SortFunc(largest, func(a, b TenantInfo) int {
+			return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Name, b.Name))
+		})
+		largest = largest[:min(len(largest), query.Limit)]
+	}
+	var r [8]uint64
+	records := q.tenants.records.seek(rowKey{})
+	for name, ok := records.next(&r); ok; name, ok = records.next(&r) {
+		if largest = append(largest, q.describeTenant(tenantFrom(&r, name), nowMs)); len(largest)/2 == query.Limit {
+			if trim(); query.abandoned() {
+				break
+			}
+		}
+	}
+	trim()
+	return largest
+}
+
+func (q *queue) describeTenant(t tenant, nowMs int64) TenantInfo {
+	info := TenantInfo{Name: t.name, Waiting: t.waiting, Pending: t.pending, Failed: t.failed, Limited: q.limited(t.pending)}
+	if t.candidate.atMs <= nowMs {
+		info.WaitingSinceMs = t.candidate.atMs
+	}
+	return info
+}

@@ -1,0 +1,145 @@
+package fsm_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func sendAs(tenant string) fsm.Command { return withTenant(send("q", ""), tenant) }
+
+// tenantRig starts a machine whose queue "q" has a limit and one message for each given tenant.
+func tenantRig(t *testing.T, limit uint32, tenants ...string) *rig {
+	r := newRig(t)
+	r.ok(fsm.AdoptRules(fsm.Tenants, false))
+	r.create("q", func(s *fsm.Settings) { s.TenantConcurrency, s.RetentionSeconds = limit, 60 })
+	for _, tenant := range tenants {
+		r.ok(sendAs(tenant))
+	}
+	return r
+}
+
+func (r *rig) prospect() fsm.Prospect { return r.m.Receivable(fsm.DefaultSpool, "q", r.nowMs) }
+
+func TestOneConsumerServesTenantsInRotation(t *testing.T) {
+	r := tenantRig(t, 0, "a", "a", "a", "", "", "", "b", "b", "c")
+	var served []string
+	for range 9 {
+		r.nowMs++
+		got := r.ok(recv("q"))
+		served = append(served, got.Envelope.Tenant())
+		r.ok(withLease(fsm.OpAck, got))
+	}
+	if got, want := strings.Join(served, ","), "a,,b,c,a,,b,a,"; got != want {
+		t.Errorf("the rotation is %q, want %q", got, want)
+	}
+}
+
+func TestANewcomerPassesABacklog(t *testing.T) {
+	r := tenantRig(t, 0)
+	for range 100_000 {
+		r.ok(sendAs("large"))
+	}
+	r.ok(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 9, MaxBytes: 1 << 20})
+	r.ok(sendAs("small"))
+	if got := r.ok(recv("q")).Envelope.Tenant(); got != "small" {
+		t.Errorf("the next grant went to %q", got)
+	}
+}
+
+// The queue looks empty while its only tenant is limited, and each way of freeing the slot ends that.
+func TestAFreeSlotWakesConsumers(t *testing.T) {
+	settle := func(op fsm.Op) func(*rig, fsm.Result) {
+		return func(r *rig, leased fsm.Result) { r.ok(withLease(op, leased)) }
+	}
+	sleep := func(r *rig, _ fsm.Result) { r.nowMs = max(r.nowMs, r.prospect().WakeAtMs) }
+	for _, tt := range []struct {
+		name         string
+		leaseSeconds uint32
+		free         func(*rig, fsm.Result)
+	}{
+		{"ack", 30, settle(fsm.OpAck)}, {"nack", 30, settle(fsm.OpNack)}, {"fail", 30, settle(fsm.OpFail)},
+		{"higher limit", 30, func(r *rig, _ fsm.Result) { r.ok(limitTenants("q", 2)) }},
+		{"end of the lease", 30, sleep}, {"end of retention", 600, sleep},
+	} {
+		for _, tenant := range []string{"", "acme"} {
+			r := tenantRig(t, 1, tenant)
+			leased := r.ok(fsm.Command{Op: fsm.OpReceive, Queue: "q", HasLease: true, LeaseSeconds: tt.leaseSeconds})
+			r.nowMs += 10_000
+			r.ok(sendAs(tenant))
+			if p := r.prospect(); p.Code != fsm.CodeEmpty || p.WakeAtMs <= r.nowMs {
+				t.Fatalf("%s, tenant %q: long polls would spin on %+v", tt.name, tenant, p)
+			}
+			if tt.free(r, leased); r.prospect().Code != fsm.CodeOK || r.do(recv("q")).Code != fsm.CodeOK {
+				t.Errorf("%s, tenant %q: long polls would sleep through the free slot", tt.name, tenant)
+			}
+		}
+	}
+}
+
+func TestAsManyConsumersWakeAsSlotsAreFree(t *testing.T) {
+	r := tenantRig(t, 3, "a", "a", "a", "a", "b", "c", "", "")
+	if got := r.prospect().Visible; got != 7 {
+		t.Errorf("%d consumers would be woken, want 7", got)
+	}
+}
+
+func TestARestoreFreesAllSlots(t *testing.T) {
+	r := tenantRig(t, 1, "acme", "acme")
+	r.patch("q", fsm.FieldLeaseTimeout, fsm.Settings{})
+	r.ok(recv("q"))
+	r.want(fsm.CodeEmpty, recv("q"))
+	r.m.Succeed("next", fsm.Secret{8})
+	r.ok(recv("q"))
+	r.want(fsm.CodeEmpty, recv("q"))
+}
+
+func TestALateRenewalNeedsAFreeSlot(t *testing.T) {
+	r := tenantRig(t, 1, "acme", "acme")
+	late := withLease(fsm.OpRenew, r.ok(recv("q")))
+	late.Late, late.NoFailedState = true, true
+	r.nowMs += 30_000
+	second := r.ok(recv("q"))
+	r.want(fsm.CodeStaleToken, late)
+	r.ok(withLease(fsm.OpAck, second))
+	r.ok(late)
+}
+
+// An earlier release stored the group id of an SQS standard queue as protocol data.
+func TestEarlierMessagesBelongToTheUnnamedTenant(t *testing.T) {
+	r := newRig(t)
+	r.ok(fsm.AdoptRules(fsm.DeliveryOptions, false))
+	r.create("q", nil)
+	for i := range 2 {
+		c := send("q", "")
+		c.Envelope = c.Envelope.WithProtocolData("g\x01" + strconv.Itoa(i))
+		r.ok(c)
+	}
+	r.want(fsm.CodeInvalidCommand, sendAs("acme"))
+	r.ok(fsm.AdoptRules(fsm.Tenants, false))
+	r.ok(limitTenants("q", 1))
+	first := r.ok(recv("q"))
+	r.want(fsm.CodeEmpty, recv("q"))
+	r.ok(withLease(fsm.OpAck, first))
+	if got := r.ok(recv("q")); got.Envelope.ProtocolData() != "g\x011" || r.stats("q").Tenants != 0 {
+		t.Errorf("the second message is %s", show(got))
+	}
+}
+
+func TestTenantIDsWrapAround(t *testing.T) {
+	r := tenantRig(t, 0, "first", "second")
+	fsm.ExhaustTenantIDs(r.m, "q")
+	r.ok(sendAs("last"))
+	r.ok(sendAs("wrapped"))
+	if got := r.stats("q").Tenants; got != 4 {
+		t.Errorf("the queue has %d tenants, want 4", got)
+	}
+}
+
+func TestAnEmptyQueueWithALimitWakesNobody(t *testing.T) {
+	if p := tenantRig(t, 1).prospect(); p.Code != fsm.CodeEmpty || p.WakeAtMs != 0 {
+		t.Errorf("long polls would spin on %+v", p)
+	}
+}

@@ -1,0 +1,143 @@
+package fsm
+
+// This file decides which tenant a receive serves. See "Tenants" in DESIGN.md.
+
+// turn is a tenant's claim to the next grant. Among the turns whose time has come, the lowest wins.
+type turn struct {
+	load   uint64 // the number of the tenant's leases
+	atMs   int64  // the later of the candidate's ready time and the tenant's last grant
+	number uint64 // the candidate, which is the message that the tenant would get
+}
+
+func (t turn) key() rowKey { return rowKey{t.load, uint64(t.atMs), t.number} }
+
+func (t turn) digest() uint64 {
+	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
+}
+
+// firstTurn returns the earliest turn of the named tenants with the lowest load from minLoad on.
+func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
+	k, ok := s.turns.ceiling(rowKey{first: minLoad})
+	return turn{k.first, int64(k.second), k.third}, ok
+}
+
+// takesTurns reports whether a receive must choose a tenant or check a limit.
+func (q *queue) takesTurns() bool { return q.tenants.len() > 0 || q.settings.TenantConcurrency > 0 }
+
+// limited reports whether a tenant with this load has reached the queue's limit.
+func (q *queue) limited(load uint64) bool {
+	return q.settings.TenantConcurrency > 0 && load >= uint64(q.settings.TenantConcurrency)
+}
+
+// load returns the number of a tenant's leases, including those whose expiry is overdue.
+func (q *queue) load(id tenantID) uint64 {
+	if id == 0 {
+		return uint64(q.pending.Len()) - q.tenants.pending
+	}
+	return q.tenants.get(id).pending
+}
+
+// unnamedTurn returns the turn of the unnamed tenant, if it has a candidate and is below the limit.
+func (q *queue) unnamedTurn() (turn, bool) {
+	first, ok := q.firstUnnamed()
+	t := turn{q.load(0), max(first.atMs, q.unnamedGrantMs), first.number}
+	return t, ok && !q.limited(t.load)
+}
+
+// namedTurns yields the earliest turn of the named tenants for each load below the limit, in
+// ascending order. With n leases there are at most √(2n) + 1 different loads.
+func (q *queue) namedTurns(yield func(turn) bool) {
+	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
+		t, ok = q.tenants.firstTurn(t.load + 1)
+	}
+}
+
+// nextTurn returns the turn that the next grant goes to. No expiry may be overdue.
+func (q *queue) nextTurn(nowMs int64) (turn, bool) {
+	unnamed, ok := q.unnamedTurn()
+	ok = ok && unnamed.atMs <= nowMs
+	for named := range q.namedTurns {
+		if named.atMs > nowMs {
+			continue
+		}
+		if !ok || named.key().less(unnamed.key()) {
+			return named, true
+		}
+		break
+	}
+	return unnamed, ok
+}
+
+// nextInTurn is like nextVisible, for a queue that takesTurns. No expiry may be overdue.
+func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
+	t, ok := q.nextTurn(nowMs)
+	if !ok {
+		return 0, message{}, false
+	}
+	x, _ := q.messages.get(t.number)
+	return t.number, x, true
+}
+
+// applyOverdue applies all overdue ends of leases and retention, because any of them can change
+// a load or a candidate. Each costs one unit of work. It reports whether any work is left.
+func (q *queue) applyOverdue(nowMs int64, work *int) bool {
+	for ; *work > 0; *work-- {
+		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
+			q.live(lease.number, nowMs)
+		} else if number, x, ok := q.firstToExpire(); ok && q.gone(x, nowMs) {
+			q.expireMessage(number, x, nowMs)
+		} else {
+			return true
+		}
+	}
+	return false
+}
+
+// hasFreeSlot reports whether the limit allows a tenant another lease.
+func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
+	if q.settings.TenantConcurrency == 0 {
+		return true
+	}
+	current := q.applyOverdue(m.nowMs, m.workOfReceive())
+	m.done(sp, q)
+	return current && !q.limited(q.load(id))
+}
+
+// grantable returns how many receives could succeed, apart from overdue expiries, and when
+// the first could if none can now.
+//
+// Under a limit, the count is a lower bound, so that it takes no time per tenant: the first
+// eligible tenant of each load counts in full, and the others count once.
+func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
+	firstMs = never
+	limit := uint64(q.settings.TenantConcurrency)
+	if limit == 0 {
+		if count = q.deliverable(nowMs); count == 0 {
+			if first, ok := q.firstReady(); ok {
+				firstMs = first.atMs
+			}
+		}
+		return count, firstMs
+	}
+	if t, ok := q.unnamedTurn(); ok {
+		count, firstMs = min(q.deliverableUnnamed(nowMs), int(limit-t.load)), t.atMs
+	}
+	turns := &q.tenants.turns
+	for t := range q.namedTurns {
+		if firstMs = min(firstMs, t.atMs); t.atMs <= nowMs {
+			x, _ := q.messages.get(t.number)
+			others := turns.rank(rowKey{first: t.load, second: uint64(nowMs) + 1}) - turns.rank(t.key()) - 1
+			count += min(q.tenants.visible(x.tenant, nowMs), int(limit-t.load)) + others
+		}
+	}
+	return count, firstMs
+}
+
+// quietSinceMs returns the earliest turn time among the tenants that have a visible message and
+// no lease. It returns 0 if there is none, or if the queue has no named tenant.
+func (q *queue) quietSinceMs(nowMs int64) int64 {
+	if t, ok := q.nextTurn(nowMs); ok && t.load == 0 && q.tenants.len() > 0 {
+		return t.atMs
+	}
+	return 0
+}

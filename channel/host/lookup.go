@@ -76,8 +76,12 @@ func probeLookup(ctx context.Context, s channel.Store) error {
 func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	if x.config.Deduplication.Deny {
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
-			if len(x.previous) > 0 {
-				time.Sleep(time.Until(x.since.Add(switchGrace)))
+			if wait := time.Until(x.since.Add(switchGrace)); wait > 0 && len(x.previous) > 0 {
+				select {
+				case <-time.After(wait):
+				case <-ctx.Done():
+					return unclaimed, ctx.Err()
+				}
 			}
 			return h.lookUpInCluster(ctx, x, c)
 		}

@@ -113,8 +113,10 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 }
 
 // sendUntilKnown repeats a batch of keyed sends until every item has an outcome. On a busy machine,
-// a link between nodes can time out.
+// a link between nodes can time out. It gives up after 30 seconds, because a cluster that keeps
+// failing instead of rejecting the sends is broken.
 func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
+	deadline := time.Now().Add(30 * time.Second)
 	transient := func(status int) bool {
 		return status == http.StatusServiceUnavailable || status == http.StatusInternalServerError || status == http.StatusConflict
 	}
@@ -122,6 +124,9 @@ func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
 		a, err := m.call(http.MethodPost, queuePath+"/send-batch", body)
 		if err != nil {
 			return got, err
+		}
+		if time.Now().After(deadline) {
+			return got, fmt.Errorf("%s still responds to a batch with %d %.200s", m.id, a.status, a.body)
 		}
 		if transient(a.status) {
 			continue

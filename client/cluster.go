@@ -91,6 +91,13 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return a.stream, nil
 }
 
+// ConfirmBackup reports that a backup is safely stored. The node exports the time as a metric,
+// so that an alert can fire when backups stop.
+func (c *Client) ConfirmBackup(ctx context.Context) error {
+	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: clusterPath + "/backup/confirm", read: noBody(http.StatusNoContent)})
+	return err
+}
+
 // open makes one attempt at a request whose response may be large and slow, and returns the
 // body as a stream.
 func (c *Client) open(ctx context.Context, node string, k call) (*response, *Error) {

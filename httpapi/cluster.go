@@ -169,6 +169,14 @@ func backup(c *request) *problem {
 	return nil
 }
 
+// confirmBackup records that a backup is stored. Only the job can know that, because an upload
+// can fail after the node has sent the last byte.
+func confirmBackup(c *request) *problem {
+	c.s.metrics.backupTime.SetToCurrentTime()
+	c.respond(http.StatusNoContent)
+	return nil
+}
+
 // backupWriter checks the API key and renews the write deadline before each write.
 type backupWriter struct {
 	c       *request

@@ -39,7 +39,11 @@ func showKey(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(c.key.Scopes.String(), ","), c.key.Spools})
+	scopes := c.key.Scopes & AllScopes // See [apikey.Backup].
+	if scopes == 0 {
+		return problemScope(ScopeRead)
+	}
+	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(scopes.String(), ","), c.key.Spools})
 	return nil
 }
 

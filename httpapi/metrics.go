@@ -28,6 +28,7 @@ type requestMetrics struct {
 	inFlight    prometheus.Gauge
 	dedupHits   prometheus.Counter
 	ignoredKeys prometheus.Counter
+	backupTime  prometheus.Gauge
 	items       *prometheus.CounterVec
 	common      map[*operation]commonMetrics // not changed after New
 }
@@ -61,13 +62,17 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 			Name: "spoolraft_http_ignored_idempotency_keys_total",
 			Help: "Send requests with an Idempotency-Key header, which queues ignore, and no deduplication key.",
 		}),
+		backupTime: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "spoolraft_backup_confirmed_timestamp_seconds",
+			Help: "When a backup job last told this node that a backup is stored, in Unix seconds, or 0 if none has since the node started.",
+		}),
 		items: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "spoolraft_http_batch_items_total",
 			Help: "Items of batch requests by operation and outcome.",
 		}, []string{"operation", "outcome"}),
 		common: make(map[*operation]commonMetrics),
 	}
-	for _, collector := range []prometheus.Collector{m.requests, m.latency, m.inFlight, m.dedupHits, m.ignoredKeys, m.items} {
+	for _, collector := range []prometheus.Collector{m.requests, m.latency, m.inFlight, m.dedupHits, m.ignoredKeys, m.backupTime, m.items} {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}

@@ -1360,7 +1360,7 @@ paths:
       tags: [cluster]
       summary: Back up the running cluster.
       description: |
-        Requires the scope `admin`. The body is a consistent snapshot of all spools, queues, messages, deduplication keys and channels,
+        Requires the scope `backup` or `admin`. The body is a consistent snapshot of all spools, queues, messages, deduplication keys and channels,
         in the format of snapshot/FORMAT.md. It includes every write that was acknowledged before the request. It is streamed without a
         length, and is complete only if it has its end block. `spoolraft restore` bootstraps a cluster from it.
       responses:
@@ -1370,6 +1370,25 @@ paths:
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NodeNotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/cluster/backup/confirm:
+    post:
+      operationId: confirmBackup
+      tags: [cluster]
+      summary: Report that a backup is stored.
+      description: |
+        Requires the scope `backup` or `admin`. The request has no body. The node reports its time in the metric
+        spoolraft_backup_confirmed_timestamp_seconds, from which an alert tells that backups have stopped.
+      responses:
+        "204":
+          description: The time was recorded.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -1899,7 +1918,7 @@ components:
     key:
       type: http
       scheme: bearer
-      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read` and `admin`.
+      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read` and `admin`, and in a key file also `backup`.
 
   parameters:
     spoolName:

@@ -218,7 +218,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		}
 		return
 	}
-	for _, scope := range []Scope{ScopeSend, ScopeReceive, ScopeRead, ScopeAdmin} {
+	for _, scope := range []Scope{ScopeSend, ScopeReceive, ScopeRead, ScopeAdmin, ScopeBackup} {
 		if named := strings.Contains(described.Description, "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope != scope {
 			t.Errorf("%s: scope %s is named: %v", op.name, scope, named)
 		}

@@ -241,6 +241,18 @@ groups:
           summary: "Kafka deleted records before channel {{ $labels.channel }} of {{ $labels.job }} read them"
           description: "These records were never processed. Send them again from their source, and raise the topic's retention. `spoolraft channel status {{ $labels.channel }}` shows the count."
 
+      - alert: SpoolraftBackupOld
+        # A node forgets the time when it restarts, so the rule looks at earlier samples too.
+        # A cluster without any confirmed backup counts once it has been scraped for a day.
+        expr: |
+          time() - max by (job) (max_over_time(spoolraft_backup_confirmed_timestamp_seconds[1d])) > 24 * 3600
+          and on (job) (spoolraft_backup_confirmed_timestamp_seconds > 0 or spoolraft_backup_confirmed_timestamp_seconds offset 1d)
+        for: 2h # allows for daily backups
+        labels: {severity: warning}
+        annotations:
+          summary: "No backup of {{ $labels.job }} has been confirmed for more than a day"
+          description: "Read the log of the backup job, whose last step must be `spoolraft backup confirm`."
+
       - alert: SpoolraftCertificateExpires
         expr: spoolraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

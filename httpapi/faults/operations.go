@@ -110,6 +110,7 @@ var operations = []operation{
 	{name: "cluster_remove", method: http.MethodDelete, path: "/v1/cluster/nodes/:node"},
 	{name: "cluster_transfer", method: http.MethodPost, path: "/v1/cluster/transfer"},
 	{name: "cluster_backup", method: http.MethodGet, path: "/v1/cluster/backup", read: true},
+	{name: "cluster_backup_confirm", method: http.MethodPost, path: "/v1/cluster/backup/confirm"},
 
 	{name: "features", method: http.MethodGet, path: "/v1/features", read: true},
 

@@ -58,6 +58,7 @@ func TestEveryAlertFires(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Shorten each alert's waiting period. alerts_test.yml tests the real periods.
+	rules = bytes.Replace(rules, []byte("> 24 * 3600"), []byte("> 1"), 1) // the age of a backup
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(impatient, regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAll(rules, []byte("$1 1s")), 0o600); err != nil {
 		t.Fatal(err)
@@ -82,6 +83,7 @@ func TestEveryAlertFires(t *testing.T) {
 				"SpoolraftGroupStalled", "SpoolraftMessagesExpired"}},
 		{"spoolraft-delivery", parts.StartClusterOf(t, binary, 1), failDeliveries,
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
+		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted"}},
@@ -130,6 +132,11 @@ func TestEveryAlertFires(t *testing.T) {
 func (s server) awaitFiring(t *testing.T, job, alert string) {
 	t.Helper()
 	s.awaitData(t, "an alert", fmt.Sprintf(`ALERTS{alertname=%q, alertstate="firing", job=%q}`, alert, job))
+}
+
+// stopBackingUp confirms one backup, and no more after it.
+func stopBackingUp(t *testing.T, nodes []*parts.Node, _ server) {
+	must(t, clientOf(t, nodes...).ConfirmBackup(t.Context()))
 }
 
 func clientOf(t *testing.T, nodes ...*parts.Node) *client.Client {

@@ -99,6 +99,9 @@ func ParseRequest(body string) (d Document, err error) {
 	if !ok {
 		return d, fieldError("scopes")
 	}
+	if scopes&Backup != 0 {
+		return d, input.Errorf("Only a key in the nodes' key file can have the scope backup. Create one with spoolraft key create --file")
+	}
 	d.Scopes = strings.Split(scopes.String(), ",")
 	return d, nil
 }

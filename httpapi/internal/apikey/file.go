@@ -25,7 +25,7 @@ type File struct{ current atomic.Pointer[keySet] }
 
 // Reload replaces the keys with those in text, which has one on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,admin] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,admin,backup] [spools=NAME,...] [name=LABEL]
 //
 // KEY is the key itself, or sha256: and its digest in hexadecimal. A key without scopes has all
 // scopes, and a key without spools may use all spools. Stray text would therefore become a key
@@ -169,7 +169,7 @@ func parseKeyOptions(words []string) (*Key, error) {
 		case name == "scopes":
 			var ok bool
 			if entry.Scopes, ok = scopesOf(strings.Split(value, ",")); !ok {
-				return nil, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes)
+				return nil, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes|Backup)
 			}
 		case name == "spools":
 			if entry.Spools = strings.Split(value, ","); !validSpools(entry.Spools) {

@@ -20,11 +20,16 @@ const (
 	Read
 	Admin
 
+	// Backup is the part of Admin that makes backups. Only a key in a file can have it, because
+	// clients that were generated from the API's description reject unknown scopes in a listing.
+	Backup
+
+	// AllScopes permits everything. It does not need Backup, which Admin includes.
 	AllScopes = Send | Receive | Read | Admin
 )
 
 // scopeNames is in the order of the bits.
-var scopeNames = []string{"send", "receive", "read", "admin"}
+var scopeNames = []string{"send", "receive", "read", "admin", "backup"}
 
 // String returns the names of the scopes in s, joined by commas.
 func (s Scope) String() string {

@@ -81,8 +81,22 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 		}
 		return r.backUpInto(c, api, args[0], f)
 	})
-	c.AddCommand(backupVerifyCommand())
+	c.AddCommand(backupVerifyCommand(), backupConfirmCommand())
 	return c
+}
+
+func backupConfirmCommand() *cobra.Command {
+	var r remote
+	c := &cobra.Command{
+		Use:   "confirm",
+		Short: "Tell the cluster that a backup is safely stored",
+		Long: `Tell the cluster that a backup is safely stored. Run this as the last step of a backup job,
+after the upload. The alert SpoolraftBackupOld fires if no backup is confirmed for a day.
+backup --every confirms its own backups.`,
+		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm`,
+		Args:    cobra.NoArgs,
+	}
+	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error { return api.ConfirmBackup(c.Context()) })
 }
 
 // retryBackupAfter is how long a schedule waits after a failure.
@@ -99,6 +113,9 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 			wait = min(wait, retryBackupAfter)
 		} else if err == nil && f.keep > 0 {
 			err = prune(dir, name, f.keep)
+		}
+		if err == nil && f.every != 0 {
+			err = partly(api.ConfirmBackup(ctx), "the backup was saved, but the cluster did not record it")
 		}
 		switch {
 		case f.every == 0:

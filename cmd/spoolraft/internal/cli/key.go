@@ -52,7 +52,7 @@ their --keys file when it changes.`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read and admin")
+	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read and admin, and with --file also backup")
 	f.StringSliceVar(&spools, "spools", nil, "spools that the key may access, separated by commas (default: all)")
 	f.StringVar(&file, "file", "", "add the key to this key file instead of the cluster")
 	create := r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
@@ -104,8 +104,8 @@ func addToFile(path string, k client.Key) error {
 		}
 	}
 	for _, s := range k.Scopes {
-		if !slices.Contains([]string{"send", "receive", "read", "admin"}, s) {
-			return usagef("there is no scope %q: --scopes accepts send, receive, read and admin", s)
+		if !slices.Contains([]string{"send", "receive", "read", "admin", "backup"}, s) {
+			return usagef("there is no scope %q: --scopes accepts send, receive, read, admin and backup", s)
 		}
 	}
 	line := fmt.Sprintf("sha256:%s scopes=%s", k.ID, strings.Join(k.Scopes, ","))

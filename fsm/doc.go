@@ -1,5 +1,5 @@
 // Package fsm implements the replicated state machine. It defines the commands and applies them
-// to queues, including deduplication, leases, tokens and quotas. It also stores the
+// to queues and topics, including deduplication, leases, tokens and quotas. It also stores the
 // configuration documents and key claims that channels need.
 //
 // The machine is deterministic, so every node that applies the same log holds the same state.

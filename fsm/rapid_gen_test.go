@@ -39,6 +39,8 @@ type author struct {
 	points   []fsm.Point   // the points of queues, as readers saw them
 	delivery bool          // concentrate on the features of version 27
 	adapter  bool          // among those, concentrate on the features for protocol adapters
+	topics   bool          // concentrate on topics
+	routes   []fsm.Route   // of earlier publishes
 	tenants  bool          // concentrate on tenants
 }
 
@@ -72,6 +74,9 @@ func (a *author) remember(c fsm.Command, r fsm.Result) {
 }
 
 func (a *author) command(t *rapid.T) fsm.Command {
+	if a.topics {
+		return a.topicCommand(t)
+	}
 	if a.tenants {
 		return a.tenantCommand(t)
 	}

@@ -42,7 +42,7 @@ func listings(page fsm.Query) []fsm.Query {
 	for _, queue := range append([]string{"missing"}, queueNames...) {
 		queries = append(queries, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, Limit: 1000})
 	}
-	return slices.Concat(queries, documentListings(), tenantListings())
+	return slices.Concat(queries, documentListings(), topicListings(), tenantListings())
 }
 
 // lightQueries returns queries that can run on the live machine. They cover every queue, and
@@ -66,7 +66,7 @@ func lightQueries(m *model.Model) []fsm.Query {
 			}
 		}
 	}
-	return slices.Concat(queries, documentQueries(), searchesByID())
+	return slices.Concat(queries, documentQueries(), topicQueries(), searchesByID())
 }
 
 func compareReads(t *rapid.T, name string, want *model.Model, queries []fsm.Query, read func(fsm.Query) fsm.Answer) {

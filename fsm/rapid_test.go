@@ -155,6 +155,7 @@ func (r *trial) apply(t *rapid.T, b fsm.Batch) {
 		got := s.apply(t, r.index, b)
 		if i == 0 {
 			r.learnUIDs(t, b.Commands, got, want)
+			r.learnTopicUIDs(t, b.Commands, got, want)
 		}
 		if len(got) != len(want) {
 			t.Fatalf("%s: %d results for %d commands", s.name, len(got), len(want))

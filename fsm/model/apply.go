@@ -1,6 +1,10 @@
 package model
 
-import "github.com/spoolraft/spoolraft/fsm"
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 // Apply applies a batch and returns a result for each command.
 func (m *Model) Apply(b fsm.Batch) []fsm.Result {
@@ -47,8 +51,14 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeSpoolSuspended)
 	case !m.wellFormed(c):
 		return refuse(fsm.CodeInvalidCommand)
+	case m.stale(c):
+		return refuse(fsm.CodeStaleRoute)
 	}
 	switch c.Op {
+	case fsm.OpCreateTopic:
+		return m.createTopic(c)
+	case fsm.OpUpdateTopic, fsm.OpDeleteTopic, fsm.OpSubscribe, fsm.OpUnsubscribe:
+		return m.changeTopic(c)
 	case fsm.OpCreateQueue:
 		return m.create(c)
 	case fsm.OpUpdateQueue, fsm.OpUpdateThisQueue:
@@ -122,7 +132,7 @@ func (m *Model) resume(c *fsm.Command) fsm.Result {
 		restart(&m.receipts[i].atMs)
 	}
 	for _, s := range m.spools {
-		for _, q := range s.queues {
+		for _, q := range s.keyHolders() {
 			for i := range q.claims {
 				restart(&q.claims[i].atMs)
 			}
@@ -346,24 +356,30 @@ func (m *Model) send(c *fsm.Command) fsm.Result {
 // sendInOrder applies sends until one is refused.
 func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 	var sent []fsm.Sent
+	var targets []uint64
 	for i := range c.Ordered.Sends {
 		r := m.send(&c.Ordered.Sends[i])
 		if r.Code != fsm.CodeOK && r.Code != fsm.CodeDuplicate {
-			r.Sent = sent
+			r.Sent, r.Targets = sent, targets
 			return r
 		}
 		sent = append(sent, fsm.Sent{ID: r.ID, Duplicate: r.Code == fsm.CodeDuplicate})
+		for _, number := range r.Targets {
+			if !slices.Contains(targets, number) {
+				targets = append(targets, number)
+			}
+		}
 	}
-	return fsm.Result{Sent: sent}
+	return fsm.Result{Sent: sent, Targets: targets}
 }
 
-// target returns the queue of a send, or the reason why that queue rejects it. It does not
+// target returns the queue or topic of a send, or the reason why that rejects it. It does not
 // check quotas.
 func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
-	q := m.queueNamed(c.Queue)
+	q, missing := m.destination(c)
 	switch {
 	case q == nil:
-		return nil, refuse(fsm.CodeQueueNotFound)
+		return nil, refuse(missing)
 	case c.Keyed && q.settings.DedupWindowSeconds == 0:
 		return nil, refuse(fsm.CodeDedupDisabled)
 	}
@@ -373,14 +389,18 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	if q.draining {
 		return nil, refuse(fsm.CodeQueueDeleting)
 	}
+	if r := m.checkCopies(c); r.Code != fsm.CodeOK {
+		return nil, r
+	}
 	return q, fsm.Result{}
 }
 
 // full checks the quotas as they would stand after the send. It does not count without, the
 // message that the same command removes.
 func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
-	messages, dataBytes, keys := uint64(1), uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
-	for _, q := range m.queues {
+	copies := m.copies(c)
+	messages, dataBytes, keys := copies, copies*uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
+	for _, q := range m.keyHolders() {
 		keys += uint64(len(q.claims))
 		for _, msg := range q.messages {
 			if msg != without {
@@ -393,9 +413,9 @@ func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 		return fsm.Result{Code: fsm.CodeSpoolFull, Cap: kind, Max: limit}
 	}
 	switch {
-	case m.caps.MaxMessages > 0 && messages > m.caps.MaxMessages:
+	case copies > 0 && m.caps.MaxMessages > 0 && messages > m.caps.MaxMessages:
 		return refuse(fsm.CapMessages, m.caps.MaxMessages)
-	case m.caps.MaxDataBytes > 0 && dataBytes > m.caps.MaxDataBytes:
+	case copies > 0 && m.caps.MaxDataBytes > 0 && dataBytes > m.caps.MaxDataBytes:
 		return refuse(fsm.CapDataBytes, m.caps.MaxDataBytes)
 	case c.Keyed && m.caps.MaxDedupKeys > 0 && keys > m.caps.MaxDedupKeys:
 		return refuse(fsm.CapDedupKeys, m.caps.MaxDedupKeys)
@@ -404,6 +424,9 @@ func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 }
 
 func (m *Model) add(q *queue, c *fsm.Command) fsm.Result {
+	if c.Topic != "" {
+		return m.publish(c)
+	}
 	q.messagesMade++
 	q.totals.Added++
 	msg := &message{

@@ -8,9 +8,9 @@ import (
 
 // attempt applies a keyed send that carries an attempt number.
 func (m *Model) attempt(c *fsm.Command) fsm.Result {
-	q := m.queueNamed(c.Queue)
+	q, missing := m.destination(c)
 	if q == nil {
-		return refuse(fsm.CodeQueueNotFound)
+		return refuse(missing)
 	}
 	unkeyed := *c
 	unkeyed.Keyed = false

@@ -22,7 +22,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 27 && usesDeliveryOptions(c) {
 		return false
 	}
-	if m.rules < 28 && (c.NoFailedState || c.Envelope.Tenant() != "" || c.JobOrder != nil && c.Tenant != "") {
+	if m.rules < 28 && (c.NoFailedState || c.Topic != "" || c.Envelope.Tenant() != "" || c.JobOrder != nil && c.Tenant != "") {
 		return false
 	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {
@@ -44,7 +44,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 		return name.MatchString(c.Queue) && wellFormedPatch(c.Patch, m.rules) && c.Patch.Set != 0
 	case fsm.OpSendInOrder:
 		for _, item := range c.Sends() {
-			if item.Op != fsm.OpSend || item.Spool != c.Spool || item.Queue != c.Queue || !m.wellFormed(&item) {
+			if item.Op != fsm.OpSend || item.Spool != c.Spool || item.Queue != c.Queue || item.Topic != c.Topic || !m.wellFormed(&item) {
 				return false
 			}
 		}
@@ -58,12 +58,16 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	case fsm.OpWork, fsm.OpDeadLetter:
 		return wide && name.MatchString(c.Queue) && c.Count >= 1 && c.Count <= 1_000 && c.MaxBytes <= 32<<20
 	case fsm.OpClaimAndSend:
-		return name.MatchString(c.Queue) && wellFormedClaim(c) && c.MaxKeys >= 1
+		return wellFormedDestination(c) && wellFormedClaim(c) && c.MaxKeys >= 1
 	case fsm.OpMarkAndSend:
 		keyless := c.WindowSeconds == 0
-		return wide && name.MatchString(c.Queue) && name.MatchString(c.Name) && (keyless || wellFormedClaim(c) && c.MaxKeys >= 1) &&
+		return wide && wellFormedDestination(c) && name.MatchString(c.Name) && (keyless || wellFormedClaim(c) && c.MaxKeys >= 1) &&
 			c.Generation > 0 && c.Offset < 1<<63
-	case fsm.OpDeleteQueue, fsm.OpPurge, fsm.OpSend, fsm.OpReceive, fsm.OpAckAndSend:
+	case fsm.OpSend, fsm.OpAckAndSend:
+		return wellFormedDestination(c)
+	case fsm.OpCreateTopic, fsm.OpUpdateTopic, fsm.OpDeleteTopic, fsm.OpSubscribe, fsm.OpUnsubscribe:
+		return wellFormedForTopic(c)
+	case fsm.OpDeleteQueue, fsm.OpPurge, fsm.OpReceive:
 		return name.MatchString(c.Queue)
 	default:
 		return true

@@ -299,6 +299,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	q.messages = append(q.messages, &message{
 		number: q.messagesMade, createdAtMs: m.nowMs, state: fsm.StateVisible, visibleAtMs: at, keptFromMs: at,
 		payload: msg.payload, trace: msg.trace, envelope: msg.envelope, group: msg.group, origin: origin, stableID: msg.stableID,
+		publication: msg.publication,
 	})
 }
 

@@ -27,6 +27,7 @@ type spool struct {
 	caps      fsm.Caps
 	suspended bool
 	queues    []*queue // in creation order
+	topics    []*topic
 }
 
 type queue struct {
@@ -65,8 +66,9 @@ type message struct {
 	trace       fsm.TraceContext
 	failedAtMs  int64 // for StateFailed; 0 under the rules before version 26
 	failure     fsm.Failure
-	origin      *fsm.Origin  // set if the message was moved here after failing
-	stableID    fsm.StableID // from version 28 on
+	origin      *fsm.Origin      // set if the message was moved here after failing
+	stableID    fsm.StableID     // from version 28 on
+	publication *fsm.Publication // set if the message is a copy from a topic
 
 	envelope          fsm.Envelope
 	group             string // the envelope's, or empty
@@ -137,7 +139,10 @@ func (m *Model) At(nowMs int64) *Model {
 
 func (s *spool) copy() *spool {
 	c := *s
-	c.queues = nil
+	c.queues, c.topics = nil, nil
+	for _, t := range s.topics {
+		c.topics = append(c.topics, t.copy())
+	}
 	for _, q := range s.queues {
 		qc := *q
 		qc.claims = slices.Clone(q.claims)
@@ -184,7 +189,8 @@ func (m *Model) catchUpQueues() {
 			q.totals.Expired++
 			q.remove(msg, m.expiresAtMs(q, msg))
 		}
-
+	}
+	for _, q := range m.keyHolders() {
 		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return q.forgetsAtMs(c) <= m.nowMs })
 	}
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
@@ -225,7 +231,7 @@ func (m *Model) queueNamed(name string) *queue {
 // state since the token was issued.
 func (m *Model) named(t fsm.Token) (*queue, *message, fsm.Code) {
 	for _, s := range m.spools {
-		for _, q := range s.queues {
+		for _, q := range s.keyHolders() {
 			if q.number == t.Queue && s != m.spool {
 				return nil, nil, fsm.CodeInvalidToken
 			}

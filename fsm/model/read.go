@@ -38,6 +38,10 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.Messages(q)
 	case fsm.QueryTenants:
 		return m.tenants(q)
+	case fsm.QueryTopic:
+		return m.readTopic(q)
+	case fsm.QueryTopics:
+		return m.readTopics(q)
 	case fsm.QueryJobs:
 		return m.Jobs(q)
 	case fsm.QueryFind, fsm.QueryFindKey:
@@ -169,6 +173,7 @@ func (m *Model) item(q *queue, msg *message) fsm.MessageInfo {
 		ExpiresAtMs: m.expiresAtMs(q, msg),
 		Reason:      msg.reason,
 		Origin:      msg.origin,
+		Publication: msg.publication,
 	}
 	switch msg.state {
 	case fsm.StateVisible:

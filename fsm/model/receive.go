@@ -97,6 +97,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 		d := fsm.Delivery{
 			ID: q.id(msg), StableID: msg.stableID, Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
 			Trace: msg.trace, Payload: msg.payload, Envelope: msg.envelope, Reason: msg.reason, FirstReceivedAtMs: msg.firstReceivedAtMs,
+			Publication: msg.publication,
 		}
 		if m.rules >= 26 {
 			d.CreatedAtMs = msg.createdAtMs
@@ -113,6 +114,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	return fsm.Result{
 		ID: d.ID, Moves: d.Moves, Retries: d.Retries, LeaseExpiresAtMs: d.LeaseExpiresAtMs, CreatedAtMs: d.CreatedAtMs,
 		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff,
+		Publication: d.Publication,
 	}
 }
 

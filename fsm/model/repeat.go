@@ -47,10 +47,10 @@ func (m *Model) forgetRepeats() {
 }
 
 // request returns the part of a settlement that a repeat must match. A retry can belong to
-// another span, and a full leader omits the reason, so neither counts.
+// another span or have another route, and a full leader omits the reason, so these do not count.
 func request(c *fsm.Command) fsm.Command {
 	r := *c
-	r.Trace, r.Reason = fsm.TraceContext{}, ""
+	r.Trace, r.Route, r.Reason = fsm.TraceContext{}, nil, ""
 	return r
 }
 
@@ -78,7 +78,7 @@ func (m *Model) RepeatTimes() (times []int64) {
 		times = append(times, r.atMs+repeatWindowMs)
 	}
 	for _, s := range m.spools {
-		for _, q := range s.queues {
+		for _, q := range s.keyHolders() {
 			for _, c := range q.claims {
 				if len(c.attempts) > 0 {
 					times = append(times, q.forgetsAtMs(c))

@@ -56,7 +56,7 @@ func (m *Model) deleteSpool() fsm.Result {
 	switch {
 	case m.spool.name == "default":
 		return refuse(fsm.CodeInvalidCommand)
-	case len(m.queues) > 0:
+	case len(m.queues) > 0, len(m.topics) > 0:
 		return refuse(fsm.CodeSpoolNotEmpty)
 	}
 	m.spools = slices.DeleteFunc(m.spools, func(s *spool) bool { return s == m.spool })
@@ -78,7 +78,7 @@ func (m *Model) Spools(query fsm.Query) fsm.Answer {
 
 func (s *spool) info() fsm.SpoolInfo {
 	info := fsm.SpoolInfo{Name: s.name, Caps: s.caps, Suspended: s.suspended, Queues: uint64(len(s.queues))}
-	for _, q := range s.queues {
+	for _, q := range s.keyHolders() {
 		info.DedupKeys += uint64(len(q.claims))
 		for _, msg := range q.messages {
 			info.Messages++

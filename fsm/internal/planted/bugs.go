@@ -12,6 +12,7 @@ const (
 	auditor   = "TestInvariants"
 	likeModel = "TestDeliveryIsLikeTheModel"
 	moves     = "TestMovesAreLikeTheModel"
+	topics    = "TestTopicsAreLikeTheModel"
 	released  = "TestGoldenSession26"
 )
 
@@ -75,4 +76,17 @@ var bugs = []bug{
 	{"metadata-overwritten", likeModel, "want", "queues.go", "c.Metadata.Revision != q.metadata.Revision", disabled},
 	{"first-receive-overwritten", likeModel, "FirstReceivedAtMs", "receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"},
 	{"gap-reported-as-gone", "TestIDsInAGapAreNotReportedAsGone", "found", "succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"},
+
+	// These follow the invariants of topics in DESIGN.md.
+	{"copy-for-an-excluded-queue", topics, "Targets", "publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", "!BUG && OLD"},
+	{"rejected-publish-claims-its-key", topics, "want", "send.go", "copies, r = m.checkCopies(q, c); r.Code != CodeOK {", "OLD if BUG && c.Keyed { q.remember(c.Key, 1, m.nowMs) }"},
+	{"unsubscribing-forgets-the-keys", topics, "want", "subscription.go", "t.subscriptions = slices.Delete(t.subscriptions, i, i+1)", "OLD; if BUG { q.clearKeys() }"},
+	{"changed-filter-keeps-its-revision", topics, "want", "subscription.go", "next.Filter != was.Filter", "OLD && (!BUG || was.Filter == \"\" || next.Filter == \"\")"},
+	{"stale-item-published", topics, "want", "publish.go", "s.route().Filters != t.filterVersion()", disabled},
+	{"copies-out-of-order", topics, "Publication", "publish.go", "q = m.own(q)", "OLD; if BUG && len(targets) > 0 && number > 1 { number ^= 1 }"},
+	{"receipt-depends-on-the-route", topics, "want", "receipts.go", "request.Route = nil", unless},
+	{"quota-counts-one-copy", topics, "want", "send.go", "r = sp.checkQuotas(c, copies, less)\n\tif", "if BUG { copies = min(copies, 1) }; OLD"},
+	{"topic-keys-depend-on-the-sweep", topics, "DedupKeys", "read_topic.go", ".atMs > atMs", "OLD || BUG"},
+	{"move-forgets-the-publication", topics, "Publication", "job.go", "to.addCopy(to.nextMessage, c)", unless},
+	{"skipped-copy-not-counted", topics, "Skipped", "publish.go", "s.Skipped++", unless},
 }

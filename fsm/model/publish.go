@@ -1,0 +1,122 @@
+package model
+
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func routeOf(c *fsm.Command) fsm.Route {
+	if c.Route == nil {
+		return fsm.Route{}
+	}
+	return *c.Route
+}
+
+// wellFormedDestination reports whether a command that stores a message names either a queue, or
+// a topic with a route whose lists are in order.
+func wellFormedDestination(c *fsm.Command) bool {
+	if c.Topic == "" {
+		return name.MatchString(c.Queue)
+	}
+	route := routeOf(c)
+	var delayed []string
+	for _, d := range route.Delays {
+		if delayed = append(delayed, d.Queue); !name.MatchString(d.Queue) || d.Seconds > 604_800 {
+			return false
+		}
+	}
+	return c.Queue == "" && topicName.MatchString(c.Topic) && (len(route.Excluded) == 0 || route.Filters != fsm.FilterVersion{}) &&
+		slices.IsSorted(route.Excluded) && len(slices.Compact(slices.Clone(route.Excluded))) == len(route.Excluded) &&
+		slices.IsSorted(delayed) && len(slices.Compact(delayed)) == len(route.Delays)
+}
+
+// stale reports whether any message of a command was routed by other filters than its topic has.
+func (m *Model) stale(c *fsm.Command) bool {
+	t := m.topicNamed(c.Topic)
+	switch {
+	case t == nil, c.Op >= fsm.OpCreateTopic && c.Op <= fsm.OpUnsubscribe:
+		return false
+	case c.Op == fsm.OpSendInOrder:
+		return slices.ContainsFunc(c.Sends(), func(item fsm.Command) bool { return m.stale(&item) })
+	}
+	return routeOf(c).Filters != t.filters()
+}
+
+// destination returns the queue or topic that holds a send's key, or the code for a missing one.
+func (m *Model) destination(c *fsm.Command) (*queue, fsm.Code) {
+	if c.Topic == "" {
+		return m.queueNamed(c.Queue), fsm.CodeQueueNotFound
+	}
+	if t := m.topicNamed(c.Topic); t != nil {
+		return &t.queue, fsm.CodeOK
+	}
+	return nil, fsm.CodeTopicNotFound
+}
+
+// copies returns how many messages a send would store. Its destination must exist.
+func (m *Model) copies(c *fsm.Command) (n uint64) {
+	if c.Topic == "" {
+		return 1
+	}
+	for _, s := range m.topicNamed(c.Topic).subscriptions {
+		if !slices.Contains(routeOf(c).Excluded, s.Number) && m.stateOf(s.Queue) == fsm.SubscriptionActive {
+			n++
+		}
+	}
+	return n
+}
+
+// checkCopies returns the reason why a topic rejects a publish with a new key, if there is one.
+func (m *Model) checkCopies(c *fsm.Command) fsm.Result {
+	switch {
+	case c.Topic == "":
+	case m.copies(c) == 0 && m.topicNamed(c.Topic).requireMatch:
+		return refuse(fsm.CodeNoSubscription)
+	case m.copies(c)*uint64(len(c.Payload)+c.Envelope.Len()) > 32<<20:
+		return fsm.Result{Code: fsm.CodeCopiesTooLarge, Max: 32 << 20}
+	}
+	return fsm.Result{}
+}
+
+// publish sends an accepted message to each target, without its key, which the topic claims.
+func (m *Model) publish(c *fsm.Command) fsm.Result {
+	t := m.topicNamed(c.Topic)
+	t.messagesMade++
+	r := fsm.Result{ID: fsm.MessageID{Queue: t.number, Message: t.messagesMade}}
+	for i := range t.subscriptions {
+		switch s := &t.subscriptions[i]; {
+		case slices.Contains(routeOf(c).Excluded, s.Number):
+			s.Filtered++
+		case m.stateOf(s.Queue) != fsm.SubscriptionActive:
+			s.Skipped++
+		default:
+			s.Copied++
+			r.Targets = append(r.Targets, m.addCopy(c, s, r.ID))
+		}
+	}
+	if len(r.Targets) == 0 {
+		t.unrouted++
+	}
+	if c.Keyed {
+		t.claims = append(t.claims, claim{key: c.Key, message: t.messagesMade, atMs: m.nowMs})
+	}
+	return r
+}
+
+// addCopy returns the number of the subscription's queue.
+func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.MessageID) uint64 {
+	send, q, offset := *c, m.queueNamed(s.Queue), m.secret.IDOffset()
+	send.Topic, send.Keyed = "", false
+	for _, d := range routeOf(c).Delays {
+		if d.Queue == s.Queue {
+			send.DelaySeconds = d.Seconds
+		}
+	}
+	m.add(q, &send)
+	q.messages[len(q.messages)-1].publication = &fsm.Publication{
+		Topic: c.Topic, ID: id, SNSEnvelope: s.SNSEnvelope, AtMs: m.nowMs,
+		StableID: fsm.StableID{Queue: offset.Queue + id.Queue, Message: offset.Message + id.Message},
+	}
+	return q.number
+}

@@ -35,7 +35,7 @@ func (r *run) ensureQueues() error {
 	return nil
 }
 
-// clients are the producers and consumers between two checks.
+// clients are the producers, consumers and publishers between two checks.
 type clients struct {
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -43,17 +43,21 @@ type clients struct {
 
 func startClients(r *run) *clients {
 	all := &clients{stop: make(chan struct{})}
-	for i := range r.Producers + r.Consumers {
+	roles := slices.Concat(
+		slices.Repeat([]func(*client){(*client).produce}, r.Producers),
+		slices.Repeat([]func(*client){(*client).consume}, r.Consumers),
+		slices.Repeat([]func(*client){(*client).publish}, r.Publishers),
+	)
+	if r.Publishers > 0 {
+		roles = append(roles, (*client).resubscribe)
+	}
+	for i, work := range roles {
 		c := &client{run: r, dice: newDice(r.Seed, uint64(100*r.checks+i))}
-		work := c.produce
-		if i >= r.Producers {
-			work = c.consume
-		}
 		all.running.Go(func() {
 			for {
 				select {
 				case <-time.After(c.dice.upTo(r.Think)):
-					work()
+					work(c)
 				case <-all.stop:
 					return
 				}

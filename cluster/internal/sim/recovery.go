@@ -31,6 +31,7 @@ func (r *run) settle() bool {
 	ok := r.pauseClients() &&
 		r.eventually(r.finishRemovals) &&
 		r.eventually(r.ensureQueues) &&
+		r.eventually(r.ensureTopic) &&
 		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
 		r.eventually(r.converged)
 	r.enlargeDisk()
@@ -66,7 +67,7 @@ func (r *run) finish() {
 		return
 	}
 	auditor := &client{run: r}
-	if r.eventually(auditor.drain) && r.eventually(auditor.repeatAllKeys) && r.eventually(r.converged) {
+	if r.eventually(auditor.drain) && r.eventually(auditor.repeatAllKeys) && r.eventually(auditor.auditTopic) && r.eventually(r.converged) {
 		r.ledger.close()
 	}
 }

@@ -19,6 +19,8 @@ const (
 	ruleMessages rule = "messages" // Acknowledged messages are delivered intact, and refused ones never.
 	ruleFsync    rule = "fsync"    // A message is fsynced on a quorum before it is acknowledged.
 	ruleKeys     rule = "keys"     // A key is stored once, and keeps its id.
+	ruleFanout   rule = "fanout"   // A publish reaches all its queues or none, once and in one order.
+	ruleRouting  rule = "routing"  // A publish obeys the subscriptions and filters that are in force.
 	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and none follows its ack.
 	ruleReads    rule = "reads"    // Reads and sends are linearizable.
 	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
@@ -57,6 +59,7 @@ type run struct {
 	net      *network
 	hub      *discovery.Hub
 	ledger   *ledger
+	fanout   *fanoutLedger
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -88,7 +91,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 		dice: newDice(s.Seed, 1), net: newNetwork(newDice(s.Seed, 2), s.Link), hub: discovery.NewHub(),
 		failed: make(chan struct{}), report: Report{Events: map[string]int{}},
 	}
-	r.ledger = newLedger(r.violate)
+	r.ledger, r.fanout = newLedger(r.violate), newFanoutLedger(r.violate)
 	for i := range maxMachines {
 		m := &machine{run: r, name: fmt.Sprintf("n%d", i+1)}
 		m.heal()
@@ -107,7 +110,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 	if v := r.failure.Load(); v != nil {
 		r.report.Rule, r.report.Violation = string(v.rule), v.text
 	}
-	r.report.Simulated, r.report.Acknowledged = time.Since(begun), r.ledger.acknowledgedCount()
+	r.report.Simulated, r.report.Acknowledged = time.Since(begun), r.ledger.acknowledgedCount()+r.fanout.acknowledgedCount()
 	return r.report
 }
 

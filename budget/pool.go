@@ -8,81 +8,210 @@ import (
 
 // Pool is an amount of memory that requests in progress share. It is safe for concurrent use. A
 // nil Pool is unlimited.
+//
+// Each request has an owner. One owner may use the pool's size, and the pool keeps a further
+// quarter of that as a reserve, so that other owners can work beside one that has used its share.
+//
+// A request may take its memory in steps. The pool grants a step only if it could grant all that
+// the request may need. The request with the latest grant can therefore always finish, and
+// requests that hold a part of their memory cannot deadlock.
 type Pool struct {
-	size int64
+	size, reserve int64
 
-	mu      sync.Mutex
-	taken   int64
-	waiting []*request // in order of arrival
+	mu       sync.Mutex
+	taken    int64 // the sum of the accounts, each counted up to size
+	accounts map[uint64]*account
+	turns    []*account // the accounts with waiting requests; the least recently served is first
 }
 
+// account belongs to an owner that holds memory or waits for it.
+type account struct {
+	owner   uint64
+	held    int64
+	waiting []*request // those that already hold memory, and then the others in order of arrival
+}
+
+// request asks for one step of a reservation.
 type request struct {
-	bytes   int64
-	granted chan struct{} // closed when the bytes are granted
+	bytes   int64         // the size of the step
+	held    int64         // what the reservation already holds
+	need    int64         // what must be available to the reservation, including held
+	granted chan struct{} // closed when a waiting request gets its bytes
 }
 
-// NewPool returns a pool of the given size in bytes, or nil if the size is 0.
+// NewPool returns a pool in which each owner may use the given number of bytes, or nil if that
+// is 0.
 func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
 	}
-	return &Pool{size: size}
+	return &Pool{size: size, reserve: size / 4, accounts: make(map[uint64]*account)}
 }
 
-// fits reports whether the pool can grant the bytes now. It counts a request as at most half of
-// the pool, so that even the largest succeeds, although only one at a time.
-func (p *Pool) fits(bytes int64) bool { return p.taken+min(bytes, p.size/2) <= p.size }
+// Reservation is the memory that one request holds in a pool. It is not safe for concurrent use.
+type Reservation struct {
+	Pool  *Pool
+	Owner uint64 // must not change while the reservation holds memory
+	bytes int64
+}
 
-// Take waits until the pool has the bytes, and takes them. If the timeout ends first, it takes
-// nothing and returns false.
+// Bytes returns the size of the reservation.
+func (r *Reservation) Bytes() int64 { return r.bytes }
+
+// Grow adds bytes to a reservation that will never exceed total. It waits until the pool can
+// grant them. If the timeout ends first, it adds nothing and returns false.
+func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
+	if p := r.Pool; p != nil {
+		// A request counts as at most half of a share, so that even one that is larger than
+		// the pool succeeds, although only one at a time.
+		if !p.take(r.Owner, request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}, timeout) {
+			return false
+		}
+	}
+	r.bytes += bytes
+	return true
+}
+
+// Set changes the size of the reservation without waiting, even if the pool is full.
+func (r *Reservation) Set(bytes int64) {
+	r.Pool.add(r.Owner, bytes-r.bytes)
+	r.bytes = bytes
+}
+
+// Take waits until the pool has the bytes, and takes them for owner 0. If the timeout ends
+// first, it takes nothing and returns false.
 func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
-	if p == nil {
-		return true
-	}
-	p.mu.Lock()
-	if len(p.waiting) == 0 && p.fits(bytes) {
-		p.taken += bytes
-		p.mu.Unlock()
-		return true
-	}
-	t := &request{bytes, make(chan struct{})}
-	p.waiting = append(p.waiting, t)
-	p.mu.Unlock()
-	late := time.NewTimer(timeout)
-	defer late.Stop()
-	select {
-	case <-t.granted:
-		return true
-	case <-late.C:
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	at := slices.Index(p.waiting, t)
-	if at < 0 {
-		return true // The bytes were granted just as the timeout ended.
-	}
-	p.waiting = slices.Delete(p.waiting, at, at+1)
-	p.serve() // The requests behind this one may need less.
-	return false
+	return (&Reservation{Pool: p}).Grow(bytes, bytes, timeout)
 }
 
-// Add counts bytes that are already allocated, even if the pool is full. Later callers of Take
-// wait for them. A negative number returns bytes to the pool.
-func (p *Pool) Add(bytes int64) {
+// Add counts bytes that owner 0 has already allocated, even if the pool is full. A negative
+// number returns bytes to the pool.
+func (p *Pool) Add(bytes int64) { p.add(0, bytes) }
+
+func (p *Pool) add(owner uint64, bytes int64) {
 	if p == nil || bytes == 0 {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.taken += bytes
+	a := p.account(owner)
+	p.charge(a, bytes)
 	p.serve()
+	p.forgetIfIdle(a)
 }
 
-// serve grants waiting requests in order, while they fit. The caller holds the lock.
-func (p *Pool) serve() {
-	for len(p.waiting) > 0 && p.fits(p.waiting[0].bytes) {
-		p.taken += p.waiting[0].bytes
-		close(p.waiting[0].granted)
-		p.waiting = slices.Delete(p.waiting, 0, 1)
+func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
+	p.mu.Lock()
+	a := p.account(owner)
+	if len(p.turns) == 0 && p.fitsShare(a, &r) && p.fitsPool(a, &r) {
+		p.charge(a, r.bytes)
+		p.mu.Unlock()
+		return true
 	}
+	waiter := p.enqueue(a, r)
+	p.serve()
+	p.mu.Unlock()
+
+	late := time.NewTimer(timeout)
+	defer late.Stop()
+	select {
+	case <-waiter.granted:
+		return true
+	case <-late.C:
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := slices.Index(a.waiting, waiter)
+	if at < 0 {
+		return true // The bytes were granted just as the timeout ended.
+	}
+	p.dequeue(a, at)
+	p.serve() // The requests behind this one may need less.
+	p.forgetIfIdle(a)
+	return false
+}
+
+// The caller of the methods below holds the lock.
+
+func (p *Pool) account(owner uint64) *account {
+	a := p.accounts[owner]
+	if a == nil {
+		a = &account{owner: owner}
+		p.accounts[owner] = a
+	}
+	return a
+}
+
+func (p *Pool) forgetIfIdle(a *account) {
+	if a.held == 0 && len(a.waiting) == 0 {
+		delete(p.accounts, a.owner)
+	}
+}
+
+// charge adds bytes to an account. What exceeds the owner's share does not use up the reserve.
+func (p *Pool) charge(a *account, bytes int64) {
+	p.taken += min(a.held+bytes, p.size) - min(a.held, p.size)
+	a.held += bytes
+}
+
+// fitsShare reports whether the owner's other requests leave enough of its share for r.
+func (p *Pool) fitsShare(a *account, r *request) bool { return a.held-r.held+r.need <= p.size }
+
+// fitsPool reports whether all other requests leave enough of the pool for r.
+func (p *Pool) fitsPool(a *account, r *request) bool {
+	otherOwners := p.taken - min(a.held, p.size)
+	return otherOwners+a.held-r.held+r.need <= p.size+p.reserve
+}
+
+func (p *Pool) enqueue(a *account, r request) *request {
+	if len(a.waiting) == 0 {
+		p.turns = append(p.turns, a)
+	}
+	at := len(a.waiting)
+	if r.held > 0 {
+		at = 0
+	}
+	r.granted = make(chan struct{})
+	a.waiting = slices.Insert(a.waiting, at, &r)
+	return &r
+}
+
+func (p *Pool) dequeue(a *account, at int) {
+	if a.waiting = slices.Delete(a.waiting, at, at+1); len(a.waiting) == 0 {
+		p.turns = slices.DeleteFunc(p.turns, func(b *account) bool { return b == a })
+	}
+}
+
+// serve grants waiting requests until none fits. Owners take turns.
+func (p *Pool) serve() {
+	for turn, at := p.next(); turn >= 0; turn, at = p.next() {
+		a := p.turns[turn]
+		p.turns = append(slices.Delete(p.turns, turn, turn+1), a)
+		p.charge(a, a.waiting[at].bytes)
+		close(a.waiting[at].granted)
+		p.dequeue(a, at)
+	}
+}
+
+// next returns the position of the next request to grant, or a negative turn if there is none.
+//
+// A request that already holds memory waits for no other request, because the others may need
+// it to finish. A new request waits for the earlier ones of its owner. It overtakes those of
+// other owners only within the reserve, so that small requests cannot starve a large one.
+func (p *Pool) next() (turn, at int) {
+	overtaking := false
+	for turn, a := range p.turns {
+		for at, r := range a.waiting {
+			if r.held == 0 && (at > 0 || overtaking && a.held+r.need > p.reserve) {
+				break
+			}
+			if p.fitsShare(a, r) {
+				if p.fitsPool(a, r) {
+					return turn, at
+				}
+				overtaking = true
+			}
+		}
+	}
+	return -1, 0
 }

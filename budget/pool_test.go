@@ -1,6 +1,8 @@
 package budget
 
 import (
+	"math/rand/v2"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,4 +66,88 @@ func TestANilPoolIsUnlimited(t *testing.T) {
 	if p != nil || !p.Take(1<<60, 0) {
 		t.Error("a pool without an end has one")
 	}
+}
+
+// An owner that has used its share, however far, leaves the reserve to the others.
+func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
+	p := NewPool(100)
+	greedy := Reservation{Pool: p, Owner: 1}
+	if !greedy.Grow(1000, 1000, 0) {
+		t.Fatal("an empty pool rejected a request")
+	}
+	if second := (Reservation{Pool: p, Owner: 1}); second.Grow(1, 1, 0) {
+		t.Error("an owner got more than its share")
+	}
+	other := Reservation{Pool: p, Owner: 2}
+	if other.Grow(1, 1000, 0) {
+		t.Error("two requests that exceed the pool run at the same time")
+	}
+	if !other.Grow(25, 25, 0) {
+		t.Error("another owner cannot use the reserve")
+	}
+}
+
+// A busy owner's small requests do not starve another owner's large one, and the large one does
+// not block an owner that holds little.
+func TestOwnersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(100)
+		busy := Reservation{Pool: p, Owner: 1}
+		busy.Set(80)
+		large := make(chan bool)
+		go func() { large <- (&Reservation{Pool: p, Owner: 2}).Grow(50, 50, time.Minute) }()
+		synctest.Wait()
+		if (&Reservation{Pool: p, Owner: 1}).Grow(10, 10, time.Second) {
+			t.Error("the busy owner overtook the large request")
+		}
+		if !(&Reservation{Pool: p, Owner: 3}).Grow(10, 10, time.Second) {
+			t.Error("a quiet owner waited for the large request")
+		}
+		busy.Set(60)
+		if !<-large {
+			t.Error("the large request failed although memory was released")
+		}
+	})
+}
+
+// Requests that grow in steps, and together need many times the pool, all finish. They never
+// hold more than the pool and one request, and they leave nothing behind.
+func TestGrowingReservationsDoNotDeadlock(t *testing.T) {
+	const size, largest = 100, 300
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) {
+			p := NewPool(size)
+			var requests sync.WaitGroup
+			for i := range uint64(20) {
+				dice := rand.New(rand.NewPCG(seed, i))
+				requests.Go(func() {
+					r := Reservation{Pool: p, Owner: dice.Uint64N(1 + seed%4)}
+					defer r.Set(0)
+					for total := 1 + dice.Int64N(largest)>>dice.IntN(4); r.Bytes() < total; {
+						if !r.Grow(min(1+dice.Int64N(10), total-r.Bytes()), total, time.Hour) {
+							t.Errorf("seed %d: a request is stuck with %d of %d bytes", seed, r.Bytes(), total)
+							return
+						}
+						if held := heldIn(p); held > size+size/4+largest {
+							t.Errorf("seed %d: the requests hold %d bytes", seed, held)
+						}
+						time.Sleep(time.Duration(dice.IntN(100)) * time.Millisecond) // This is virtual time.
+					}
+				})
+			}
+			requests.Wait()
+			if p.taken != 0 || len(p.accounts) != 0 || len(p.turns) != 0 {
+				t.Errorf("seed %d: the idle pool has %d bytes, %d accounts and %d turns", seed, p.taken, len(p.accounts), len(p.turns))
+			}
+		})
+	}
+}
+
+func heldIn(p *Pool) (bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, a := range p.accounts {
+		bytes += a.held
+	}
+	return bytes
 }

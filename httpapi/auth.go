@@ -21,9 +21,13 @@ func (c *request) authorize(need Scope) *problem {
 	if !ok {
 		return problemUnauthorized
 	}
-	k, p := c.s.findKey(apikey.DigestOf(text))
+	digest := apikey.DigestOf(text)
+	k, p := c.s.findKey(digest)
 	if p != nil {
 		return p
+	}
+	if c.key == nil && !c.bodyRead { // A request that is authorized again already holds memory.
+		c.chargeTo(digest)
 	}
 	return c.permit(k, need)
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -18,13 +19,13 @@ import (
 const (
 	// maxJSONBytes is the length limit of a JSON body. Ordinary bodies are much shorter.
 	maxJSONBytes = 64 << 10
-	// firstReadBytes limits the memory that is allocated on the basis of Content-Length alone.
-	// A larger buffer grows only as data arrives.
-	firstReadBytes = 64 << 10
-	// bodyGrowth is the factor by which a full buffer grows. It is large, so that the discarded
-	// buffers are small compared with the final one.
-	bodyGrowth = 16
+	// pieceBytes is how much memory a body reserves ahead of the bytes that have arrived.
+	pieceBytes = 32 << 10
+	// maxReusedPieces limits the pieces that one body keeps alive for reuse.
+	maxReusedPieces = 64
 )
+
+var bodyPieces = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
 
 var problemShortBody = badRequest("The request body is incomplete")
 
@@ -50,6 +51,9 @@ func (c *request) bodyLimit() (limit int64, what string) {
 
 // readBody reads the whole body, with or without a Content-Length.
 func (c *request) readBody() *problem {
+	if c.sqs != nil {
+		c.chargeTo(c.sqs.Caller.Digest)
+	}
 	length := c.r.ContentLength
 	if length == 0 {
 		if declared := c.r.Header.Get(echo.HeaderContentLength); strings.Trim(declared, "0") != "" {
@@ -62,34 +66,22 @@ func (c *request) readBody() *problem {
 	if length > limit {
 		return problemLongBody(limit, what)
 	}
-	expected := length
-	if length < 0 {
-		expected = limit
-	}
-	// A smaller body fits in the connection's own buffer and needs no reservation.
-	if expected > plain.MaxBytes && !c.bodyMemory.take(expected) {
-		return problemNoBodyMemory
-	}
 	// The deadline applies only to the body. net/http clears it at the end of the body, when it
 	// starts to watch for a disconnect.
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(c.s.bodyTimeout))
-	var buf []byte
-	var err error
-	if length > 0 {
-		buf, err = readExactly(c.r.Body, int(length))
-	} else {
-		buf, err = io.ReadAll(io.LimitReader(c.r.Body, limit+1))
-	}
-	c.bytesIn = int64(len(buf))
+	maxBytes := length
 	if length < 0 {
-		c.bodyMemory.set(c.bytesIn)
+		maxBytes = limit + 1
 	}
+	buf, err := c.readUpTo(maxBytes)
 	switch {
 	case c.bytesIn > limit:
 		return problemLongBody(limit, what)
+	case err == errNoBodyMemory:
+		return problemNoBodyMemory
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return problemSlowBody
-	case err != nil:
+	case err != nil, c.bytesIn < length:
 		return problemShortBody
 	}
 	c.bodyRead = true
@@ -105,22 +97,63 @@ func problemLongBody(limit int64, what string) *problem {
 	return problemTooLarge(what, limit)
 }
 
-// readExactly reads n bytes. Up to firstReadBytes, it makes one allocation of the exact size.
-// Beyond that, the buffer grows in proportion to the data that has arrived.
-func readExactly(r io.Reader, n int) ([]byte, error) {
-	buf := make([]byte, min(n, firstReadBytes))
-	have := 0
-	for {
-		m, err := io.ReadFull(r, buf[have:])
-		have += m
-		if err != nil {
-			return buf[:have], err
+var errNoBodyMemory = errors.New("no memory is available for the body")
+
+// readUpTo reads the body until it ends or has maxBytes. It reserves memory piece by piece, so
+// that a client that stalls holds little more than it has sent.
+func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
+	// A head that is no larger than the connection's own buffer needs no reservation. It is the
+	// whole body of most requests.
+	headBytes := min(maxBytes, plain.MaxBytes)
+	if maxBytes > headBytes && plain.HasArrived(c.r) {
+		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {
+			return nil, errNoBodyMemory
 		}
-		if have == n {
-			return buf, nil
-		}
-		grown := make([]byte, min(n, bodyGrowth*len(buf)))
-		copy(grown, buf)
-		buf = grown
+		headBytes = maxBytes
 	}
+	head := make([]byte, headBytes)
+	ended, err := c.fill(head)
+	if ended || c.bytesIn == maxBytes {
+		return head[:c.bytesIn], err
+	}
+
+	var pieces []*[pieceBytes]byte
+	defer func() {
+		for _, piece := range pieces[:min(len(pieces), maxReusedPieces)] {
+			bodyPieces.Put(piece)
+		}
+	}()
+	for !ended && c.bytesIn < maxBytes {
+		size := min(pieceBytes, maxBytes-c.bytesIn)
+		if !c.bodyMemory.Grow(c.bytesIn+size-c.bodyMemory.Bytes(), maxBytes, memoryTimeout) {
+			return nil, errNoBodyMemory
+		}
+		piece := bodyPieces.Get().(*[pieceBytes]byte)
+		pieces = append(pieces, piece)
+		if ended, err = c.fill(piece[:size]); err != nil {
+			return nil, err
+		}
+	}
+	c.bodyMemory.Set(c.bytesIn)
+	whole := make([]byte, c.bytesIn)
+	rest := whole[copy(whole, head):]
+	for _, piece := range pieces {
+		rest = rest[copy(rest, piece[:]):]
+	}
+	return whole, nil
+}
+
+// fill reads from the body until buf is full or the body has ended. Unlike [io.ReadFull], it
+// distinguishes the proper end of a body from a broken connection.
+func (c *request) fill(buf []byte) (ended bool, err error) {
+	for len(buf) > 0 && err == nil {
+		var n int
+		n, err = c.r.Body.Read(buf)
+		buf = buf[n:]
+		c.bytesIn += int64(n)
+	}
+	if err == io.EOF {
+		return true, nil
+	}
+	return err != nil, err
 }

@@ -2,10 +2,15 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -74,4 +79,100 @@ func TestRequestsShareTheMemory(t *testing.T) {
 			})
 		})
 	}
+}
+
+// upload starts a request whose body the test writes. A length of -1 means a chunked body.
+func upload(h http.Handler, r *http.Request, length int64) (body *io.PipeWriter, status <-chan int) {
+	r.Body, body = io.Pipe()
+	r.ContentLength = length
+	done := make(chan int, 1)
+	go func() {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		r.Body.Close()
+		done <- w.Code
+	}()
+	return body, done
+}
+
+// TestStalledUploads checks whom an upload delays if it stops part of the way.
+func TestStalledUploads(t *testing.T) {
+	const share = 1 << 20
+	native := func(s *Server) (http.Handler, *http.Request) {
+		return s, newRequest("POST", testQueue+"/send-batch", "", header{"Authorization", "Bearer all-key"})
+	}
+	sqs := func(s *Server) (http.Handler, *http.Request) { return s.SQSHandler(), sqsRequest("SendMessage", "") }
+	for name, test := range map[string]struct {
+		request      func(*Server) (http.Handler, *http.Request)
+		length, sent int64
+		sameKey      int // the status of a send with the key of the uploads
+	}{
+		"chunked":            {native, -1, 11, 201},
+		"declared":           {native, maxBatchBytes, 10_000, 201},
+		"SQS":                {sqs, 7 << 20, 10_000, 201},
+		"beyond a share":     {native, maxBatchBytes, 3 * share, 503},
+		"SQS beyond a share": {sqs, 7 << 20, 3 * share, 503},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newTestServer(t, &fakeBroker{}, func(c *Config) {
+					c.Memory, c.SQS = budget.New(share*bodiesDivisor, func() int64 { return 0 }), &SQSConfig{}
+				})
+				for range 4 {
+					h, r := test.request(s)
+					body, status := upload(h, r, test.length)
+					go body.Write(make([]byte, test.sent))
+					defer func() {
+						body.CloseWithError(io.ErrUnexpectedEOF)
+						<-status
+					}()
+					synctest.Wait()
+				}
+				payload, begun := strings.Repeat("x", 200_000), time.Now()
+				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer other-key"), 201)
+				if time.Since(begun) > 0 { // This is virtual time.
+					t.Error("another key's send waited")
+				}
+				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer all-key"), test.sameKey)
+			})
+		})
+	}
+}
+
+// TestInterleavedUploads checks that bodies arrive intact, although together they exceed the pool
+// and each is read in pieces.
+func TestInterleavedUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Memory = budget.New(4<<20, func() int64 { return 0 }) })
+		newQueue(t, s, "")
+		unseen := make(map[string]bool)
+		var statuses []<-chan int
+		for i, size := range []int{4095, 4096, 4097, 4096 + pieceBytes, 4097 + pieceBytes, 300_000, DefaultMaxPayloadBytes} {
+			for _, length := range []int64{int64(size), -1} {
+				payload := strings.Repeat(fmt.Sprint(i, length, ";"), size)[:size]
+				unseen[payload] = true
+				body, status := upload(s, newRequest("POST", testQueue+"/send", "", nil), length)
+				statuses = append(statuses, status)
+				go func() {
+					defer body.Close()
+					for part := range slices.Chunk([]byte(payload), 10_000) {
+						body.Write(part)
+						time.Sleep(time.Millisecond) // This is virtual time.
+					}
+				}()
+			}
+		}
+		for _, status := range statuses {
+			if got := <-status; got != 201 {
+				t.Errorf("an upload got %d", got)
+			}
+		}
+		for range statuses {
+			delete(unseen, do(s, "POST", testQueue+"/recv?waitSeconds=0", "").Body.String())
+		}
+		if len(unseen) > 0 {
+			t.Errorf("%d payloads were not received as they were sent", len(unseen))
+		}
+		time.Sleep(time.Second) // The writers end.
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
@@ -56,7 +57,7 @@ type request struct {
 	maxBodyBytes int64  // the body limit of a channel, or 0 outside a delivery
 	bodyRead     bool   // whether the whole body has been read
 
-	bodyMemory, responseMemory reservation
+	bodyMemory, responseMemory budget.Reservation
 
 	wrote     bool
 	status    int
@@ -89,7 +90,7 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *request {
 	c := s.requests.Get().(*request)
 	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
-	c.bodyMemory.pool, c.responseMemory.pool = s.bodies, s.responses
+	c.bodyMemory.Pool, c.responseMemory.Pool = s.bodies, s.responses
 	w.Header()[echo.HeaderCacheControl] = noStore
 	s.metrics.inFlight.Inc()
 	return c
@@ -205,8 +206,8 @@ func (c *request) end() {
 	c.s.logAccess(c, duration)
 	c.s.logAudit(c)
 	c.endSpan()
-	c.bodyMemory.set(0)
-	c.responseMemory.set(0)
+	c.bodyMemory.Set(0)
+	c.responseMemory.Set(0)
 	s := c.s
 	*c = request{}
 	s.requests.Put(c)

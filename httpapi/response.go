@@ -57,9 +57,9 @@ func (c *request) respondBody(status int, contentType, body string) error {
 	c.set(echo.HeaderContentType, contentType)
 	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
 	// Public responses, such as the metrics page, are shared between requests and are not
-	// counted.
-	if !c.op.public {
-		c.responseMemory.set(max(c.responseMemory.bytes, int64(len(body))))
+	// counted. Neither is a response that fits in the connection's own buffer.
+	if !c.op.public && len(body) > plain.MaxBytes {
+		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(len(body))))
 	}
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)

@@ -26,6 +26,12 @@ type body struct{ bytes.Reader }
 
 func (*body) Close() error { return nil }
 
+// HasArrived reports whether r is on the fast path and has a body, which is then wholly in memory.
+func HasArrived(r *http.Request) bool {
+	_, ok := r.Body.(*body)
+	return ok
+}
+
 const (
 	maxHeaders = 16
 	onlyMethod = "POST "

@@ -127,6 +127,39 @@ func TestMetricsWithoutNames(t *testing.T) {
 	}
 }
 
+// TestHiddenNamesKeepTheSeriesOfAlerts checks how the series of spools and channels are merged.
+func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	for name, help := range map[string]string{"messages": "Messages.", "waiting_seconds": "A time.", "used_ratio": "A fraction.", "degraded": "1 if it is."} {
+		v := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{"spool", "state"})
+		v.WithLabelValues("secret-a", "failed").Set(1)
+		v.WithLabelValues("secret-b", "failed").Set(1)
+		v.WithLabelValues("secret-c", "failed").Set(0)
+		v.WithLabelValues("secret-b", "visible").Set(7)
+		registry.MustRegister(v)
+	}
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "deleted_total", Help: "Records."}, []string{"channel"})
+	registry.MustRegister(counter)
+	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Metrics, c.Nameless = registry, true })
+	want := func(lines ...string) {
+		t.Helper()
+		s.metricsPlain.begun = time.Time{} // The next page need not wait for metricsInterval.
+		page := do(s, "GET", "/metrics", "").Body.String()
+		for _, line := range lines {
+			if !strings.Contains(page, "\n"+line+"\n") || strings.Contains(page, "secret-") {
+				t.Fatalf("the page lacks %s or reveals a name:\n%s", line, page)
+			}
+		}
+	}
+	counter.WithLabelValues("secret-a").Add(5)
+	counter.WithLabelValues("secret-b").Add(3)
+	want(`messages{spool="(hidden)",state="failed"} 2`, `messages{spool="(hidden)",state="visible"} 7`, `deleted_total{channel="(hidden)"} 8`,
+		`waiting_seconds{spool="(hidden)",state="failed"} 1`, `used_ratio{spool="(hidden)",state="failed"} 1`, `degraded{spool="(hidden)",state="failed"} 1`)
+	counter.DeleteLabelValues("secret-a")
+	counter.WithLabelValues("secret-b").Add(1)
+	want(`deleted_total{channel="(hidden)"} 9`)
+}
+
 // TestMetricsAreCompressed checks that a client that accepts gzip gets it.
 func TestMetricsAreCompressed(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})

@@ -3,13 +3,11 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	dto "github.com/prometheus/client_model/go"
 )
 
 const (
@@ -36,17 +34,6 @@ func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
 	p := &metricsPage{handler: promhttp.HandlerFor(from, promhttp.HandlerOpts{}), encoding: encoding, lock: make(chan struct{}, 1)}
 	p.lock <- struct{}{}
 	return p
-}
-
-// withoutNames omits the metrics whose labels name a spool, a queue or a channel.
-func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
-	named := func(l *dto.LabelPair) bool {
-		return slices.Contains([]string{"spool", "queue", "channel"}, l.GetName())
-	}
-	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		families, err := from.Gather()
-		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), named) }), err
-	})
 }
 
 // since returns a page that was started after the given time. It fails only if ctx ends.

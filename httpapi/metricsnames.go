@@ -1,0 +1,114 @@
+package httpapi
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// hiddenName replaces a name in a label. It is not a valid name itself.
+const hiddenName = "(hidden)"
+
+var (
+	nameLabels = []string{"spool", "channel", "queue", "topic"}
+	// Only some queues and topics have series of their own, so a sum over them would mislead.
+	// Alerts use the series of spools instead, except for skippedCopies.
+	partialLabels = []string{"queue", "topic"}
+)
+
+const skippedCopies = "spoolraft_subscription_skipped_total"
+
+// nameless is a [prometheus.Gatherer] that hides the names that users have chosen. Series that
+// differ only in those names become one series.
+type nameless struct {
+	from prometheus.Gatherer
+
+	mu sync.Mutex
+	// A merged counter adds up the increases of its parts, so that it does not fall when a
+	// channel is deleted. Both maps are keyed by the metric's name and labels.
+	parts, totals map[string]float64
+}
+
+func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
+	return &nameless{from: from, totals: make(map[string]float64)}
+}
+
+// Gather implements [prometheus.Gatherer].
+func (n *nameless) Gather() ([]*dto.MetricFamily, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	families, err := n.from.Gather()
+	families = slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
+		mergeable := f.GetType() == dto.MetricType_GAUGE || f.GetType() == dto.MetricType_COUNTER
+		return hasLabel(f, partialLabels) && f.GetName() != skippedCopies || hasLabel(f, nameLabels) && !mergeable
+	})
+	before := n.parts
+	n.parts = make(map[string]float64, len(before))
+	for _, f := range families {
+		if hasLabel(f, nameLabels) {
+			n.merge(f, before)
+		}
+	}
+	return families, err
+}
+
+func hasLabel(f *dto.MetricFamily, names []string) bool {
+	return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), func(l *dto.LabelPair) bool { return slices.Contains(names, l.GetName()) })
+}
+
+// merge hides the names in a family of gauges or counters, and combines the series that become
+// equal. The map before holds the previous values of the counters.
+func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
+	parts, merged := f.Metric, make(map[string]*dto.Metric)
+	f.Metric = nil
+	for _, part := range parts {
+		labels := slices.Clone(part.Label) // The collector owns the original.
+		for i, l := range labels {
+			if slices.Contains(nameLabels, l.GetName()) {
+				labels[i] = &dto.LabelPair{Name: l.Name, Value: new(hiddenName)}
+			}
+		}
+		id := seriesID(f, labels)
+		m := merged[id]
+		if m == nil {
+			m = &dto.Metric{Label: labels}
+			merged[id], f.Metric = m, append(f.Metric, m)
+		}
+		switch value, soFar := part.GetGauge().GetValue(), m.GetGauge().GetValue(); {
+		case part.Counter != nil:
+			n.totals[id] += n.increase(seriesID(f, part.Label), part.Counter.GetValue(), before)
+			m.Counter = &dto.Counter{Value: new(n.totals[id])}
+		case isAmount(f):
+			m.Gauge = &dto.Gauge{Value: new(soFar + value)}
+		default:
+			m.Gauge = &dto.Gauge{Value: new(max(soFar, value))}
+		}
+	}
+}
+
+// increase records the value of a counter, and returns how much it has grown.
+func (n *nameless) increase(id string, value float64, before map[string]float64) float64 {
+	n.parts[id] = value
+	if value < before[id] { // The counter has restarted.
+		return value
+	}
+	return value - before[id]
+}
+
+// isAmount reports whether a gauge's values add up. Times, ratios and flags do not, so the
+// largest stands for all. The help text of a flag begins with "1 if" or "1 while".
+func isAmount(f *dto.MetricFamily) bool {
+	return !strings.HasSuffix(f.GetName(), "_seconds") && !strings.HasSuffix(f.GetName(), "_ratio") && !strings.HasPrefix(f.GetHelp(), "1 ")
+}
+
+func seriesID(f *dto.MetricFamily, labels []*dto.LabelPair) string {
+	id := f.GetName()
+	for _, l := range labels {
+		id += fmt.Sprintf(" %q", l.GetValue())
+	}
+	return id
+}

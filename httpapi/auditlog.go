@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -25,10 +26,22 @@ func (c *request) audited() bool {
 	}
 }
 
+// maxRejectedAudits limits the audit lines per logWindow for one API key's requests that were
+// rejected with the same operation and outcome. They changed nothing, and a client may retry them
+// in a loop.
+const maxRejectedAudits = 60
+
 // logAudit records who requested an audited operation, from where, and with what outcome. It
 // omits malformed requests, and those without a known API key, which anyone could send in bulk.
 func (s *Server) logAudit(c *request) {
 	if !c.audited() || c.key == nil || c.result() == "bad_request" || c.status == http.StatusBadRequest && c.sqs == nil {
+		return
+	}
+	rejected := 0
+	if c.status/100 == 4 || c.status == http.StatusServiceUnavailable {
+		rejected = s.rejectedAudits.count(fmt.Sprint(c.bodyMemory.Owner, " ", c.op.name, " ", c.result()))
+	}
+	if rejected > maxRejectedAudits {
 		return
 	}
 	attrs := []slog.Attr{
@@ -60,6 +73,9 @@ func (s *Server) logAudit(c *request) {
 		if j.ToOrigin {
 			attrs = append(attrs, slog.Bool("toOrigin", true))
 		}
+	}
+	if rejected == maxRejectedAudits {
+		attrs = append(attrs, slog.Bool("repeatsOmitted", true))
 	}
 	s.logger.LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
 }

@@ -149,7 +149,7 @@ func TestIdempotencyKeyIsIgnoredButReported(t *testing.T) {
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
 		first := warnings()
-		time.Sleep(ignoredKeyInterval) // This is virtual time.
+		time.Sleep(logWindow) // This is virtual time.
 		wantStatus(t, do(s, "POST", batchSendURL, jsonSends([]sentItem{{}}), ignored...), 200)
 		if first != 1 || warnings() != 2 || strings.Contains(log.String(), "order-secret") {
 			t.Errorf("%d and then %d warnings: %s", first, warnings(), log.String())

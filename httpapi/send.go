@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
@@ -63,9 +62,6 @@ func (c *request) checkSize(s *input.Send) *problem {
 	}
 }
 
-// ignoredKeyInterval is the minimum time between two warnings about Idempotency-Key.
-const ignoredKeyInterval = time.Minute
-
 // noteIgnoredKey reports a send that seems to rely on Idempotency-Key. Honoring the header
 // could drop messages of existing programs, and rejecting it would break them.
 func (c *request) noteIgnoredKey(keyed bool) {
@@ -73,8 +69,7 @@ func (c *request) noteIgnoredKey(keyed bool) {
 		return
 	}
 	c.s.metrics.ignoredKeys.Inc()
-	last := c.s.ignoredKeyWarned.Load()
-	if (last == nil || c.start.Sub(*last) >= ignoredKeyInterval) && c.s.ignoredKeyWarned.CompareAndSwap(last, new(c.start)) {
+	if c.s.ignoredKeys.count("") == 1 {
 		c.s.logger.Warn("queues ignore the Idempotency-Key header, so retries can create duplicates; use Spooler-Dedup-String, or dedupString in a batch",
 			"requestId", c.id, "operation", c.op.name, "spool", c.spool, "queue", c.queue)
 	}

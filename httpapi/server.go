@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -61,7 +62,7 @@ type Config struct {
 	Logger    *slog.Logger         // nil disables logging
 	AccessLog bool                 // logs one line for each request
 	Metrics   *prometheus.Registry // nil for a registry of the server's own
-	Nameless  bool                 // omits the metrics that name spools, queues or channels
+	Nameless  bool                 // hides the names of spools, queues and channels in the metrics
 	Tracer    trace.Tracer         // nil disables tracing
 	Version   string               // reported by /healthz
 	Profiler  http.Handler         // serves /debug/pprof/ to admin keys; nil disables profiling
@@ -101,7 +102,8 @@ type Server struct {
 
 	deadlines deadlines
 
-	ignoredKeyWarned atomic.Pointer[time.Time] // when Idempotency-Key was last logged
+	ignoredKeys, rejectedAudits logCounter
+	connectionLog               *log.Logger
 
 	requestPrefix string
 	requestCount  atomic.Uint64
@@ -149,6 +151,7 @@ func New(config Config) (*Server, error) {
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)
 	}
+	s.connectionLog = log.New(&connectionLog{logger: s.logger}, "", 0)
 	if s.registry == nil {
 		s.registry = prometheus.NewRegistry()
 	}
@@ -223,7 +226,7 @@ func (s *Server) HTTPServer() *http.Server {
 		ConnState:         plain.ConnState,
 		ConnContext:       plain.ConnContext,
 		BaseContext:       func(net.Listener) context.Context { return s.draining },
-		ErrorLog:          slog.NewLogLogger(s.logger.Handler(), slog.LevelWarn),
+		ErrorLog:          s.connectionLog,
 	}
 	h.RegisterOnShutdown(func() { s.drain(errDraining) })
 	return h

@@ -1,0 +1,61 @@
+package httpapi
+
+import (
+	"context"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// logWindow is the period to which the limits on log lines apply.
+const logWindow = time.Minute
+
+// logCounter counts events that clients can cause at any rate, so that the caller can log only
+// the first ones. The zero value is ready for use.
+type logCounter struct {
+	mu     sync.Mutex
+	begun  time.Time
+	events map[string]int
+}
+
+// count records an event, and returns how many of its kind the current logWindow has had.
+func (l *logCounter) count(kind string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); now.Sub(l.begun) >= logWindow {
+		l.begun, l.events = now, make(map[string]int)
+	}
+	l.events[kind]++
+	return l.events[kind]
+}
+
+// connectionLog receives the log lines of net/http, most of which are about one connection. It
+// passes on one warning of each kind per logWindow, and logs the others at debug level.
+type connectionLog struct {
+	logger *slog.Logger
+	seen   logCounter
+}
+
+// lineKind matches the words that begin a line, which precede the client's address and input.
+var lineKind = regexp.MustCompile(`^(http2?: )?[A-Za-z ]*`)
+
+// disconnects are the ends of the lines about a client that went away, as a health check does.
+var disconnects = []string{"EOF", "connection reset by peer", "broken pipe", "use of closed network connection", "forcibly closed by the remote host."}
+
+// Write implements [io.Writer].
+func (l *connectionLog) Write(b []byte) (int, error) {
+	line, level := strings.TrimSpace(string(b)), slog.LevelDebug
+	kind := lineKind.FindString(line)
+	switch {
+	case strings.Contains(kind, "panic serving"):
+		level = slog.LevelWarn
+	case slices.ContainsFunc(disconnects, func(end string) bool { return strings.HasSuffix(line, end) }):
+	case l.seen.count(kind) == 1:
+		level = slog.LevelWarn
+	}
+	l.logger.Log(context.Background(), level, line)
+	return len(b), nil
+}

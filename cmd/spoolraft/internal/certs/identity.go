@@ -27,10 +27,12 @@ type Identity struct {
 }
 
 type identity struct {
-	certificate *tls.Certificate
-	authorities *x509.CertPool // nil for an API certificate, which clients verify with their own CAs
-	unread      error          // set if some certificates in the CA file could not be parsed
-	unfit       bool           // whether the certificate would fail verification
+	certificate   *tls.Certificate
+	intermediates []*x509.Certificate
+	firstToExpire *x509.Certificate
+	authorities   *x509.CertPool // nil for an API certificate, which clients verify with their own CAs
+	unread        error          // set if some certificates in the CA file could not be parsed
+	unfit         bool           // whether the certificate would fail verification
 }
 
 // New returns an Identity for a directory. Call Reload before you use it. If node is set, the
@@ -38,13 +40,10 @@ type identity struct {
 // certificate.
 func New(dir, node string) *Identity { return &Identity{dir: dir, node: node} }
 
-// Files returns the paths that Reload reads.
+// Files returns the paths that Reload reads. An API certificate needs no CA file, but if there is
+// one, its expiry counts.
 func (i *Identity) Files() []string {
-	files := []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.dir, KeyFile)}
-	if i.node != "" {
-		files = append(files, filepath.Join(i.dir, AuthorityFile))
-	}
-	return files
+	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.dir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }
 
 // Reload reads the files again. If a file is invalid or the certificate would fail
@@ -77,21 +76,33 @@ func (i *Identity) read() (*identity, error) {
 		return nil, fmt.Errorf("it expired at %s", pair.Leaf.NotAfter.Format(time.RFC3339))
 	}
 	next := &identity{certificate: pair}
-	if i.node != "" {
-		next.authorities, next.unread, err = readAuthorities(files[2])
+	for _, der := range pair.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil {
+			next.intermediates = append(next.intermediates, c)
+		}
 	}
-	return next, err
+	authorities, unread, err := readAuthorities(files[2])
+	if i.node != "" {
+		if err != nil {
+			return nil, err
+		}
+		next.authorities, next.unread = poolOf(authorities...), unread
+	}
+	next.firstToExpire = firstToExpire(pair.Leaf, next.intermediates, authorities)
+	return next, nil
+}
+
+func poolOf(certificates ...*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool
 }
 
 // check verifies the certificate in the same way as a client or peer would.
 func (i *identity) check(node string) error {
-	leaf := i.certificate.Leaf
-	intermediates := x509.NewCertPool()
-	for _, der := range i.certificate.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			intermediates.AddCert(c)
-		}
-	}
+	leaf, intermediates := i.certificate.Leaf, poolOf(i.intermediates...)
 	as := func(usage x509.ExtKeyUsage, roots *x509.CertPool) error {
 		_, err := leaf.Verify(x509.VerifyOptions{DNSName: node, Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
@@ -100,9 +111,8 @@ func (i *identity) check(node string) error {
 		if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 {
 			return errors.New("it names no host. Issue it with the hosts that clients connect to as subject alternative names")
 		}
-		itself := x509.NewCertPool() // The clients' trusted CAs are unknown here, so trust the certificate itself.
-		itself.AddCert(leaf)
-		return as(x509.ExtKeyUsageServerAuth, itself)
+		// The clients' trusted CAs are unknown here, so trust the certificate itself.
+		return as(x509.ExtKeyUsageServerAuth, poolOf(leaf))
 	}
 	if i.unread != nil {
 		return i.unread
@@ -122,8 +132,9 @@ func (i *Identity) Certificate() *tls.Certificate { return i.now.Load().certific
 // Authorities returns the CAs that verify peer certificates.
 func (i *Identity) Authorities() *x509.CertPool { return i.now.Load().authorities }
 
-// ExpiresAt returns when the certificate expires.
-func (i *Identity) ExpiresAt() time.Time { return i.Certificate().Leaf.NotAfter }
+// FirstToExpire returns the certificate of the chain that expires first. It may be an
+// intermediate or a CA.
+func (i *Identity) FirstToExpire() *x509.Certificate { return i.now.Load().firstToExpire }
 
 // Server returns the TLS configuration for the API server.
 func (i *Identity) Server() *tls.Config {

@@ -47,24 +47,22 @@ func readPair(certificate, key string) (*tls.Certificate, error) {
 
 // readAuthorities returns the CA certificates in a file. If only some of them can be parsed, it
 // returns those and describes the problem in unread.
-func readAuthorities(path string) (pool *x509.CertPool, unread, err error) {
+func readAuthorities(path string) (found []*x509.Certificate, unread, err error) {
 	data, err := readPEM(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the CA certificates: %w", err)
 	}
-	pool = x509.NewCertPool()
-	read := 0
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			pool.AddCert(c)
-			read++
+			found = append(found, c)
 		}
 	}
+	read := len(found)
 	if read == 0 {
 		return nil, nil, fmt.Errorf("there is no CA certificate in %s", path)
 	}
 	if all := bytes.Count(data, []byte("-----BEGIN ")); read < all {
 		unread = fmt.Errorf("%s: %d of its %d certificates cannot be parsed, so peers signed by them would be rejected", path, all-read, all)
 	}
-	return pool, unread, nil
+	return found, unread, nil
 }

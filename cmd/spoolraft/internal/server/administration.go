@@ -16,7 +16,7 @@ func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 	o := a.Node.Overview(ctx)
 	out := httpapi.ClusterOverview{
 		ClusterID: o.ClusterID, Term: o.Term, Leader: o.Leader, SeenBy: o.SeenBy, Voters: o.Voters, Well: o.Well,
-		Healthy: o.Healthy, MayFail: o.MayFail, Warnings: o.Warnings, Nodes: make([]httpapi.ClusterNode, len(o.Members)),
+		Healthy: o.Healthy, MayFail: o.MayFail, Warnings: append(o.Warnings, fileWarnings(a.Notes())...), Nodes: make([]httpapi.ClusterNode, len(o.Members)),
 	}
 	for i, m := range o.Members {
 		out.Nodes[i] = httpapi.ClusterNode(m)

@@ -14,7 +14,8 @@ const reloadEvery = 2 * time.Second
 
 // watch reloads changed files periodically and on each signal, until ctx ends. If a new file is
 // invalid or its counterpart has not been updated yet, the previous version stays in use.
-func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.Logger) {
+// It calls checked after each round.
+func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.Logger, checked func()) {
 	tick := time.NewTicker(reloadEvery)
 	defer tick.Stop()
 	for {
@@ -28,6 +29,7 @@ func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.
 		for _, f := range s.files {
 			f.reloadIfChanged(logger)
 		}
+		checked()
 	}
 }
 
@@ -36,11 +38,11 @@ func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.
 func (f *secretFile) reloadIfChanged(logger *slog.Logger) {
 	now := f.digest()
 	changed := now != f.seen
-	if !changed && !f.failed {
+	if !changed && f.failed == nil {
 		return
 	}
 	warning, err := f.reload(false)
-	f.seen, f.failed = now, err != nil
+	f.seen, f.failed = now, err
 	switch {
 	case err == nil:
 		logger.Info("reloaded a changed file", "files", f.paths)

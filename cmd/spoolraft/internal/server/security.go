@@ -3,13 +3,14 @@ package server
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
@@ -83,16 +84,20 @@ type secrets struct {
 	sqs    *httpapi.SQSKeys // nil if API keys have no AWS credentials
 	files  []*secretFile
 
+	// fingerprints identify the keys in use that must be the same on all nodes, by their flag.
+	fingerprints map[string]string
+
 	lenient  bool     // whether the initial load tolerates what earlier versions did; see [storage.MadeLenient]
 	warnings []string // problems that the initial load tolerated, to be logged
 }
 
 // secretFile is one file, or several files that are reloaded together.
 type secretFile struct {
+	flag   string // the flag that names the files, without its dashes
 	paths  []string
 	reload reloader
 	seen   digest // the digest of the contents that were read last
-	failed bool   // whether the last reload failed and must be retried
+	failed error  // why the last reload failed, in which case it must be retried
 }
 
 // reloader loads the current contents of its files. It returns a warning for the log if it
@@ -102,8 +107,8 @@ type reloader func(lenient bool) (warning string, err error)
 
 // add loads files and registers them for reloading. It takes their digest first, so that a
 // change during the load is not missed.
-func (s *secrets) add(reload reloader, paths ...string) error {
-	f := &secretFile{paths: paths, reload: reload}
+func (s *secrets) add(flag string, reload reloader, paths ...string) error {
+	f := &secretFile{flag: flag, paths: paths, reload: reload}
 	f.seen = f.digest()
 	s.files = append(s.files, f)
 	warning, err := reload(s.lenient)
@@ -113,36 +118,39 @@ func (s *secrets) add(reload reloader, paths ...string) error {
 	return err
 }
 
-// open loads all configured key and certificate files.
-func (c *Security) open(node string, lenient bool) (*secrets, error) {
-	s := &secrets{lenient: lenient}
+// openSecrets loads all configured key and certificate files.
+func (c *Config) openSecrets(lenient bool) (*secrets, error) {
+	s := &secrets{lenient: lenient, fingerprints: map[string]string{flagKeys: noKeys, flagGossipKeys: noKeys}}
+	if c.SQS.Listen != "" {
+		s.fingerprints[flagSQSKeys] = noKeys
+	}
 	if c.Keys != "" {
 		s.keys = new(httpapi.Keys)
-		if err := s.add(keyFile(s.keys, c.Keys), c.Keys); err != nil {
+		if err := s.add(flagKeys, s.keyFile(c.Keys), c.Keys); err != nil {
 			return nil, err
 		}
 	}
 	if c.TLS != "" {
 		s.api = certs.New(c.TLS, "")
-		if err := s.add(s.api.Reload, s.api.Files()...); err != nil {
+		if err := s.add("tls", s.api.Reload, s.api.Files()...); err != nil {
 			return nil, fmt.Errorf("--tls: %w", err)
 		}
 	}
 	if c.PeerTLS != "" {
-		s.peers = certs.New(c.PeerTLS, node)
-		if err := s.add(s.peers.Reload, s.peers.Files()...); err != nil {
+		s.peers = certs.New(c.PeerTLS, c.NodeID)
+		if err := s.add("peer-tls", s.peers.Reload, s.peers.Files()...); err != nil {
 			return nil, fmt.Errorf("--peer-tls: %w", err)
 		}
 	}
 	if c.GossipKeys != "" {
 		s.gossip = new(gossipKeys)
-		if err := s.add(masterKeyFile(c.GossipKeys, s.gossip.replace), c.GossipKeys); err != nil {
+		if err := s.add(flagGossipKeys, s.masterKeyFile(flagGossipKeys, c.GossipKeys, s.gossip.replace), c.GossipKeys); err != nil {
 			return nil, fmt.Errorf("--gossip-keys: %w", err)
 		}
 	}
 	if c.SQSKeys != "" {
 		s.sqs = new(httpapi.SQSKeys)
-		if err := s.add(masterKeyFile(c.SQSKeys, s.sqs.Replace), c.SQSKeys); err != nil {
+		if err := s.add(flagSQSKeys, s.masterKeyFile(flagSQSKeys, c.SQSKeys, s.sqs.Replace), c.SQSKeys); err != nil {
 			return nil, fmt.Errorf("--sqs-keys: %w", err)
 		}
 	}
@@ -150,33 +158,21 @@ func (c *Security) open(node string, lenient bool) (*secrets, error) {
 }
 
 // keyFile returns a reloader that replaces the API keys with those in a file.
-func keyFile(keys *httpapi.Keys, path string) reloader {
+func (s *secrets) keyFile(path string) reloader {
 	return func(lenient bool) (warning string, err error) {
 		text, err := textfile.ReadASCII(path)
 		if err != nil {
 			return "", fmt.Errorf("cannot read the key file: %w", err)
 		}
-		if warning, err = keys.Reload(bytes.NewReader(text), lenient); err != nil {
+		if warning, err = s.keys.Reload(bytes.NewReader(text), lenient); err != nil {
 			return "", fmt.Errorf("key file %s: %w", path, err)
 		}
+		s.fingerprints[flagKeys] = shorten(s.keys.Fingerprint())
 		if warning != "" {
 			warning = fmt.Sprintf("key file %s: %s", path, warning)
 		}
 		return warning, nil
 	}
-}
-
-// collectors returns the metrics for certificate expiry times.
-func (s *secrets) collectors() (all []prometheus.Collector) {
-	for name, identity := range map[string]*certs.Identity{"api": s.api, "peer": s.peers} {
-		if identity != nil {
-			all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-				Name: "spoolraft_certificate_expiry_timestamp_seconds", Help: "Expiry time of a certificate of this node, in Unix seconds.",
-				ConstLabels: prometheus.Labels{"certificate": name},
-			}, func() float64 { return float64(identity.ExpiresAt().Unix()) }))
-		}
-	}
-	return all
 }
 
 // gossipKeys holds the current keys from the gossip key file.
@@ -187,7 +183,7 @@ func (g *gossipKeys) keys() [][]byte { return *g.now.Load() }
 func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 
 // masterKeyFile returns a reloader that passes the keys in a file to replace.
-func masterKeyFile(path string, replace func([][]byte)) reloader {
+func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloader {
 	return func(bool) (warning string, err error) {
 		data, err := textfile.ReadASCII(path)
 		if err != nil {
@@ -198,6 +194,8 @@ func masterKeyFile(path string, replace func([][]byte)) reloader {
 			return "", fmt.Errorf("%s: %w", path, err)
 		}
 		replace(keys)
+		// The order does not count, because a node accepts all of its keys.
+		s.fingerprints[flag] = shorten(sha256.Sum256(bytes.Join(slices.SortedFunc(slices.Values(keys), bytes.Compare), nil)))
 		return "", nil
 	}
 }

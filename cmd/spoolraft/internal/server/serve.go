@@ -85,7 +85,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	secrets, err := config.Security.open(config.NodeID, storage.MadeLenient(config.Data))
+	secrets, err := config.openSecrets(storage.MadeLenient(config.Data))
 	if err != nil {
 		return ConfigError{err.Error()}
 	}
@@ -125,12 +125,13 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	}
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)
-	member.Memory = budget.Start(limit)
-	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: secrets.collectors()}, apiListeners...)
+	files := newFileStatus(config.NodeID, secrets)
+	member.Memory, member.Note = budget.Start(limit), files.note
+	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: files.collectors()}, apiListeners...)
 	if err != nil {
 		return exitError(err)
 	}
-	go secrets.watch(ctx, reload, logger)
+	go secrets.watch(ctx, reload, logger, func() { files.update(n.cluster.Notes()) })
 	peer, gossip := n.cluster.Ports()
 	addresses := []any{"api", apiListeners.urls(false), "peer", peer, "gossip", gossip}
 	for _, url := range apiListeners.urls(true) {

@@ -1,0 +1,164 @@
+package server
+
+import (
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+)
+
+// These flags name the files that must be the same on all nodes.
+const (
+	flagKeys       = "keys"
+	flagGossipKeys = "gossip-keys"
+	flagSQSKeys    = "sqs-keys"
+)
+
+// noKeys is the fingerprint of a node that lacks one of those files.
+const noKeys = "none"
+
+// shorten keeps enough of a hash to tell files apart.
+func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
+
+// fileReport is what a node tells the other members about its key and certificate files. Its
+// JSON form is the node's note, so its field names must not change.
+type fileReport struct {
+	Warnings     []string          `json:",omitempty"`
+	Fingerprints map[string]string // by flag
+}
+
+// fileStatus publishes the state of a node's files, as its note and as metrics.
+type fileStatus struct {
+	node    string
+	secrets *secrets
+	encoded atomic.Pointer[string] // the latest fileReport
+
+	expiry, rejected, differs *prometheus.GaugeVec
+}
+
+func newFileStatus(node string, s *secrets) *fileStatus {
+	gauge := func(name, help, label string) *prometheus.GaugeVec {
+		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{label})
+	}
+	f := &fileStatus{
+		node: node, secrets: s,
+		expiry:   gauge("spoolraft_certificate_expiry_timestamp_seconds", "The earliest expiry in a certificate chain of this node, in Unix seconds.", "certificate"),
+		rejected: gauge("spoolraft_file_rejected", "1 while this node cannot use the current contents of a key or certificate file.", "flag"),
+		differs:  gauge("spoolraft_file_differs", "1 while a reachable member uses other keys than this node.", "flag"),
+	}
+	f.update(nil)
+	return f
+}
+
+func (f *fileStatus) collectors() []prometheus.Collector {
+	return []prometheus.Collector{f.expiry, f.rejected, f.differs}
+}
+
+// note is the node's cluster.Config.Note.
+func (f *fileStatus) note() string { return *f.encoded.Load() }
+
+// update refreshes the note and the metrics, given the members' notes. It must not run during a
+// reload.
+func (f *fileStatus) update(notes map[string]string) {
+	s := f.secrets
+	report := fileReport{Fingerprints: s.fingerprints}
+	for _, file := range s.files {
+		f.rejected.WithLabelValues(file.flag).Set(oneIf(file.failed != nil))
+		if file.failed != nil {
+			report.Warnings = append(report.Warnings, fmt.Sprintf(
+				"%s rejected a change to --%s, so the previous version stays in use and the node cannot restart: %v", f.node, file.flag, file.failed))
+		}
+	}
+	for use, identity := range map[string]*certs.Identity{"api": s.api, "peer": s.peers} {
+		if identity == nil {
+			continue
+		}
+		first := identity.FirstToExpire()
+		f.expiry.WithLabelValues(use).Set(float64(first.NotAfter.Unix()))
+		if when := describeExpiry(first); when != "" {
+			report.Warnings = append(report.Warnings, fmt.Sprintf("%q in the %s certificate chain of %s %s: renew it", first.Subject.CommonName, use, f.node, when))
+		}
+	}
+	slices.Sort(report.Warnings)
+	encoded, _ := json.Marshal(report) // Strings always encode.
+	f.encoded.Store(new(string(encoded)))
+
+	reports := decodeReports(notes)
+	reports[f.node] = report
+	for flag := range s.fingerprints {
+		f.differs.WithLabelValues(flag).Set(oneIf(len(groupByFingerprint(reports, flag)) > 1))
+	}
+}
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// expiryNotice is how long before a certificate expires the status warns.
+const expiryNotice = 14 * 24 * time.Hour
+
+// describeExpiry returns "" unless the certificate needs attention. A short-lived certificate
+// does so only in the last quarter of its life, because tools renew it before then.
+func describeExpiry(c *x509.Certificate) string {
+	at := c.NotAfter.UTC().Format(time.RFC3339)
+	switch left := time.Until(c.NotAfter); {
+	case left < 0:
+		return "expired at " + at
+	case left < min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/4):
+		return "expires at " + at
+	}
+	return ""
+}
+
+// decodeReports returns the reports in the members' notes, by node.
+func decodeReports(notes map[string]string) map[string]fileReport {
+	reports := make(map[string]fileReport)
+	for node, note := range notes {
+		var r fileReport
+		if json.Unmarshal([]byte(note), &r) == nil {
+			reports[node] = r
+		}
+	}
+	return reports
+}
+
+// groupByFingerprint returns one sorted list of nodes, such as "n1, n2", for each version of a file.
+func groupByFingerprint(reports map[string]fileReport, flag string) (groups []string) {
+	nodes := make(map[string][]string)
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		if fingerprint, ok := reports[node].Fingerprints[flag]; ok {
+			nodes[fingerprint] = append(nodes[fingerprint], node)
+		}
+	}
+	for _, same := range nodes {
+		groups = append(groups, strings.Join(same, ", "))
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// fileWarnings returns the status warnings about the files of all members that have a note.
+func fileWarnings(notes map[string]string) (warnings []string) {
+	reports := decodeReports(notes)
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		warnings = append(warnings, reports[node].Warnings...)
+	}
+	for _, flag := range []string{flagKeys, flagGossipKeys, flagSQSKeys} {
+		if groups := groupByFingerprint(reports, flag); len(groups) > 1 {
+			warnings = append(warnings, fmt.Sprintf("the keys in --%s differ between nodes (%s): give every node the same file", flag, strings.Join(groups, " versus ")))
+		}
+	}
+	return warnings
+}

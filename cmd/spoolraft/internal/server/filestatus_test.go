@@ -1,0 +1,106 @@
+package server
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// TestFileStatus changes the key files of three nodes, and follows the warnings and metrics.
+func TestFileStatus(t *testing.T) {
+	dir := t.TempDir()
+	write := func(node, flag, text string) string {
+		path := filepath.Join(dir, node+flag)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	master := func(letter string) string {
+		return base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))) + "\n"
+	}
+	const keys = "first-secret-key-1 scopes=admin name=ops\nsecond-secret-key-2 spools=a,b\n"
+	var nodes []*fileStatus
+	for _, node := range []string{"n1", "n2", "n3"} {
+		config := Config{NodeID: node, Security: Security{Keys: write(node, flagKeys, keys), SQSKeys: write(node, flagSQSKeys, master("a")+master("b"))}}
+		secrets, err := config.openSecrets(false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, newFileStatus(node, secrets))
+	}
+	isSet := func(v *prometheus.GaugeVec, flag string) bool {
+		var m dto.Metric
+		return v.WithLabelValues(flag).Write(&m) == nil && m.GetGauge().GetValue() == 1
+	}
+	want := func(warning, metrics string) {
+		t.Helper()
+		notes := make(map[string]string)
+		for range 2 { // The second round sees the notes of the first.
+			for _, n := range nodes {
+				for _, f := range n.secrets.files {
+					f.reloadIfChanged(slog.New(slog.DiscardHandler))
+				}
+				n.update(notes)
+				notes[n.node] = n.note()
+			}
+		}
+		got := strings.Join(fileWarnings(notes), "\n")
+		if !strings.Contains(got, warning) || strings.Contains(got, "\n") || (got == "") != (warning == "") || strings.Contains(fmt.Sprint(notes), "secret-key") {
+			t.Errorf("the warnings are %q, want only %q", got, warning)
+		}
+		var set []string
+		for _, flag := range []string{flagKeys, flagGossipKeys, flagSQSKeys} {
+			if isSet(nodes[0].rejected, flag) {
+				set = append(set, "rejected "+flag)
+			}
+			if isSet(nodes[0].differs, flag) {
+				set = append(set, "differs "+flag)
+			}
+		}
+		if got := strings.Join(set, ", "); got != metrics {
+			t.Errorf("the metrics of n1 say %q, want %q", got, metrics)
+		}
+	}
+	want("", "")
+	write("n2", flagKeys, fmt.Sprintf("# A comment.\nsecond-secret-key-2 spools=b,a\r\nsha256:%x scopes=admin", sha256.Sum256([]byte("first-secret-key-1"))))
+	write("n2", flagSQSKeys, master("b")+master("a"))
+	want("", "")
+
+	write("n1", flagKeys, "third-secret-key-3 scope=send\n")
+	want("n1 rejected a change to --keys", "rejected keys")
+	want("line 1: word 2 must be", "rejected keys")
+	write("n1", flagKeys, strings.Replace(keys, "admin", "read", 1))
+	want("the keys in --keys differ between nodes (n1 versus n2, n3)", "differs keys")
+	write("n1", flagKeys, keys)
+	write("n3", flagSQSKeys, master("a"))
+	want("the keys in --sqs-keys differ between nodes (n1, n2 versus n3)", "differs sqs-keys")
+	write("n3", flagSQSKeys, master("a")+master("b"))
+	want("", "")
+}
+
+func TestWhenTheStatusWarnsOfExpiry(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, test := range []struct {
+		age, left time.Duration
+		want      string
+	}{
+		{300 * day, 15 * day, ""}, {300 * day, 13 * day, "expires"}, {300 * day, -time.Hour, "expired"},
+		{16 * time.Hour, 8 * time.Hour, ""}, {20 * time.Hour, 4 * time.Hour, "expires"},
+	} {
+		text := describeExpiry(&x509.Certificate{NotBefore: time.Now().Add(-test.age), NotAfter: time.Now().Add(test.left)})
+		if got, _, _ := strings.Cut(text, " "); got != test.want {
+			t.Errorf("%+v: %q", test, text)
+		}
+	}
+}

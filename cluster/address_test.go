@@ -52,7 +52,7 @@ func TestPeersReportTheirAddress(t *testing.T) {
 	begun := time.Now()
 	c.leader()
 	for _, n := range c.others(moved) {
-		await.Until(t, "the others reach it", func() bool { return n.mesh.link(back.self) != nil })
+		await.Until(t, "the others reach it", func() bool { return n.mesh.Link(back.self) != nil })
 	}
 	t.Logf("reached after %v", time.Since(begun))
 	c.settled()

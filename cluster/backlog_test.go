@@ -9,26 +9,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-func emptyBacklog(t *testing.T) *backlog.Store {
-	t.Helper()
-	s, err := backlog.Open(filepath.Join(t.TempDir(), storage.BacklogDir), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 // inMemory limits the payload bytes that a node keeps in memory.
 func inMemory(bytes int64) func(string, *Config) {
 	return func(_ string, cfg *Config) {
-		cfg.Memory = budget.New(backlogPart*bytes, func() int64 { return 0 })
+		cfg.Memory = budget.New(replica.PayloadsPart*bytes, func() int64 { return 0 })
 	}
 }
 
@@ -56,9 +47,7 @@ func onDisk(t *testing.T, c *testCluster, least int) {
 	t.Helper()
 	for _, n := range c.nodes {
 		await.Until(t, "the backlog of "+name(n)+" is on its disk", func() bool {
-			n.replica.mu.RLock()
-			defer n.replica.mu.RUnlock()
-			return n.replica.m.PayloadSizes().Placed >= uint64(least*len(payloadOf(0)))
+			return n.replica.Shared().PayloadSizes().Placed >= uint64(least*len(payloadOf(0)))
 		})
 	}
 }
@@ -95,7 +84,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 	stockBacklog(t, c, count)
 	drain(t, c, 0, 2000)
 	for _, n := range c.nodes {
-		if err := n.snapshots.take(1, 1); err != nil {
+		if err := n.snapshots.Take(1, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -112,7 +101,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 			// another snapshot.
 			return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
 		})
-		if err := n.snapshots.take(1, 1); err != nil {
+		if err := n.snapshots.Take(1, 1); err != nil {
 			t.Fatal(err)
 		}
 		await.Until(t, "nothing is left on the disk of "+name(n), func() bool {
@@ -142,7 +131,7 @@ func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
 	d := c.add("d")
 	await.Until(t, "the new node is one of them", func() bool { return d.Ready() == nil })
 	c.settled()
-	if d.replica.restored.Load() == 0 {
+	if d.replica.Restores() == 0 {
 		t.Error("it was sent no snapshot")
 	}
 	drain(t, c, 0, count)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -18,30 +19,30 @@ import (
 func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
-	if n.capacity.memory.Critical() {
-		return nil, errCritical // The image would keep messages in memory after they are acked.
+	if n.cfg.Memory.Critical() {
+		return nil, propose.ErrCritical // The image would keep messages in memory after they are acked.
 	}
 	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // This read obtains the leader's applied index.
 	if err != nil {
 		return nil, err
 	}
-	for n.replica.index.Load() < a.AppliedIndex {
+	for n.replica.AppliedIndex() < a.AppliedIndex {
 		select {
 		case <-time.After(appliedPoll):
 		case <-ctx.Done():
-			return nil, cancelled(ctx)
-		case <-n.life.tasks.stop:
+			return nil, propose.Cancelled(ctx)
+		case <-n.life.Tasks().Stopping():
 			return nil, fsm.ErrClosed
 		}
 	}
-	image, err := n.replica.image()
+	image, err := n.replica.Image()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", fsm.ErrShuttingDown, err)
 	}
 	if image.Header().Index < a.AppliedIndex {
 		return nil, fsm.NotAppliedError("this node is installing a snapshot")
 	}
-	if n.replica.backlog.Health().MissingBytes > 0 {
+	if n.replica.Payloads().Health().MissingBytes > 0 {
 		return nil, fsm.NotAppliedError("this node is still fetching payloads from the others")
 	}
 	return backup{image, (&salvager{n: n, image: image}).salvage}, nil
@@ -67,7 +68,7 @@ func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 	defer cancel()
 	birth, _ := b.image.BirthOf(s.ID)
 	for range salvageAttempts {
-		text, outcome := b.n.repair.read(ctx, s)
+		text, outcome := b.n.repair.Read(ctx, s)
 		if outcome == backlog.Found {
 			return text, true
 		}
@@ -85,7 +86,7 @@ func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 
 // locate returns the current id of a message, which changes when the message is moved.
 func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, bool) {
-	now := b.n.replica.shared().Image()
+	now := b.n.replica.Shared().Image()
 	if _, exists := now.BirthOf(id); exists {
 		return id, true
 	}

@@ -7,112 +7,26 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// offered returns a call of keyed sends whose items are queued in the batcher.
-func offered(b *batcher, number uint64, late func(fsm.Result), keys ...string) *call {
-	c := newCall(len(keys), late)
-	for slot, k := range keys {
-		cmd := keyed("q", k, "")
-		c.items[slot].cmd = &cmd
-	}
-	items := c.begin(callID{number: number})
-	c.expect(items)
-	b.submit(items...)
-	return c
-}
-
 // attempt offers a command once.
 func (n *Node) attempt(ctx context.Context, cmd *fsm.Command) (fsm.Result, error) {
-	c := newCall(1, nil)
-	c.items[0].cmd = cmd
-	items := c.begin(callID{})
-	c.expect(items)
-	n.offer(ctx, items)
-	c.wait(ctx)
-	return c.outs[0].Result, c.outs[0].Err
+	out := propose.NewDispatcher(propose.DispatcherConfig{
+		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1,
+		Offer: n.offer, Explain: func(err error) error { return err },
+	}).Do(ctx, cmd, nil)
+	return out.Result, out.Err
 }
 
 func ended() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
-}
-
-func TestWithdrawnIsNeverProposed(t *testing.T) {
-	b := testBatcher()
-	c := offered(b, 0, nil, "k")
-	c.wait(ended())
-	if !errors.Is(c.outs[0].Err, fsm.ErrNotApplied) {
-		t.Fatalf("a queued command that was given up: %v", c.outs[0].Err)
-	}
-	if items := b.queue.take().items; len(items) != 0 {
-		t.Error("a withdrawn command was taken")
-	}
-	if len(b.keys.keys) != 0 {
-		t.Error("its key stayed in flight")
-	}
-	late := make(chan fsm.Result, 1)
-	again := offered(b, 0, func(r fsm.Result) { late <- r }, "k")
-	if items := b.queue.take().items; len(items) != 1 {
-		t.Fatalf("took %d items", len(items))
-	}
-	again.wait(ended())
-	if !errors.Is(again.outs[0].Err, fsm.ErrUnknown) {
-		t.Errorf("a command that was taken and given up: %v", again.outs[0].Err)
-	}
-	again.items[0].settle(fsm.Result{Code: fsm.CodeOK}, nil)
-	if r := <-late; r.Code != fsm.CodeOK {
-		t.Errorf("late: %+v", r)
-	}
-}
-
-// When the caller gives up, each command of the call gets the outcome that it has at that
-// moment.
-func TestAbandonedCall(t *testing.T) {
-	b := testBatcher()
-	c := offered(b, 1, nil, "settled", "taken", "queued")
-	c.items[0].take()
-	c.items[0].settle(fsm.Result{Code: fsm.CodeDuplicate}, nil)
-	c.items[1].take()
-	c.wait(ended())
-	c.items[1].settle(fsm.Result{}, nil)
-	if o := c.outs[0]; o.Err != nil || o.Result.Code != fsm.CodeDuplicate {
-		t.Errorf("settled: %+v", o)
-	}
-	if o := c.outs[1]; !errors.Is(o.Err, fsm.ErrUnknown) {
-		t.Errorf("taken: %+v", o)
-	}
-	if o := c.outs[2]; !errors.Is(o.Err, fsm.ErrNotApplied) {
-		t.Errorf("queued: %+v", o)
-	}
-}
-
-// The commands of one call may have the same key in flight. Other calls are rejected while any
-// of those commands is in flight.
-func TestCommandsOfOneCallShareAKey(t *testing.T) {
-	b, o := testBatcher(), new(outcomes)
-	c := offered(b, 1, nil, "k", "k")
-	if c.outs[0].Err != errPending || c.outs[1].Err != errPending {
-		t.Fatalf("settled: %+v", c.outs)
-	}
-	refused := func(slot int) bool {
-		b.submit(o.item(slot, keyed("q", "k", "")))
-		return o.got[slot].Result.Code == fsm.CodeDedupInFlight
-	}
-	if other := offered(b, 2, nil, "k"); other.outs[0].Result.Code != fsm.CodeDedupInFlight || !refused(0) {
-		t.Error("another call has the same key in flight")
-	}
-	c.items[0].leave()
-	if !refused(1) {
-		t.Error("the key was free while one of two was in flight")
-	}
-	c.items[1].leave()
-	if refused(2) {
-		t.Error("the key stayed in flight")
-	}
 }
 
 func doAll(t *testing.T, n *Node, cs ...fsm.Command) []fsm.Outcome {
@@ -169,7 +83,7 @@ func TestCallOfManyEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
-	payload := strings.Repeat("x", maxBatchBytes/3)
+	payload := strings.Repeat("x", propose.MaxBatchBytes/3)
 	for _, n := range c.others() {
 		var cs []fsm.Command
 		for i := range 20 {
@@ -221,7 +135,7 @@ func TestCallsThroughAHandover(t *testing.T) {
 	}
 	for range 3 {
 		old := c.leader()
-		if err := old.leader.handOver(within(t), anyVoter); err != nil {
+		if err := old.leader.HandOver(within(t), mesh.AnyVoter); err != nil {
 			t.Error(err)
 		}
 		await.Until(t, "another node leads", func() bool { return c.leader() != old })

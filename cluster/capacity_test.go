@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/budget"
-	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -133,7 +133,7 @@ func TestACriticalNode(t *testing.T) {
 		}
 	}
 	u.set("a", 900)
-	n.capacity.update()
+	n.capacity.Update()
 	receive := fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: "q", Count: 600, ReceiveKey: fsm.Fingerprint{1}}
 	first := mustDo(t, n, receive)
 	receive.ReceiveKey[0]++
@@ -144,7 +144,7 @@ func TestACriticalNode(t *testing.T) {
 		t.Errorf("its replay got %d messages", len(r.Deliveries))
 	}
 	receive.ReceiveKey[0]++
-	if _, err := n.Do(within(t), &receive); !errors.Is(err, errCritical) {
+	if _, err := n.Do(within(t), &receive); !errors.Is(err, propose.ErrCritical) {
 		t.Errorf("a receive beyond the share is answered %v", err)
 	}
 	if r := mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Code != fsm.CodeOK {
@@ -190,7 +190,7 @@ func TestALowDisk(t *testing.T) {
 	makeQueue(t, n, "q")
 	taken(t, n, keyed("q", "landed", ""))
 	free.Store(1<<30 - 1)
-	n.capacity.disk.check()
+	n.disk.Check()
 	if full := refusedFor(t, n); full != (fsm.FullNode{Name: "a", On: fsm.OnDisk}) {
 		t.Errorf("refused for %+v", full)
 	}
@@ -204,18 +204,8 @@ func TestALowDisk(t *testing.T) {
 		t.Errorf("the deletion of a queue is answered %+v", r)
 	}
 	free.Store(2 << 30)
-	n.capacity.disk.check()
+	n.disk.Check()
 	taken(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "after"})
-}
-
-// A member's own ping reports that it is full, so the leader need not wait for its next pong.
-func TestAPingReportsCapacity(t *testing.T) {
-	m := &mesh{contacts: make(map[member.ID]contact)}
-	m.setView("a", peerView{peerStatus: peerStatus{Applied: 7}})
-	m.onPing("a", &peerStatus{resources: resources{Lacks: fsm.OnMemory}})
-	if v, ok := m.view("a"); !ok || v.Lacks != fsm.OnMemory || v.Applied != 7 {
-		t.Errorf("after its call a member is seen as %+v", v)
-	}
 }
 
 // A follower receives the cause of the leader's rejection, unless its release would not
@@ -225,7 +215,7 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		if cfg.Memory = u.memory[name]; name == "c" {
-			cfg.tuning.version = explainedRefusals - 1
+			cfg.tuning.version = propose.ExplainedRefusals - 1
 		}
 	})
 	leader := c.leader()
@@ -235,9 +225,9 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	mustDo(t, leader, receive)
 	u.set(name(leader), 900)
 	receive.ReceiveKey[0]++
-	await.Until(t, "the leader's memory is critical", leader.capacity.critical.Load)
+	await.Until(t, "the leader's memory is critical", leader.capacity.Critical)
 	for _, n := range c.followers() {
-		want := map[bool]error{false: errCritical, true: errUnexplained}[name(n) == "c"]
+		want := map[bool]error{false: propose.ErrCritical, true: propose.ErrUnexplained}[name(n) == "c"]
 		await.Until(t, name(n)+" reports: "+want.Error(), func() bool {
 			_, err := n.Do(within(t), &receive)
 			return err == want
@@ -264,15 +254,15 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		return n.DoAll(within(t), releases)[0].Err
 	}
 	u.used["a"].Store(85<<20 - 200<<10) // The reserve takes the node beyond 85%.
-	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.critical.Load() })
+	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {
 		if err := release(); err != nil {
 			t.Fatalf("after %d000 receipts: %v", round, err)
 		}
 	}
 	u.set("a", 90)
-	await.Until(t, "memory is exhausted", n.capacity.exhausted.Load)
-	if err := release(); err != errCritical {
+	await.Until(t, "memory is exhausted", n.capacity.Exhausted)
+	if err := release(); err != propose.ErrCritical {
 		t.Errorf("without memory, a release returns %v", err)
 	}
 }

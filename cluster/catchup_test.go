@@ -37,7 +37,7 @@ func TestLeaderLostAmidASnapshot(t *testing.T) {
 	makeQueue(t, c.nodes["a"], "q")
 	leader := c.leader()
 	to := c.others(name(leader))[0]
-	r := leader.raft.Load()
+	r := leader.raft.Instance()
 	request := &raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.self), Addr: []byte(leader.self)},
 		SnapshotVersion: raft.SnapshotVersionMax, Term: r.CurrentTerm(), LastLogIndex: r.LastIndex(), LastLogTerm: r.CurrentTerm(),

@@ -6,42 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
-
-func TestAgreement(t *testing.T) {
-	t.Parallel()
-	const limit = 5 * time.Second
-	s := func(seconds ...int) (offsets []time.Duration) {
-		for _, n := range seconds {
-			offsets = append(offsets, time.Duration(n)*time.Second)
-		}
-		return offsets
-	}
-	for _, x := range []struct {
-		offsets []time.Duration
-		quorum  int
-		before  int
-		want    int
-		ok      bool
-	}{
-		{s(0, 1, -1), 2, 0, 0, true},
-		{s(0, 3600, 3601), 2, 0, 3600, true},    // This node's clock is wrong.
-		{s(0, 3600), 2, 0, 0, false},            // One of two clocks is wrong.
-		{s(0, 3600), 2, 3600, 0, false},         // The previous offset does not break the tie.
-		{s(0, 4), 2, 5, 4, true},                //
-		{s(0, 10, 20), 2, 0, 0, false},          //
-		{s(0, 1, 60, 61), 3, 0, 0, false},       // Neither pair is a quorum.
-		{s(0, 4, 8, 12, 16), 2, 13, 12, true},   // The pair closest to the previous offset wins.
-		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true}, //
-	} {
-		got, ok := agreement(x.offsets, x.quorum, limit, time.Duration(x.before)*time.Second)
-		if ok != x.ok || ok && got != time.Duration(x.want)*time.Second {
-			t.Errorf("%v, quorum %d, before %d s: %v, %v", x.offsets, x.quorum, x.before, got, ok)
-		}
-	}
-}
 
 // One node is down, and the clocks of the other two differ by an hour. Whichever of them leads,
 // even right after its start, nothing expires early, deadlines follow the elapsed time, and the
@@ -144,7 +112,7 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 			send := keyed("q", "k", "order")
 			if x.errorB != 0 {
 				for _, n := range c.nodes {
-					await.Until(t, name(n)+" says why it is not ready", func() bool { return errors.As(n.Ready(), new(*clockDispute)) })
+					await.Until(t, name(n)+" says why it is not ready", func() bool { return errors.As(n.Ready(), new(*logtime.Dispute)) })
 				}
 				if r, err := c.nodes["a"].Do(within(t), &send); !errors.Is(err, fsm.ErrNotApplied) {
 					t.Fatalf("a send while the time is unknown: %+v, %v", r, err)
@@ -153,7 +121,7 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 				await.Until(t, "the leader knows the time", func() bool { return c.leader().Ready() == nil })
 			}
 			sent := retryUntilKnown(t, c.nodes["a"], send)
-			await.Until(t, "log time follows the clocks", func() bool { return time.Until(c.leader().clock.steady.now()) > time.Hour })
+			await.Until(t, "log time follows the clocks", func() bool { return time.Until(c.leader().logTime.Now()) > time.Hour })
 			if again := retryUntilKnown(t, c.nodes["a"], send); again.Code != fsm.CodeDuplicate || again.ID != sent.ID {
 				t.Errorf("the retry of %v: %+v", sent.ID, again)
 			}

@@ -158,7 +158,7 @@ func TestRestartsApplyEachEntryOnce(t *testing.T) {
 	}
 	work()
 	for _, n := range c.others() {
-		if err := n.raft.Load().Snapshot().Error(); err != nil {
+		if err := n.raft.Instance().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -290,7 +290,7 @@ func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	if _, err := fsm.DecodeBatch(entry); err == nil {
 		t.Fatal("the entry can be read")
 	}
-	n.raft.Load().Apply(entry, 0)
+	n.raft.Instance().Apply(entry, 0)
 	select {
 	case err := <-n.Failed():
 		if !strings.Contains(err.Error(), "log entry") {

@@ -46,7 +46,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			send := func(queue, payload string) {
 				mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Payload: payload})
 				// A send during the move would leave an unused copy in the file.
-				if err := n.replica.backlog.Relieve(n.replica.shared()); err != nil {
+				if err := n.replica.Payloads().Relieve(n.replica.Shared()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -57,11 +57,11 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			dir := n.cfg.DataDir
 			size.Store(25 << 20) // The payloads alone leave less free space than the reserve.
 			await.Until(t, "the disk is low and the log is cut", func() bool {
-				return n.capacity.disk.low.Load() && n.capacity.disk.freeBytes.Load() > 4<<20 && !n.capacity.disk.full.Load()
+				return n.disk.Low() && n.disk.FreeBytes() > 4<<20 && !n.disk.Full()
 			})
 			mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "logs"})
 			if tc.restart {
-				if err := n.snapshots.take(0, 1); err != nil {
+				if err := n.snapshots.Take(0, 1); err != nil {
 					t.Fatal(err)
 				}
 				c.stop("a")
@@ -71,7 +71,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 				if taken := diskTaken(dir); taken > size.Load() {
 					t.Fatalf("compaction overflows the disk with %d bytes", taken)
 				}
-				return n.capacity.full.Load() == nil && diskTaken(filepath.Join(dir, storage.BacklogDir)) < int64(sends*tc.kept*4/3)
+				return n.capacity.Full() == nil && diskTaken(filepath.Join(dir, storage.BacklogDir)) < int64(sends*tc.kept*4/3)
 			})
 			if r := mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Payload != payload {
 				t.Errorf("after compaction, the payload is %.20q", r.Payload)
@@ -88,10 +88,10 @@ func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	makeQueue(t, c.leader(), "q")
 	c.settled()
 	n := c.followers()[0]
-	await.Until(t, "the follower takes a snapshot", func() bool { return n.snapshots.compact() == nil })
+	await.Until(t, "the follower takes a snapshot", func() bool { return n.snapshots.Compact() == nil })
 	c.stop(name(n))
 	n = c.start(name(n))
-	await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.compact() == nil })
+	await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.Compact() == nil })
 }
 
 // On a low disk, a node removes the log that it kept for an absent member without waiting for
@@ -110,7 +110,7 @@ func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
 		retryUntilKnown(t, c.leader(), keyed("q", key(i), strings.Repeat("x", 100_000)))
 	}
 	n := c.leader()
-	if err := n.snapshots.compact(); err != nil {
+	if err := n.snapshots.Compact(); err != nil {
 		t.Fatal(err)
 	}
 	if bytes := diskTaken(n.store.Log.Path); bytes < 9<<20 {
@@ -118,6 +118,6 @@ func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
 	}
 	size.Store(24 << 20)
 	await.Until(t, "the log is cut and sends are accepted", func() bool {
-		return diskTaken(n.store.Log.Path) < 2<<20 && n.capacity.full.Load() == nil
+		return diskTaken(n.store.Log.Path) < 2<<20 && n.capacity.Full() == nil
 	})
 }

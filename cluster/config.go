@@ -11,7 +11,9 @@ import (
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/seam"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -100,7 +102,8 @@ type tuning struct {
 
 	diskSpace func(string) (free, size uint64, err error) // measures the file system that holds a path
 
-	wrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
+	adjustBatcher func(*propose.BatcherConfig)                          // may be nil
+	wrapFSM       func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
 }
 
 // useHooks connects the node to the simulator, if that has started it.
@@ -143,8 +146,8 @@ func (c *Config) complete() error {
 	if c.PeerListen == "" {
 		return fmt.Errorf("the peer port has no address")
 	}
-	if c.Expect < 0 || c.Expect > maxInitialMembers {
-		return fmt.Errorf("%d expected nodes: use 1 to %d", c.Expect, maxInitialMembers)
+	if c.Expect < 0 || c.Expect > membership.MaxInitialMembers {
+		return fmt.Errorf("%d expected nodes: use 1 to %d", c.Expect, membership.MaxInitialMembers)
 	}
 	if c.Expect == 0 {
 		c.Expect = 1
@@ -172,3 +175,6 @@ func (c *Config) complete() error {
 	}
 	return nil
 }
+
+// DefaultScrubRate is how many bytes of payloads a node checks per second by default.
+const DefaultScrubRate = 4 << 20

@@ -72,14 +72,14 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	makeQueue(t, c.leader(), "ballast")
 	send(200, 2)
 	n := c.nodes[worker]
-	await.Until(t, "the worker has no more to move to its disk", func() bool { return !n.replica.backlog.Full(n.replica.shared()) })
+	await.Until(t, "the worker has no more to move to its disk", func() bool { return !n.replica.Payloads().Full(n.replica.Shared()) })
 	saveAndCut(t, n)
 	mustDo(t, c.leader(), fsm.Command{Op: fsm.OpDeleteQueue, Queue: "ballast"})
 	c.settled()
 
 	originals := payloadFiles(t, dataDir)
 	record(episode{name: "compaction"}, func() {
-		if err := n.snapshots.compact(); err != nil {
+		if err := n.snapshots.Compact(); err != nil {
 			t.Fatal(err)
 		}
 		await.Until(t, "the compacted files are gone", func() bool {
@@ -97,10 +97,10 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	}
 	record(episode{name: "repair", damaged: flips}, func() {
 		var from fsm.PlaceReader
-		for s := range n.replica.shared().Image().Stored() {
+		for s := range n.replica.Shared().Image().Stored() {
 			_, _ = from.Read(&s.Placed) // A failed read starts the repair.
 		}
-		await.Until(t, "the payloads are repaired", func() bool { return n.repair.counters.Repaired.Load() == flips })
+		await.Until(t, "the payloads are repaired", func() bool { return n.repair.Counters().Repaired.Load() == flips })
 	})
 
 	c.stop(worker)
@@ -113,7 +113,7 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 		c.settled()
 		awaitComplete(t, n)
 	})
-	if n.repair.counters.FetchedBytes.Load() == 0 {
+	if n.repair.Counters().FetchedBytes.Load() == 0 {
 		t.Fatal("the worker caught up without fetching payloads")
 	}
 	c.stopAll()
@@ -198,7 +198,7 @@ func (e episode) checkRecovery(t *testing.T, root string) {
 		return len(files)+len(snapshots) == 0
 	})
 	for _, n := range c.nodes {
-		a := n.replica.read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"q"}, Limit: 1})
+		a := n.replica.Read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"q"}, Limit: 1})
 		if len(a.Queues) != 1 || int(a.Queues[0].Stats.Total) != e.messages {
 			t.Errorf("%s has %+v, want %d messages", name(n), a.Queues, e.messages)
 		}

@@ -211,7 +211,7 @@ func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 
 	c.fabric.isolate("a", "b", "c")
 	for range 3 { // No other node receives these entries.
-		a.raft.Load().Apply(fsm.AppendBatch(nil, fsm.Batch{NowMs: 1}), time.Second)
+		a.raft.Instance().Apply(fsm.AppendBatch(nil, fsm.Batch{NowMs: 1}), time.Second)
 	}
 	other := c.leader("a")
 	send(other)
@@ -308,7 +308,7 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v: %v", left, err)
 		}
-		await.Until(t, fmt.Sprint(left, ": it leads"), func() bool { return n.raft.serving() })
+		await.Until(t, fmt.Sprint(left, ": it leads"), func() bool { return n.raft.Serving() })
 		return n
 	}
 	end := func(n *Node) {
@@ -394,7 +394,7 @@ func TestCrashPointsOfARestore(t *testing.T) {
 // saveAndCut takes a snapshot and leaves two entries before it in the log.
 func saveAndCut(t *testing.T, n *Node) {
 	t.Helper()
-	r := n.raft.Load()
+	r := n.raft.Instance()
 	c := r.ReloadableConfig()
 	c.TrailingLogs = 2
 	if err := r.ReloadConfig(c); err != nil {

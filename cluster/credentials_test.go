@@ -105,7 +105,7 @@ func TestEncryptedPeers(t *testing.T) {
 		t.Error("the leader talks to a node whose certificate is another's")
 	}
 	await.Until(t, "the leader can say why it misses the node", func() bool {
-		err := leader.mesh.contact(c.nodes[follower].self).failure
+		err := leader.mesh.Contact(c.nodes[follower].self).Failure
 		return err != nil && strings.Contains(err.Error(), "certificate")
 	})
 	mustDo(t, leader, keyed("q", "without", "x"))

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -66,7 +67,7 @@ func TestVotesCannotBeWritten(t *testing.T) {
 	victim := c.otherNames(name(c.leader()))[0]
 	n := c.nodes[victim]
 	disks[victim].broken.Store(true)
-	_ = c.leader().leader.handOver(within(t), anyVoter) // Any transfer starts a new term, which the node must store.
+	_ = c.leader().leader.HandOver(within(t), mesh.AnyVoter) // Any transfer starts a new term, which the node must store.
 	mustFailWith(t, n, "votes.db", "rejects writes", "start the node again")
 	rest := c.leader(victim)
 	retryUntilKnown(t, rest, keyed("q", "k", ""))

@@ -24,5 +24,6 @@
 //     reachable member remembers it.
 //   - Raft never sees a disk error that it would not survive.
 //
-// DESIGN.md lists the parts of a node, and gives the reasons and the rejected alternatives.
+// The parts of a node are packages under internal. This package builds them, starts and stops
+// them, and routes requests to them. DESIGN.md lists them in the order of their layers.
 package cluster

@@ -5,27 +5,23 @@ import "github.com/spoolraft/spoolraft/fsm"
 // Documents reads the documents of a kind from this node's own state, which may be stale. The
 // returned channel is closed at the next change of a document or of the membership.
 func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
-	changed := n.replica.documents.wait()
-	a := n.replica.read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
+	changed := n.replica.DocumentsChanged()
+	a := n.replica.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
 	return a.Documents, changed
 }
 
 // NowMs returns this node's estimate of log time, in Unix milliseconds.
-func (n *Node) NowMs() int64 { return n.clock.nowMs() }
+func (n *Node) NowMs() int64 { return n.clock.NowMs() }
 
 // Alone reports whether this node is the only member of its cluster.
-func (n *Node) Alone() bool { return len(n.raft.committed.Load().servers) == 1 }
+func (n *Node) Alone() bool { return len(n.raft.Committed().Servers) == 1 }
 
 // ClusterID returns the cluster's id, or "" until the node has bootstrapped or joined a
 // cluster.
-func (n *Node) ClusterID() string { return n.identity.clusterID() }
+func (n *Node) ClusterID() string { return n.identity.ClusterID() }
 
 // Rules returns the version that the cluster has adopted, as far as this node knows.
-func (n *Node) Rules() fsm.Version { return fsm.Version(n.replica.rules.Load()) }
+func (n *Node) Rules() fsm.Version { return n.replica.Rules() }
 
 // Upgraded reports whether the first release created the cluster.
-func (n *Node) Upgraded() bool {
-	n.replica.mu.RLock()
-	defer n.replica.mu.RUnlock()
-	return n.replica.m.Upgraded()
-}
+func (n *Node) Upgraded() bool { return n.replica.Upgraded() }

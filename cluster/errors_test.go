@@ -2,67 +2,20 @@ package cluster
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/spoolraft/spoolraft/fsm"
 )
-
-// A Raft error becomes "not applied" only if the entry cannot be in any log.
-func TestTranslate(t *testing.T) {
-	tests := []struct {
-		err  error
-		want error
-	}{
-		{nil, nil},
-		{raft.ErrNotLeader, fsm.ErrNotApplied},
-		{raft.ErrLeadershipTransferInProgress, fsm.ErrNotApplied},
-		{raft.ErrEnqueueTimeout, fsm.ErrNotApplied},
-		{raft.ErrLeadershipLost, fsm.ErrUnknown},
-		{raft.ErrAbortedByRestore, fsm.ErrUnknown},
-		{raft.ErrRaftShutdown, fsm.ErrUnknown},
-		{io.ErrUnexpectedEOF, fsm.ErrUnknown}, // The log could not be written.
-	}
-	for _, tt := range tests {
-		got := translate(tt.err)
-		if !errors.Is(got, tt.want) {
-			t.Errorf("%v became %v, want %v", tt.err, got, tt.want)
-		}
-		kinds := 0
-		for _, k := range []error{fsm.ErrNotApplied, fsm.ErrUnknown, fsm.ErrClosed} {
-			if errors.Is(got, k) {
-				kinds++
-			}
-		}
-		if want := 1; tt.err != nil && kinds != want {
-			t.Errorf("%v is %d of the three", got, kinds)
-		}
-		// The error keeps its meaning when it is sent to another node.
-		if back := codeOf(got).err(); !errors.Is(back, tt.want) {
-			t.Errorf("%v arrives as %v", got, back)
-		}
-	}
-	if codeOf(errNotLeader).err() != errNotLeader {
-		t.Error("a follower cannot tell that it may offer the command again")
-	}
-	for _, refused := range []error{errBusy, errDiskFull, errClocks, errCritical, errCancelled} {
-		if back := codeOf(refused).err(); !errors.Is(back, fsm.ErrNotApplied) || back == errNotLeader || back != refused && refused != errCancelled {
-			t.Errorf("%v arrives as %v", refused, back)
-		}
-	}
-}
 
 // If a leader is known, the error names it instead of saying that there is none.
 func TestARefusalNamesTheLeaderThatIsKnown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 0 })
 	n := c.leader()
-	n.batcher.serve(false)
+	n.batcher.SetOpen(false)
 	_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
-	if cause := fsm.CauseOf(err); !errors.Is(err, errNotLeader) || !strings.HasPrefix(cause, "the leader, a, ") {
+	if cause := fsm.CauseOf(err); !errors.Is(err, fsm.ErrNoLeader) || !strings.HasPrefix(cause, "the leader, a, ") {
 		t.Errorf("the cause of %v is %q", err, cause)
 	}
 }

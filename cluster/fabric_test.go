@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 )
 
 // fabric is a network of named nodes whose connections can be cut in each direction separately.
@@ -16,7 +18,7 @@ type fabric struct {
 	mu      sync.Mutex
 	names   map[string]string // node names by address
 	cuts    map[[2]string]bool
-	changed broadcast
+	changed lifecycle.Broadcast
 	rate    atomic.Int64 // each connection's bytes per second, or 0 for no limit
 }
 
@@ -33,7 +35,7 @@ func (f *fabric) set(from, to string, cut bool) {
 	f.mu.Lock()
 	f.cuts[[2]string{from, to}] = cut
 	f.mu.Unlock()
-	f.changed.fire()
+	f.changed.Fire()
 }
 
 // isolate cuts a node off from the others, both ways.
@@ -48,7 +50,7 @@ func (f *fabric) heal() {
 	f.mu.Lock()
 	clear(f.cuts)
 	f.mu.Unlock()
-	f.changed.fire()
+	f.changed.Fire()
 }
 
 func (f *fabric) isCut(from, to string) bool {
@@ -66,7 +68,7 @@ func (f *fabric) pass(from, to string, deadline time.Time, closed <-chan struct{
 		timeout = t.C
 	}
 	for {
-		changed := f.changed.wait()
+		changed := f.changed.Wait()
 		if !f.isCut(from, to) {
 			return nil
 		}

@@ -39,27 +39,54 @@ func answersNothing(t *testing.T, leader *Node, readers ...*Node) {
 	asked.Wait()
 }
 
+// applyGate keeps one node from applying entries.
+type applyGate struct{ mu sync.RWMutex }
+
+// at installs the gate in a node.
+func (g *applyGate) at(node string) func(string, *Config) {
+	return func(name string, cfg *Config) {
+		if name == node {
+			cfg.tuning.wrapFSM = func(m raft.ConfigurationStore) raft.ConfigurationStore { return gatedFSM{m, g} }
+		}
+	}
+}
+
+// hold stalls the node before its next entry, until release is called or the test ends.
+func (g *applyGate) hold(t *testing.T) (release func()) {
+	g.mu.Lock()
+	release = sync.OnceFunc(g.mu.Unlock)
+	t.Cleanup(release)
+	return release
+}
+
+type gatedFSM struct {
+	raft.ConfigurationStore
+	gate *applyGate
+}
+
+func (f gatedFSM) Apply(l *raft.Log) any {
+	f.gate.mu.RLock()
+	defer f.gate.mu.RUnlock()
+	return f.ConfigurationStore.Apply(l)
+}
+
 // The test elects a node that has stored acknowledged entries but has not applied them. It must
 // not serve until it has, because it knows neither the message nor its key.
 func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	var applying applyGate
+	c := newCluster(t, 3, applying.at("b"))
 	lead(t, c, "a")
 	makeQueue(t, c.nodes["a"], "q")
 
-	// A node signals a changed document before it applies the next entry, so holding this lock
-	// stalls it.
 	b := c.nodes["b"]
-	b.replica.documents.mu.Lock()
-	goOn := sync.OnceFunc(b.replica.documents.mu.Unlock)
-	t.Cleanup(goOn)
-	mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
+	goOn := applying.hold(t)
 	sent := mustDo(t, c.nodes["a"], keyed("q", "k", ""))
 	await.Until(t, "b is elected", func() bool {
 		for _, n := range c.others("b") {
-			n.raft.Load().LeadershipTransferToServer(raft.ServerID(b.self), raft.ServerAddress(b.self)).Error()
+			n.raft.Instance().LeadershipTransferToServer(raft.ServerID(b.self), raft.ServerAddress(b.self)).Error()
 		}
-		return b.raft.Load().State() == raft.Leader
+		return b.raft.Instance().State() == raft.Leader
 	})
 	answersNothing(t, b, c.others("b")...)
 
@@ -116,7 +143,7 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 		t.Fatalf("renew at the next leader: %+v", r)
 	}
 	later()
-	if p, _ := old.replica.receivable(fsm.DefaultSpool, "q"); p.Code != fsm.CodeOK || !old.raft.serving() {
+	if p, _ := old.replica.Receivable(fsm.DefaultSpool, "q"); p.Code != fsm.CodeOK || !old.raft.Serving() {
 		t.Fatalf("the old leader does not take the lease for over, code %d, or itself for no leader", p.Code)
 	}
 	answersNothing(t, old)

@@ -2,14 +2,15 @@ package cluster
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -48,6 +49,8 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 			if err := r.Decode(document); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
+		} else if slices.Contains(testedElsewhere, f.Type) {
+			continue
 		} else if again := rewritten(t, f); !bytes.Equal(again, f.Payload) {
 			t.Errorf("%s was %q and is now %q", name, f.Payload, again)
 		}
@@ -57,6 +60,11 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 	}
 }
 
+// Packages propose and repair compare these types with the golden file, because they encode them.
+var testedElsewhere = []peer.FrameType{
+	peer.FramePropose, peer.FrameTracedPropose, peer.FrameResults, peer.FrameConfirm, peer.FrameTerm, peer.FrameFetch, peer.FramePayloads,
+}
+
 // documentOf returns a value for decoding a frame type's JSON, or nil if the type does not
 // carry JSON.
 func documentOf(typ peer.FrameType) any {
@@ -64,11 +72,11 @@ func documentOf(typ peer.FrameType) any {
 	case peer.FrameRead:
 		return new(fsm.Query)
 	case peer.FramePing, peer.FramePong:
-		return new(peerStatus)
+		return new(mesh.Status)
 	case peer.FrameJoin:
-		return new(joinRequest)
+		return new(membership.JoinRequest)
 	case peer.FrameJoinAnswer:
-		return new(joinResponse)
+		return new(membership.JoinResponse)
 	case peer.FrameAdmin:
 		return new(adminRequest)
 	case peer.FrameAdminAnswer:
@@ -82,24 +90,6 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 	t.Helper()
 	var err error
 	switch f.Type {
-	case peer.FramePropose, peer.FrameTracedPropose:
-		if f.Type == peer.FrameTracedPropose {
-			var ts traces
-			if ts, f.Payload, err = decodeTraces(f.Payload); err == nil {
-				again = appendTraces(nil, ts)
-			}
-		}
-		runs, cmds, bad := decodeProposal(f.Payload)
-		var items []*item
-		for _, run := range runs {
-			for range run.commands {
-				items = append(items, &item{cmd: &cmds[len(items)], call: callID{number: run.call}})
-			}
-		}
-		again, err = appendProposal(again, items), cmp.Or(err, bad)
-	case peer.FrameResults:
-		first, outs, bad := decodeResults(f.Payload)
-		again, err = appendResults(nil, first, outs), bad
 	case peer.FrameAnswer:
 		a, bad := decodeAnswer(f.Payload)
 		if a.AppliedIndex != 7 || a.Queues[0].Settings.LeaseTimeoutSeconds != 30 || a.Payload != "lamps\xff" {
@@ -109,19 +99,6 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 	case peer.FrameWait:
 		spool, queue, bad := decodeNames(f.Payload)
 		again, err = appendNames(nil, spool, queue), bad
-	case peer.FrameConfirm, peer.FrameTerm:
-		term, bad := decodeUint64(f.Payload)
-		again, err = binary.BigEndian.AppendUint64(nil, term), bad
-	case peer.FrameFetch:
-		applied, want, bad := decodeFetch(f.Payload)
-		again, err = appendFetch(nil, applied, want), bad
-	case peer.FramePayloads:
-		lamps := fsm.Stored{Placed: fsm.Placed{Bytes: 5, Sum: 353500459}}
-		var answers []copyAnswer
-		answers, err = decodeCopies(f.Payload, []fsm.Stored{lamps, lamps, lamps, lamps})
-		for _, a := range answers {
-			again = append(append(again, a.code), a.bytes...)
-		}
 	case peer.FrameWoken, peer.FrameForget: // These carry only a flag or nothing.
 		again = f.Payload
 	default:

@@ -39,7 +39,7 @@ func TestGossip(t *testing.T) {
 	start("a")
 	seed = gossipAddress("a")
 	start("b", seed)
-	if nodes["a"].raft.Load() != nil {
+	if nodes["a"].raft.Instance() != nil {
 		t.Error("founded with two of three")
 	}
 	start("c", seed)
@@ -74,7 +74,7 @@ func TestGossip(t *testing.T) {
 	before, begun := nodes["c"].self, time.Now()
 	start("c", gossipAddress("b"))
 	await.Until(t, "the emptied node is ready and votes in its old place", func() bool {
-		voters := append(nodes["a"].raft.peerVoters(), nodes["a"].self)
+		voters := append(nodes["a"].raft.PeerVoters(), nodes["a"].self)
 		return nodes["c"].Ready() == nil && len(voters) == 3 && !slices.Contains(voters, before) && slices.Contains(voters, nodes["c"].self)
 	})
 	t.Logf("taken in again after %v", time.Since(begun))

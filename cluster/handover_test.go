@@ -5,8 +5,10 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -25,13 +27,13 @@ func TestTransfer(t *testing.T) {
 	for i, to := range []string{"b", "c", "a", "a", "c"} {
 		at := c.nodes[c.names[i%3]]
 		leader, err := at.Transfer(within(t), to)
-		if err != nil || leader != to || !c.nodes[to].raft.serving() {
+		if err != nil || leader != to || !c.nodes[to].raft.Serving() {
 			t.Fatalf("to %s, asked at %s: %q leads, %v", to, name(at), leader, err)
 		}
-		await.Until(t, "all know who leads", func() bool { return at.raft.leaderID().Node() == to })
+		await.Until(t, "all know who leads", func() bool { return at.raft.LeaderID().Node() == to })
 	}
 	leader, err := c.nodes["a"].Transfer(within(t), "")
-	if err != nil || leader == "c" || !c.nodes[leader].raft.serving() {
+	if err != nil || leader == "c" || !c.nodes[leader].raft.Serving() {
 		t.Errorf("to anybody: %q leads, %v", leader, err)
 	}
 	sent := stop()
@@ -51,12 +53,9 @@ func TestTransferRefusals(t *testing.T) {
 	refusedWith(t, "nobody of that name", transferError(t, at, "nobody"), RefusedNotFound)
 	await.Until(t, "it is missed", func() bool { return len(leader.Missing()) == 1 })
 	refusedWith(t, "a dead node", transferError(t, at, dead), RefusedUnreachable)
-	if !leader.raft.serving() {
+	if !leader.raft.Serving() {
 		t.Error("a refused transfer has moved the lead")
 	}
-	servers := []memberView{{id: "a/1", voter: true, alive: true, behind: true}}
-	refusedWith(t, "one that is behind", transferRefusal(servers, "a/1"), RefusedBehind)
-	refusedWith(t, "one that has left", transferRefusal(servers, "b/1"), RefusedNotFound)
 }
 
 // A leader that tries to transfer leadership to a voter with a hung disk keeps leading.
@@ -77,7 +76,7 @@ func TestHandoversToAHungDisk(t *testing.T) {
 	<-disks[hung].gate
 	mustDo(t, leader, keyed("q", "before", ""))
 	for i := range 2 {
-		if err := leader.leader.handOver(within(t), func(id member.ID, _ peerView) bool { return id.Node() == hung }); err == nil {
+		if err := leader.leader.HandOver(within(t), func(id member.ID, _ mesh.View) bool { return id.Node() == hung }); err == nil {
 			t.Fatal("the lead was handed over")
 		}
 		mustDo(t, leader, keyed("q", key(i), ""))
@@ -95,13 +94,13 @@ func TestAdminRequestsWithoutALeader(t *testing.T) {
 	for _, other := range c.otherNames(name(alone)) {
 		c.stop(other)
 	}
-	await.Until(t, "it leads no longer", func() bool { return !alone.raft.serving() })
+	await.Until(t, "it leads no longer", func() bool { return !alone.raft.Serving() })
 	ctx, cancel := context.WithTimeout(t.Context(), alone.cfg.tuning.heartbeat)
 	defer cancel()
-	if err := alone.Remove(ctx, c.otherNames(name(alone))[0], ""); !errors.Is(err, errNotLeader) {
+	if err := alone.Remove(ctx, c.otherNames(name(alone))[0], ""); !errors.Is(err, fsm.ErrNoLeader) {
 		t.Errorf("remove: %v", err)
 	}
-	if _, err := alone.Transfer(ctx, ""); !errors.Is(err, errNotLeader) {
+	if _, err := alone.Transfer(ctx, ""); !errors.Is(err, fsm.ErrNoLeader) {
 		t.Errorf("transfer: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -31,13 +32,13 @@ func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 			makeQueue(t, leader, "q")
 			mustDo(t, leader, keyed("q", "backlog", strings.Repeat(".", backlogBytes)))
 			c.settled()
-			await.Until(t, "the follower knows the size of its next snapshot", func() bool { return small.capacity.disk.snapshot.Load() > backlogBytes })
+			await.Until(t, "the follower knows the size of its next snapshot", func() bool { return small.disk.NextSnapshotBytes() > backlogBytes })
 			// The free space stays the same, whatever the follower writes.
 			size := func() { sizes[others[0]].Store(diskTaken(small.cfg.DataDir) + backlogBytes/2) }
 			await.Until(t, "the follower rejects entries", func() bool {
 				size()
 				mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "q"})
-				return errors.Is(small.store.Log.WriteFailure(), errHeadroom)
+				return errors.Is(small.store.Log.WriteFailure(), capacity.ErrHeadroom)
 			})
 			if needed {
 				c.stop(others[1])
@@ -49,7 +50,7 @@ func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 				return
 			}
 			mustDo(t, leader, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
-			deleted := leader.replica.index.Load()
+			deleted := leader.replica.AppliedIndex()
 			await.Until(t, "the follower has the leader's snapshot", func() bool { size(); return small.store.Log.Snapshot().Index >= deleted })
 			makeQueue(t, leader, "next")
 			c.settled()

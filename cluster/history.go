@@ -4,6 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/history"
 )
@@ -11,24 +15,24 @@ import (
 // historian samples this node's queue statistics, and serves them for the last hour or day.
 type historian struct {
 	memory  *history.Memory
-	replica *replica
-	raft    *raftView
-	mesh    *mesh
+	replica *replica.Replica
+	raft    *raftview.View
+	mesh    *mesh.Mesh
 	ready   func() error
 	read    func(context.Context, fsm.Query) (fsm.Answer, error) // queries this node's own state
 }
 
 // run takes samples, except while the node is catching up or partitioned: its state is stale then.
 func (h *historian) run(stop <-chan struct{}) {
-	every(time.Second, stop, func() {
-		if h.memory.Due(h.replica.nowMs()) && h.ready() == nil {
-			h.sample(h.replica.nowMs())
+	lifecycle.Every(time.Second, stop, func() {
+		if h.memory.Due(h.replica.NowMs()) && h.ready() == nil {
+			h.sample(h.replica.NowMs())
 		}
 	})
 }
 
 func (h *historian) sample(nowMs int64) {
-	image, err := h.replica.image()
+	image, err := h.replica.Image()
 	if err != nil {
 		return
 	}
@@ -63,8 +67,8 @@ func (h *historian) query(ctx context.Context, q history.Query) (history.Answer,
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	asked, answers := 0, make(chan *history.Answer)
-	for _, id := range h.raft.peers() {
-		if l := h.mesh.link(id); l != nil {
+	for _, id := range h.raft.Peers() {
+		if l := h.mesh.Link(id); l != nil {
 			asked++
 			go func() { answers <- administerAt(ctx, l, adminRequest{Op: adminHistory, History: &q}).History }()
 		}
@@ -79,7 +83,7 @@ func (h *historian) query(ctx context.Context, q history.Query) (history.Answer,
 
 // local returns this node's own history.
 func (h *historian) local(ctx context.Context, q history.Query) (history.Answer, error) {
-	if _, ok := h.replica.sealer(); !ok {
+	if _, ok := h.replica.Sealer(); !ok {
 		return history.Answer{}, fsm.ErrNoState
 	}
 	now, err := h.read(ctx, fsm.Query{Kind: fsm.QueryStats, Spool: q.Spool, Names: q.Queues, Limit: max(1, len(q.Queues))})
@@ -115,9 +119,9 @@ func (h *historian) serve(ctx context.Context, q history.Query) adminAnswer {
 func (n *Node) History(ctx context.Context, q history.Query) (history.Answer, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
-	if !n.life.requests.enter() {
+	if !n.life.Requests().Enter() {
 		return history.Answer{}, fsm.ErrClosed
 	}
-	defer n.life.requests.exit()
+	defer n.life.Requests().Exit()
 	return n.history.query(ctx, q)
 }

@@ -17,7 +17,7 @@ func TestAHeartbeatEndsALeadership(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	old := c.leader()
 	from := c.others(name(old))[0]
-	r := old.raft.Load()
+	r := old.raft.Instance()
 	later := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.self), Addr: []byte(from.self)},
 		Term:      r.CurrentTerm() + 1,
@@ -47,7 +47,7 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	})
 	makeQueue(t, c.nodes["a"], "q")
 	leader := c.leader()
-	term := leader.raft.Load().CurrentTerm()
+	term := leader.raft.Instance().CurrentTerm()
 	others := c.otherNames(name(leader))
 	for _, o := range others {
 		<-disks[o].gate
@@ -69,7 +69,7 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	if err := <-sent; err != nil {
 		t.Errorf("the send: %v", err)
 	}
-	if now := leader.raft.Load().CurrentTerm(); now != term {
+	if now := leader.raft.Instance().CurrentTerm(); now != term {
 		t.Errorf("term %d, was %d", now, term)
 	}
 }

@@ -139,12 +139,10 @@ func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
-	odd := n.replica.m.NowMs() + 1
+	odd := n.replica.LogTimeMs() + 1
 	mustDo(t, n, keyed("q", "k", "payload"))
-	n.replica.mu.Lock()
-	n.replica.m.Apply(n.replica.m.AppliedIndex(), fsm.Batch{NowMs: odd + 1000})
-	n.replica.mu.Unlock()
-	if err := n.raft.Load().Snapshot().Error(); err != nil {
+	n.replica.Corrupt(fsm.Batch{NowMs: odd + 1000})
+	if err := n.raft.Instance().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.stop("a")

@@ -23,11 +23,11 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 			return
 		}
 		pause = timeStep
-		if !n.raft.serving() {
+		if !n.raft.Serving() {
 			continue
 		}
 		var tasks []fsm.Command
-		if tasks, last = n.replica.nextTasks(last); len(tasks) == 0 {
+		if tasks, last = n.replica.NextTasks(last); len(tasks) == 0 {
 			continue
 		}
 		for i := range tasks {
@@ -41,10 +41,4 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 		}
 		pause = time.Since(begun)
 	}
-}
-
-func (r *replica) nextTasks(after uint64) (tasks []fsm.Command, queue uint64) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.m.NextTasks(after, r.nowMs())
 }

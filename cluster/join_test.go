@@ -15,53 +15,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
-
-func TestNextChange(t *testing.T) {
-	voter := func(id member.ID) memberView { return memberView{id: id, voter: true, alive: true} }
-	dead := func(id member.ID) memberView { return memberView{id: id, voter: true, gone: true} }
-	silent := func(id member.ID) memberView { return memberView{id: id, voter: true} }
-	fresh := func(id member.ID) memberView { return memberView{id: id, joining: true, alive: true} }
-	behind := func(id member.ID) memberView { return memberView{id: id, alive: true} }
-	level := func(id member.ID) memberView { return memberView{id: id, alive: true, caughtUp: true} }
-	lost := func(id member.ID) memberView { return memberView{id: id, gone: true} }
-	for _, tt := range []struct {
-		name    string
-		servers []memberView
-		want    change
-	}{
-		{"nothing to do", []memberView{voter("a/1"), voter("b/1"), dead("c/1")}, change{}},
-		{"a new node asks", []memberView{voter("a/1"), voter("b/1"), fresh("d/1")}, change{changeAdd, "d/1"}},
-		{"a new node lags", []memberView{voter("a/1"), voter("b/1"), behind("d/1")}, change{}},
-		{"a new node keeps up", []memberView{voter("a/1"), voter("b/1"), level("d/1")}, change{changePromote, "d/1"}},
-		{"a new node went away again", []memberView{voter("a/1"), voter("b/1"), lost("d/1")}, change{}},
-
-		{"a wiped node asks", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), fresh("c/2")}, change{changeAdd, "c/2"}},
-		{"a wiped node lags", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), behind("c/2")}, change{}},
-		{"a wiped node keeps up", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), level("c/2")}, change{changeRemove, "c/1"}},
-		{"its old self is removed", []memberView{voter("a/1"), voter("b/1"), level("c/2")}, change{changePromote, "c/2"}},
-		{"wiped twice", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), lost("c/2"), fresh("c/3")}, change{changeRemove, "c/2"}},
-
-		{"its namesake lives", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), fresh("c/2")}, change{}},
-		{"its namesake is silent", []memberView{voter("a/1"), voter("b/1"), silent("c/1"), fresh("c/2")}, change{}},
-		{"its namesake came back", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), level("c/2")}, change{}},
-		{"its namesake leads", []memberView{voter("a/1"), level("a/2")}, change{}},
-		{"two of a name ask", []memberView{voter("a/1"), behind("b/1"), fresh("b/2")}, change{}},
-
-		{"too few would be left", []memberView{voter("a/1"), silent("b/1"), dead("c/1"), level("c/2")}, change{}},
-		{"enough are left of five", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), dead("d/1"), dead("e/1"), level("e/2")}, change{changeRemove, "e/1"}},
-		{"too few are left of five", []memberView{voter("a/1"), voter("b/1"), silent("c/1"), silent("d/1"), dead("e/1"), level("e/2")}, change{}},
-		{"one is in the way, the other is not", []memberView{voter("a/1"), voter("b/1"), fresh("b/2"), fresh("d/1")}, change{changeAdd, "d/1"}},
-	} {
-		if got := nextChange(tt.servers); got != tt.want {
-			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
-		}
-	}
-}
 
 // add starts a node that the cluster does not know.
 func (c *testCluster) add(name string) *Node {
@@ -92,10 +54,10 @@ func (c *testCluster) votersAre(want ...member.ID) {
 	slices.Sort(want)
 	await.Until(c.t, "the voters are as expected, and there is nobody else", func() bool {
 		for _, n := range c.nodes {
-			if n.raft.Load() == nil {
+			if n.raft.Instance() == nil {
 				return false
 			}
-			got, voters := n.raft.members(), append(n.raft.peerVoters(), n.self)
+			got, voters := n.raft.Members(), append(n.raft.PeerVoters(), n.self)
 			slices.Sort(got)
 			slices.Sort(voters)
 			if !slices.Equal(got, want) || !slices.Equal(voters, want) {
@@ -145,7 +107,7 @@ func TestNewNodeJoins(t *testing.T) {
 	c.stop("d")
 	n = c.start("d")
 	ready(t, n)
-	if id := n.identity.current(); id.Joining || !id.Bootstrapped {
+	if id := n.identity.Current(); id.Joining || !id.Bootstrapped {
 		t.Errorf("its directory says %+v", id)
 	}
 	c.settled()
@@ -155,17 +117,21 @@ func TestNewNodeJoins(t *testing.T) {
 func TestAFullCluster(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).leader()
-	for i := range maxMembers - 1 {
+	admit := func(id member.ID) membership.JoinResponse {
+		applicant := discovery.Peer{NodeID: id.Node(), InstanceID: id.Instance(), Version: peer.ProtocolVersion}
+		return n.membership.Admit(membership.JoinRequest{Peer: applicant, LastOp: fsm.LastVersion})
+	}
+	for i := range membership.MaxMembers - 1 {
 		id := member.IDOf(fmt.Sprint("m", i), member.NewInstance())
-		if why, _ := n.membership.objection(id, n.raft.leadership.Load()); why != "" {
-			t.Fatalf("member %d: %s", i+2, why)
+		if r := admit(id); !r.Welcome {
+			t.Fatalf("member %d: %s", i+2, r.Why)
 		}
-		if err := n.raft.Load().AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error(); err != nil {
+		if err := n.raft.Instance().AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if why, _ := n.membership.objection(member.IDOf("more", member.NewInstance()), n.raft.leadership.Load()); !strings.Contains(why, "16 members") {
-		t.Errorf("one more gets the answer %q", why)
+	if r := admit(member.IDOf("more", member.NewInstance())); r.Welcome || !strings.Contains(r.Why, "16 members") {
+		t.Errorf("one more gets the response %+v", r)
 	}
 }
 
@@ -295,12 +261,11 @@ func TestASilentNodeIsNotGone(t *testing.T) {
 	c.fabric.isolate("b", "a", "c")
 	await.Until(t, "it is missed", func() bool {
 		leader := c.leader("b")
-		servers, _ := leader.membership.survey(&leadership{}, nil) // The zero leadership began infinitely long ago.
-		i := slices.IndexFunc(servers, func(m memberView) bool { return m.id == silent.self })
-		if servers[i].gone {
+		alive := leader.mesh.Alive(silent.self)
+		if leader.membership.Gone(silent.self, &raftview.Leadership{}) { // The zero leadership began infinitely long ago.
 			t.Fatal("it is gone as soon as it is missed")
 		}
-		return !servers[i].alive
+		return !alive
 	})
 }
 
@@ -353,18 +318,18 @@ func TestLeaderChangesWhileANodeJoins(t *testing.T) {
 	for steps := 0; ; steps++ {
 		var now int
 		await.Until(t, "the next step", func() bool {
-			ms, voters := c.leader(victim).raft.members(), len(c.leader(victim).raft.peerVoters())+1
+			ms, voters := c.leader(victim).raft.Members(), len(c.leader(victim).raft.PeerVoters())+1
 			now = len(ms)*10 + voters
 			return now != seen || now == 33 && slices.Contains(ms, n.self)
 		})
-		if seen = now; now == 33 && slices.Contains(c.leader(victim).raft.members(), n.self) {
+		if seen = now; now == 33 && slices.Contains(c.leader(victim).raft.Members(), n.self) {
 			break
 		}
 		if steps > 20 {
 			t.Fatal("it goes round in circles")
 		}
 		other := rest[steps%2]
-		_ = other.raft.Load().LeadershipTransfer().Error() // One of the two nodes is the leader.
+		_ = other.raft.Instance().LeadershipTransfer().Error() // One of the two nodes is the leader.
 	}
 	c.votersAre(c.ids()...)
 	ready(t, n)
@@ -383,7 +348,7 @@ func TestWipedNodeStaysOut(t *testing.T) {
 	})
 	makeQueue(t, c.nodes["a"], "q")
 	kept := c.leader()
-	members := kept.raft.members()
+	members := kept.raft.Members()
 	wiped := c.otherNames(name(kept))
 	for _, w := range wiped {
 		c.wipe(w)
@@ -401,7 +366,7 @@ func TestWipedNodeStaysOut(t *testing.T) {
 	for _, w := range wiped {
 		joins[w].awaitAttempts(t, kept.cfg.tuning.goneAfter)
 		n := c.nodes[w]
-		if n.raft.Load() != nil || n.ClusterID() != "" {
+		if n.raft.Instance() != nil || n.ClusterID() != "" {
 			t.Errorf("%s has formed something", w)
 		}
 		cmd := keyed("q", "k", "")
@@ -409,7 +374,7 @@ func TestWipedNodeStaysOut(t *testing.T) {
 			t.Errorf("%s answered %v", w, err)
 		}
 	}
-	if !slices.Equal(kept.raft.members(), members) || kept.raft.serving() {
-		t.Errorf("members: %v, were %v", kept.raft.members(), members)
+	if !slices.Equal(kept.raft.Members(), members) || kept.raft.Serving() {
+		t.Errorf("members: %v, were %v", kept.raft.Members(), members)
 	}
 }

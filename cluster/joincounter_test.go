@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -47,7 +48,7 @@ func (c *joinCounter) attempts() int {
 // awaitAttempts waits until the node has completed enough further attempts to span a period.
 func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
 	t.Helper()
-	want := c.attempts() + int(period/bootstrapInterval) + 3 // The last has only begun, and the one before must follow the period.
+	want := c.attempts() + int(period/membership.BootstrapInterval) + 3 // The last has only begun, and the one before must follow the period.
 	await.Until(t, "the node has tried to join again and again", func() bool { return c.attempts() >= want })
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -11,7 +12,7 @@ import (
 // them.
 func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	t.Parallel()
-	const sent = minRewriteBytes + 8<<20
+	const sent = replica.MinRewriteBytes + 8<<20
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 1<<40, 32<<20 })
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
@@ -19,14 +20,11 @@ func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	for range sent >> 20 {
 		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
 	}
-	if g := n.snapshots.measure(); g.bytes > sent/10 || !g.any {
-		t.Errorf("with all payloads in memory, a snapshot is expected to free %d of %d bytes", g.bytes, sent)
+	if g := n.snapshots.Measure(); g.Bytes > sent/10 || !g.Any {
+		t.Errorf("with all payloads in memory, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
 	}
 	mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
-	if g := n.snapshots.measure(); g.bytes < sent {
-		t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.bytes, sent)
-	}
-	if got := (payloadMark{inMemory: sent}).rewrittenSince(payloadMark{}); got != 0 {
-		t.Errorf("%d bytes of small payloads postpone a snapshot, which would slow down a restart", got)
+	if g := n.snapshots.Measure(); g.Bytes < sent {
+		t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
 	}
 }

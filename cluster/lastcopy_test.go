@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
@@ -52,7 +53,7 @@ func withOldVoter(name string, cfg *Config) {
 
 // suspectAll makes a node check all its payload files, as the scrubber would.
 func suspectAll(n *Node) {
-	for s := range n.replica.shared().Image().Stored() {
+	for s := range n.replica.Shared().Image().Stored() {
 		s.In.(fsm.RepairablePlace).ReadFailed()
 	}
 }
@@ -92,7 +93,7 @@ func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 			awaitComplete(t, n)
 		}
 		cutAllLogs(t, c)
-		if first, err := holder.store.Log.FirstIndex(); err != nil || first+8 < holder.replica.index.Load() {
+		if first, err := holder.store.Log.FirstIndex(); err != nil || first+8 < holder.replica.AppliedIndex() {
 			t.Errorf("after the repair, the log still begins with entry %d: %v", first, err)
 		}
 		c.stopAll()
@@ -113,7 +114,7 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 			for i, size := range []int{n.cfg.tuning.Segment, n.cfg.tuning.Segment, 1} {
 				mustDo(t, n, keyed("other", key(i), strings.Repeat("x", size)))
 			}
-			if err := n.snapshots.take(0, maxTrailing); err != nil {
+			if err := n.snapshots.Take(0, snapshotter.MaxTrailing); err != nil {
 				t.Fatal(err)
 			}
 			flipPayload(t, n, 0)
@@ -215,8 +216,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 				awaitComplete(t, n)
 			}
 			// A guess is used only for the payload that the others lack.
-			if back.replica.restored.Load() == 0 || (back.repair.counters.FetchedBytes.Load() > 0) != test.upgraded {
-				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.restored.Load(), back.repair.counters.FetchedBytes.Load())
+			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
+				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}
 		})
 	}
@@ -313,30 +314,11 @@ func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 			away := c.others(name(leader))[0]
 			c.settled()
 			c.stop(name(away))
-			await.Until(t, "the link is gone", func() bool { return leader.mesh.link(away.self) == nil })
-			if got := leader.repair.mayOutline(away.self); got != want {
+			await.Until(t, "the link is gone", func() bool { return leader.mesh.Link(away.self) == nil })
+			if got := leader.repair.MayOutline(away.self); got != want {
 				t.Errorf("the voter may get an outline: %v, want %v", got, want)
 			}
 		})
-	}
-}
-
-func TestAnOldVoterGetsAnOutlineOnlyIfItIsNeeded(t *testing.T) {
-	t.Parallel()
-	for what, test := range map[string]struct {
-		quorumSurvey
-		want bool
-	}{
-		"all are healthy":                       {quorumSurvey{quorum: 2, working: 2, complete: 2, allReachable: true}, false},
-		"the leader lacks a file":               {quorumSurvey{quorum: 2, working: 2, complete: 1, allReachable: true, leaderPartial: true}, false},
-		"the third is down":                     {quorumSurvey{quorum: 2, working: 1, complete: 2}, true},
-		"the third went down while it fetched":  {quorumSurvey{quorum: 2, working: 1, complete: 1}, false},
-		"a file is missing, the third is down":  {quorumSurvey{quorum: 2, working: 1, complete: 1, leaderPartial: true}, false},
-		"a file is missing, the third lags too": {quorumSurvey{quorum: 2, working: 1, complete: 1, allReachable: true, leaderPartial: true}, true},
-	} {
-		if got := test.outlinesOldVoter(); got != test.want {
-			t.Errorf("%s: it gets an outline: %v", what, got)
-		}
 	}
 }
 
@@ -386,7 +368,7 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	c.stop(name(c.followers()[0]))
 	var image *fsm.Image
 	for _, n := range c.nodes {
-		image = n.replica.shared().Image()
+		image = n.replica.Shared().Image()
 	}
 	var whole bytes.Buffer
 	if err := snapshot.Write(&whole, image); err != nil {
@@ -395,7 +377,7 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	c.stopAll()
 	full = c.start(name(full))
 	offer := func(index uint64, data []byte) (freed int) {
-		sink, err := receivingStore{fullSnapshotStore{}, full.replica, full.store.Log}.Create(1, index, 1, raft.Configuration{}, 1, full.transport)
+		sink, err := full.replica.ReceiveInto(fullSnapshotStore{}, full.store.Log).Create(1, index, 1, raft.Configuration{}, 1, full.transport)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -417,7 +399,7 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 		t.Errorf("500 messages are gone, and %d payloads were freed", freed)
 	}
 	var from fsm.PlaceReader
-	for s := range full.replica.shared().Image().Stored() {
+	for s := range full.replica.Shared().Image().Stored() {
 		if _, err := from.Check(&s.Placed); err != nil && s.ID.Message > 500 {
 			t.Fatalf("message %s is still needed: %v", s.ID, err)
 		}

@@ -68,14 +68,14 @@ func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan error) {
 	<-a.gate
 	n := c.nodes["a"]
-	before := n.raft.Load().LastIndex()
+	before := n.raft.Instance().LastIndex()
 	answer = make(chan error, 1)
 	cmd := keyed("q", "k", "")
 	go func() {
 		_, err := n.attempt(within(t), &cmd)
 		answer <- err
 	}()
-	await.Until(t, "a majority has the entry", func() bool { return n.raft.Load().CommitIndex() > before })
+	await.Until(t, "a majority has the entry", func() bool { return n.raft.Instance().CommitIndex() > before })
 	return before + 1, answer
 }
 
@@ -86,17 +86,17 @@ func TestNothingDependsOnAnEntryBeforeItsFsync(t *testing.T) {
 	c, disks := newGatedCluster(t)
 	index, answer := hold(t, c, disks["a"])
 	await.Until(t, "both followers have the entry", func() bool {
-		return c.nodes["b"].raft.Load().LastIndex() == index && c.nodes["c"].raft.Load().LastIndex() == index
+		return c.nodes["b"].raft.Instance().LastIndex() == index && c.nodes["c"].raft.Instance().LastIndex() == index
 	})
 	a := c.nodes["a"]
 	if got := a.store.Log.Late.Limit(index); got != index-1 {
 		t.Errorf("the leader tells followers of commits up to %d, but has flushed only what is before %d", got, index)
 	}
 	for name, n := range c.nodes {
-		if got := n.replica.index.Load(); got >= index {
+		if got := n.replica.AppliedIndex(); got >= index {
 			t.Errorf("%s has applied %d, before the leader has flushed %d", name, got, index)
 		}
-		if got := n.raft.Load().CommitIndex(); name != "a" && got >= index {
+		if got := n.raft.Instance().CommitIndex(); name != "a" && got >= index {
 			t.Errorf("%s was told that %d is committed", name, got)
 		}
 	}
@@ -199,11 +199,11 @@ func TestAFailedFsyncOfAFullSegmentStopsTheNode(t *testing.T) {
 	})
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
-	before := n.raft.Load().LastIndex()
+	before := n.raft.Instance().LastIndex()
 	<-disk.gate
 	cmd := keyed("q", "k", strings.Repeat("x", segment))
 	go n.attempt(within(t), &cmd)
-	await.Until(t, "the segment is full", func() bool { return n.raft.Load().LastIndex() > before })
+	await.Until(t, "the segment is full", func() bool { return n.raft.Instance().LastIndex() > before })
 	disk.gate <- syscall.EIO
 	mustFailWith(t, n, "log", "rejects writes")
 	c.stop("a")

@@ -31,7 +31,7 @@ func leftovers() (left string) {
 		buf = buf[:runtime.Stack(buf, true)]
 		left = ""
 		for _, g := range strings.Split(string(buf), "\n\n") {
-			if (strings.Contains(g, "spoolraft/cluster.") || strings.Contains(g, "hashicorp/")) && !strings.Contains(g, "TestMain") {
+			if (strings.Contains(g, "spoolraft/cluster.") || strings.Contains(g, "spoolraft/cluster/internal/") || strings.Contains(g, "hashicorp/")) && !strings.Contains(g, "TestMain") {
 				left += g + "\n\n"
 			}
 		}

@@ -58,6 +58,10 @@ func newNodeMetrics() *nodeMetrics {
 
 func (m *nodeMetrics) fsynced(took time.Duration) { m.fsyncSeconds.Observe(took.Seconds()) }
 
+func (m *nodeMetrics) forwarded(commands int) { m.forwardedOut.Add(float64(commands)) }
+
+func (m *nodeMetrics) received(commands int) { m.forwardedIn.Add(float64(commands)) }
+
 func (m *nodeMetrics) committed(commands int, took time.Duration) {
 	m.commitSeconds.Observe(took.Seconds())
 	m.batchCommands.Observe(float64(commands))
@@ -71,21 +75,21 @@ func (m *nodeMetrics) snapshotted(bytes int64, took time.Duration) {
 // Collectors returns the node's metrics, for a registry.
 func (n *Node) Collectors() []prometheus.Collector {
 	m := n.metrics
-	return append(n.repair.collectors(),
+	return append(n.repairCollectors(),
 		m.commitSeconds, m.batchCommands, m.fsyncSeconds, m.snapshotSeconds, m.snapshotBytes, m.snapshotFailures,
 		m.forwardedOut, m.forwardedIn, m.divergences, m.dedupHits, m.clockOffset, stateCollector{n},
 	)
 }
 
-// collectors returns the metrics of scrubbing and repair.
-func (r *repairer) collectors() []prometheus.Collector {
+// repairCollectors returns the metrics of scrubbing and repair.
+func (n *Node) repairCollectors() []prometheus.Collector {
 	counter := func(name, help string, total *atomic.Int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(total.Load()) })
 	}
 	gauge := func(name, help string, of func(backlog.Health) int64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(of(r.replica.backlog.Health())) })
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(of(n.replica.Payloads().Health())) })
 	}
-	c := &r.counters
+	c := n.repair.Counters()
 	return []prometheus.Collector{
 		counter("spoolraft_payload_scrubbed_bytes_total", "Bytes of payloads on disk that the scrubber has checked.", &c.ScrubbedBytes),
 		counter("spoolraft_payload_scrub_passes_total", "Complete passes of the scrubber over all payloads on disk.", &c.ScrubPasses),
@@ -163,24 +167,24 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	flag(descKnown, s.LeaderID != "")
 	gauge(descApplied, float64(s.AppliedIndex))
 	gauge(descCommit, float64(s.CommitIndex))
-	for _, sample := range c.n.replica.hashes.latest(1) {
+	for _, sample := range c.n.replica.RecentHashes(1) {
 		gauge(descHashAt, float64(sample.Index))
 		gauge(descHashHi, float64(sample.Hash>>32))
 		gauge(descHashLo, float64(sample.Hash&(1<<32-1)))
 	}
 	flag(descFull, s.DiskFull)
-	flag(descClocks, c.n.clock.steady.last.Load().dispute != nil)
+	flag(descClocks, c.n.logTime.Dispute() != nil)
 	flag(descSplit, c.n.splitBrain() != "")
-	flag(descNodeFull, c.n.capacity.memory.Full(), fsm.OnMemory)
-	flag(descNodeFull, c.n.capacity.disk.low.Load(), fsm.OnDisk)
-	gauge(descMemory, float64(c.n.capacity.memory.Limit()))
-	gauge(descUsed, float64(c.n.capacity.memory.Used()))
-	stored := c.n.replica.shared().PayloadSizes()
+	flag(descNodeFull, c.n.cfg.Memory.Full(), fsm.OnMemory)
+	flag(descNodeFull, c.n.disk.Low(), fsm.OnDisk)
+	gauge(descMemory, float64(c.n.cfg.Memory.Limit()))
+	gauge(descUsed, float64(c.n.cfg.Memory.Used()))
+	stored := c.n.replica.Shared().PayloadSizes()
 	gauge(descStored, float64(stored.InMemory), "memory")
 	gauge(descStored, float64(stored.Placed), "disk")
-	gauge(descKept, float64(c.n.capacity.disk.keptBytes.Load()))
-	gauge(descFree, float64(c.n.capacity.disk.freeBytes.Load()))
-	gauge(descLog, float64(c.n.capacity.disk.logBytes.Load()))
+	gauge(descKept, float64(c.n.disk.ReservedBytes()))
+	gauge(descFree, float64(c.n.disk.FreeBytes()))
+	gauge(descLog, float64(c.n.disk.LogBytes()))
 	c.members(gauge, flag)
 	c.queues(max(s.NowMs, c.n.NowMs()), ch) // Log time may be old, because an idle cluster writes no entries.
 }
@@ -196,7 +200,7 @@ func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string)
 			continue
 		}
 		reachable[m.Name], outdated[m.Name] = reachable[m.Name] || m.Reachable, outdated[m.Name] || m.Outdated
-		setBack[m.Name] = setBack[m.Name] || c.n.checker.copies.flagged(member.IDOf(m.Name, m.Instance))
+		setBack[m.Name] = setBack[m.Name] || c.n.checker.Flagged(member.IDOf(m.Name, m.Instance))
 		if m.Reachable {
 			lag[m.Name], behind[m.Name] = m.LagEntries, m.Behind
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -64,7 +65,12 @@ func TestCollectors(t *testing.T) {
 	mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
 	mustDo(t, n, fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2}})
 	mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "held", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}})
-	n.replica.hashes.add(hashEvery, 0xfedcba9876543210)
+	for n.replica.AppliedIndex() < replica.HashEvery {
+		if _, err := n.batcher.CatchUp(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hash, _ := n.replica.HashAt(replica.HashEvery)
 	got := gathered(t, n)
 	for id, want := range map[string]float64{
 		"raft_is_leader": 1, "raft_leader_known": 1, "disk_full": 0, "cluster_split": 0, "state_divergences_total": 0, "queues_omitted": 0,
@@ -72,7 +78,7 @@ func TestCollectors(t *testing.T) {
 		"queue_messages q default pending": 1, "queue_messages q default visible": 0, "queue_dedup_keys q default": 1,
 		"queue_paused q default": 0, "queue_paused held default": 1,
 		"spool_messages default pending": 1, "spool_messages default failed": 0, "spool_waiting_seconds default": 0, "spool_used_ratio messages default": 0.5,
-		"state_hash_index": hashEvery, "state_hash_high": 0xfedcba98, "state_hash_low": 0x76543210,
+		"state_hash_index": replica.HashEvery, "state_hash_high": float64(hash >> 32), "state_hash_low": float64(uint32(hash)),
 	} {
 		if v, ok := got[id]; !ok || v != want {
 			t.Errorf("%s is %v (reported: %v), want %v", id, v, ok, want)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -58,7 +59,7 @@ func TestNothingLostNothingTwice(t *testing.T) {
 				c.fabric.cut(victim, o)
 			}
 		case 3:
-			_ = c.nodes[victim].leader.handOver(t.Context(), anyVoter)
+			_ = c.nodes[victim].leader.HandOver(t.Context(), mesh.AnyVoter)
 		}
 		time.Sleep(time.Duration(500+random.IntN(1500)) * time.Millisecond)
 		c.fabric.heal()

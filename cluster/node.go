@@ -7,11 +7,26 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/admission"
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/leadership"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/publish"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/seam"
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cluster/waits"
@@ -28,47 +43,50 @@ type Node struct {
 	metrics *nodeMetrics
 
 	// All parts share this state.
-	life     *lifecycle
-	identity *identity
-	raft     *raftView
+	life     *lifecycle.Lifecycle
+	identity *raftview.Identity
+	instance atomic.Pointer[raft.Raft] // nil until Raft has started
+	raft     *raftview.View
+	logTime  *logtime.Clock
 	store    *storage.Directory
-	replica  *replica
+	replica  *replica.Replica
 
 	// These parts communicate with other nodes.
 	discovery discovery.Service
 	dialer    *peer.Dialer
 	acceptor  *peer.Acceptor
 	transport *peer.Transport
-	mesh      *mesh
-	checker   *copyChecker
+	mesh      *mesh.Mesh
+	checker   *mesh.Checker
 	servers   serverSet
-	progress  progress
+	progress  mesh.Progress
 
 	// These parts handle requests.
 	router     *publish.Router
-	noticed    *noticedEntries
-	forwarder  *forwarder
-	admission  *admission
-	batcher    *batcher
-	confirmer  *confirmer
+	dispatcher *propose.Dispatcher
+	noticed    *propose.Noticed
+	forwarder  *propose.Forwarder
+	admission  *admission.Controller
+	batcher    *propose.Batcher
+	confirmer  *propose.Confirmer
 	waits      *waits.List
 	heavyReads chan struct{} // a semaphore that limits concurrent expensive queries
-	calls      atomic.Uint64 // numbers the calls of DoAll
 
 	// These parts work in the background.
-	joiner     *joiner
-	membership *membership
-	leader     *leaderRole
-	clock      *clockMonitor
-	versions   *versionGate
-	capacity   *capacity
-	headroom   *headroom
-	snapshots  *snapshotter
-	repair     *repairer
+	joiner     *membership.Joiner
+	membership *membership.Manager
+	leader     *leadership.Role
+	clock      *logtime.Monitor
+	versions   *versions.Gate
+	capacity   *capacity.Monitor
+	disk       *capacity.Disk
+	headroom   *capacity.Headroom
+	snapshots  *snapshotter.Scheduler
+	repair     *repair.Repairer
 	history    *historian
 
 	caughtUp atomic.Bool // the node has reached the leader's applied index since it started
-	diverged logLimiter
+	diverged lifecycle.LogLimiter
 	shutOnce sync.Once
 	shutErr  error
 }
@@ -81,14 +99,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	cfg.tuning.useHooks(seam.From(ctx))
 	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newNodeMetrics(), heavyReads: make(chan struct{}, maxHeavyReads)}
-	n.life, n.raft = newLifecycle(n.log, n.suspendRaft), newRaftView()
-	n.batcher, n.router = newBatcher(cfg.Memory), n.newRouter()
-	hooks := storage.Hooks{
-		Fsync: n.onLogWritten, Leads: n.raft.isLeader, Applied: n.everApplied, Fatal: n.onStorageError, Stop: n.life.tasks.stop,
-		Silence: func(stalled bool) { n.leader.setDiskStalled(stalled) }, NeedsEntries: n.needsEntries,
-		Room: func() error { return n.headroom.check() },
-	}
-	if n.store, err = storage.Open(n.cfg.storage(), hooks, raftLogger(n.log)); err != nil {
+	n.life = lifecycle.New(n.log, n.suspendRaft)
+	if n.store, err = storage.Open(n.cfg.storage(), n.storageHooks(), raftview.Logger(n.log)); err != nil {
 		return nil, err
 	}
 	if n.store.ID.Private {
@@ -100,7 +112,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	var payloads *backlog.Store
 	if err == nil {
-		payloads, err = newBacklog(&cfg)
+		payloads, err = replica.OpenPayloads(cfg.DataDir, cfg.Memory)
 		n.store.Snapshots.Backlog = payloads
 	}
 	if err != nil {
@@ -108,7 +120,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.self = n.store.ID.MemberID()
-	n.raft.self, n.identity = n.self, newIdentity(cfg.DataDir, *n.store.ID, n.life)
 	n.wire(payloads)
 	if err := n.open(); err != nil {
 		n.Shutdown(ctx)
@@ -118,31 +129,16 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 }
 
 // Failed yields an error when the node cannot continue. Its process should exit.
-func (n *Node) Failed() <-chan error { return n.life.failed }
-
-func (n *Node) suspendRaft() {
-	if n.transport != nil {
-		n.transport.Suspend(true)
-	}
-}
-
-// onStorageError stops the node after a fatal storage error.
-func (n *Node) onStorageError(err error) {
-	if err == storage.RetiredAhead {
-		n.identity.retire(storage.RetiredAhead, n.raft.leaderID())
-		return
-	}
-	n.life.fail(err)
-}
+func (n *Node) Failed() <-chan error { return n.life.Failed() }
 
 // Sealer returns the sealer that creates and opens tokens. It reports false until this node has
 // the cluster's secret.
-func (n *Node) Sealer() (fsm.Sealer, bool) { return n.replica.sealer() }
+func (n *Node) Sealer() (fsm.Sealer, bool) { return n.replica.Sealer() }
 
 // SpoolState returns [fsm.CodeOK], or the reason why a spool cannot be used. This node's state
 // may be stale, so it asks the leader before it reports a problem.
 func (n *Node) SpoolState(spool string) fsm.Code {
-	if n.replica.spoolState(spool) == fsm.CodeOK {
+	if n.replica.SpoolState(spool) == fsm.CodeOK {
 		return fsm.CodeOK
 	}
 	a, err := n.Read(context.Background(), fsm.Query{Kind: fsm.QueryQueue, Spool: spool})

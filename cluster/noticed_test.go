@@ -55,13 +55,13 @@ func newNoticingCluster(t *testing.T) *noticingCluster {
 	makeQueue(t, c.nodes["a"], "q")
 	await.Until(t, "both followers have a pipeline", func() bool { return pipelines.Load() == 2 })
 	c.settled()
-	overlapAt(t, c.nodes["a"])
+	c.overlapAt(t, c.nodes["a"])
 	return c
 }
 
 // sendAtB starts a keyed send at b, and returns the index of its entry once a has written it.
 func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
-	log, outcome := c.nodes["a"].raft.Load(), make(chan fsm.Outcome, 1)
+	log, outcome := c.nodes["a"].raft.Instance(), make(chan fsm.Outcome, 1)
 	index = log.LastIndex() + 1
 	go func() {
 		cmd := keyed("q", "k", "x")
@@ -81,7 +81,7 @@ func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release fun
 	c.fabric.cut("b", "a")
 	c.disks["b"].gate <- nil
 	o := <-outcome
-	if applied := c.nodes["a"].replica.index.Load(); o.Err != nil || o.Result.Code != fsm.CodeOK || applied >= index {
+	if applied := c.nodes["a"].replica.AppliedIndex(); o.Err != nil || o.Result.Code != fsm.CodeOK || applied >= index {
 		c.t.Errorf("b answered %+v, and a has applied %d of %d", o, applied, index)
 	}
 	return o.Result, func() { c.disks["c"].gate <- nil }
@@ -117,12 +117,8 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 				check(t, a, sent)
 			}()
 			await.Until(t, "the request waits or has ended", func() bool {
-				a.batcher.mu.Lock()
-				retried := len(a.batcher.inFlight)+len(a.batcher.queue.items) > 1
-				a.batcher.mu.Unlock()
-				a.noticed.moved.mu.Lock()
-				defer a.noticed.moved.mu.Unlock()
-				return retried || a.noticed.moved.ch != nil || checked.Load()
+				l := a.batcher.Load()
+				return l.Entries+l.Queued > 1 || a.noticed.Awaited() || checked.Load()
 			})
 			release()
 			await.Until(t, "the request has ended", checked.Load)
@@ -150,7 +146,7 @@ func TestAFollowerAnswersOnlyAfterTheLeadersFsync(t *testing.T) {
 	c := newNoticingCluster(t)
 	<-c.disks["a"].gate
 	index, outcome := c.sendAtB()
-	await.Until(t, "a majority has the entry", func() bool { return c.nodes["a"].raft.commitIndex() >= index })
+	await.Until(t, "a majority has the entry", func() bool { return c.nodes["a"].raft.CommitIndex() >= index })
 	if got := c.nodes["a"].lastNoticed(); got >= index || len(outcome) > 0 {
 		t.Errorf("entry %d of %d was noticed, and %d sends were answered", got, index, len(outcome))
 	}
@@ -186,12 +182,12 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)
 	a, b := c.nodes["a"], c.nodes["b"]
-	change := a.raft.Load().AddVoter(raft.ServerID(b.self), raft.ServerAddress(b.self), 0, 0)
+	change := a.raft.Instance().AddVoter(raft.ServerID(b.self), raft.ServerAddress(b.self), 0, 0)
 	if err := change.Error(); err != nil {
 		t.Fatal(err)
 	}
 	for _, follower := range []string{"b", "c"} {
-		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.commitIndex() >= change.Index() })
+		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
 		c.logs[follower].full.Store(true)
 	}
 	c.logs["b"].pause.Lock() // The notice leaves before b rejects the entry.
@@ -199,7 +195,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
 	c.logs["b"].pause.Unlock()
 	await.Until(t, "the notice is retracted", func() bool { return a.lastNoticed() < index })
-	if got := a.noticed.pending(); got != 0 {
+	if got := a.noticed.Pending(); got != 0 {
 		t.Errorf("reads wait for entry %d, and the configuration is entry %d", got, change.Index())
 	} else if s := stats(t, a, "q"); s.Total != 0 {
 		t.Errorf("%d messages", s.Total)
@@ -216,7 +212,7 @@ func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
 	<-c.disks["a"].gate
 	index, outcome := c.sendAtB()
 	await.Until(t, "both followers have the entry", func() bool {
-		return c.nodes["b"].raft.Load().LastIndex() >= index && c.nodes["c"].raft.Load().LastIndex() >= index
+		return c.nodes["b"].raft.Instance().LastIndex() >= index && c.nodes["c"].raft.Instance().LastIndex() >= index
 	})
 	c.disks["a"].gate <- syscall.EIO
 	mustFailWith(t, a, "log", "rejects writes")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -91,10 +93,10 @@ func (n *Node) Overview(ctx context.Context) Overview {
 // addProgress completes the overview of a leader whose release cannot tell that a member is stuck.
 // That matters most during the upgrade, when the operator is about to stop the next node.
 func (n *Node) addProgress(ctx context.Context, o *Overview) {
-	if l := n.mesh.leaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
+	if l := n.mesh.LeaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
 		return
 	}
-	n.mesh.refreshLagging(ctx)
+	n.mesh.RefreshLagging(ctx)
 	for i := range o.Members {
 		m := &o.Members[i]
 		seen := n.member(member.IDOf(m.Name, m.Instance))
@@ -114,7 +116,7 @@ func (o *Overview) countVoters(led bool) {
 			continue
 		}
 		o.Voters++
-		if m.Reachable && m.LagEntries <= maxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
+		if m.Reachable && m.LagEntries <= mesh.MaxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated {
 			o.Well++
 		}
 	}
@@ -126,9 +128,9 @@ func (o *Overview) countVoters(led bool) {
 
 // ownView returns the cluster's status as this node sees it.
 func (n *Node) ownView() Overview {
-	leader := n.raft.leaderID()
-	o := Overview{ClusterID: n.identity.clusterID(), Term: n.raft.term(), Leader: leader.Node(), SeenBy: n.self.Node()}
-	for _, s := range n.raft.servers() {
+	leader := n.raft.LeaderID()
+	o := Overview{ClusterID: n.identity.ClusterID(), Term: n.raft.Term(), Leader: leader.Node(), SeenBy: n.self.Node()}
+	for _, s := range n.raft.Servers() {
 		id := member.ID(s.ID)
 		m := n.member(id)
 		switch {
@@ -146,21 +148,21 @@ func (n *Node) ownView() Overview {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Instance, b.Instance))
 	})
 	o.Warnings = n.warnings()
-	o.countVoters(n.raft.serving() || n.mesh.leaderLink() != nil)
+	o.countVoters(n.raft.Serving() || n.mesh.LeaderLink() != nil)
 	return o
 }
 
 // warnings returns the known problems that the members' fields do not show.
 func (n *Node) warnings() (texts []string) {
-	if d := n.clock.steady.last.Load().dispute; d != nil {
+	if d := n.logTime.Dispute(); d != nil {
 		texts = append(texts, d.Error())
 	}
-	texts = append(texts, n.checker.warnings()...)
-	texts = append(texts, n.repair.warnings()...)
+	texts = append(texts, n.checker.Warnings()...)
+	texts = append(texts, n.repair.Warnings()...)
 	if text := n.splitBrain(); text != "" {
 		texts = append(texts, text)
 	}
-	if full := n.capacity.full.Load(); full != nil {
+	if full := n.capacity.Full(); full != nil {
 		texts = append(texts, full.Name+" has too little "+full.On+" left, so sends are rejected: ack or delete messages, or give it more "+full.On)
 	}
 	return texts
@@ -168,8 +170,8 @@ func (n *Node) warnings() (texts []string) {
 
 // joiners returns the nodes that are not members yet, which may include this node.
 func (n *Node) joiners(members []Member) (joining []Member) {
-	ids := n.membership.applicants.current()
-	if n.identity.retired.Load() == nil {
+	ids := n.membership.Applicants()
+	if n.identity.Retired() == nil {
 		ids = append(ids, n.self)
 	}
 	for _, id := range ids {
@@ -184,12 +186,12 @@ func (n *Node) joiners(members []Member) (joining []Member) {
 
 // member returns what this node knows about a member.
 func (n *Node) member(id member.ID) Member {
-	m := Member{Name: id.Node(), Instance: id.Instance(), LastContactMs: -1, Reachable: n.mesh.alive(id)}
-	v, known := n.mesh.view(id)
+	m := Member{Name: id.Node(), Instance: id.Instance(), LastContactMs: -1, Reachable: n.mesh.Alive(id)}
+	v, known := n.mesh.View(id)
 	if id == n.self {
-		v, known, m.LastContactMs = peerView{peerStatus: n.peerStatus()}, true, 0
-		v.behind = judgeProgress(&v.peerStatus, n.dueIndex(time.Now()))
-	} else if last := n.mesh.contact(id).heard; !last.IsZero() {
+		v, known, m.LastContactMs = mesh.View{Status: n.peerStatus()}, true, 0
+		v.Behind = mesh.JudgeProgress(&v.Status, n.dueIndex(time.Now()))
+	} else if last := n.mesh.Contact(id).Heard; !last.IsZero() {
 		m.LastContactMs = time.Since(last).Milliseconds()
 	}
 	m.PeerAddress, _ = n.discovery.Address(m.Name, m.Instance)
@@ -198,11 +200,11 @@ func (n *Node) member(id member.ID) Member {
 	}
 	host, _, _ := net.SplitHostPort(m.PeerAddress)
 	m.APIAddress, m.GossipAddress = reachableAt(v.API, host), reachableAt(v.Gossip, host)
-	m.Version, m.AppliedIndex, m.CommitIndex, m.LagEntries = v.Version, v.Applied, v.Commit, v.lag
-	m.ClockOffsetMs, m.Diverged, m.DiskFull = v.offset.Milliseconds(), v.differs, v.Full
+	m.Version, m.AppliedIndex, m.CommitIndex, m.LagEntries = v.Version, v.Applied, v.Commit, v.Lag
+	m.ClockOffsetMs, m.Diverged, m.DiskFull = v.Offset.Milliseconds(), v.Differs, v.Full
 	m.Full, m.MemoryBytes, m.MemoryUsedBytes, m.DiskBytes, m.DiskFreeBytes = v.Lacks, v.Memory, v.MemoryUsed, v.Disk, v.DiskFree
-	m.MissingPayloadBytes, m.Behind, m.BehindDetail = v.MissingBytes, v.behind.Reason, v.behind.Detail
-	m.Outdated = id != n.self && n.mesh.contact(id).knows < n.versions.logVersion()
+	m.MissingPayloadBytes, m.Behind, m.BehindDetail = v.MissingBytes, v.Behind.Reason, v.Behind.Detail
+	m.Outdated = id != n.self && n.mesh.Contact(id).Knows < n.versions.LogVersion()
 	if len(v.Hashes) > 0 {
 		latest := v.Hashes[len(v.Hashes)-1]
 		m.StateIndex, m.StateHash = latest.Index, fmt.Sprintf("%016x", latest.Hash)
@@ -220,19 +222,19 @@ func reachableAt(address, host string) string {
 }
 
 // watchMembers logs once when a member becomes unreachable, and once when it returns. It takes
-// no other action, because a crash cannot be told from a partition. It also logs members whose
+// no other action, because a crash cannot be logged from a partition. It also logs members whose
 // version cannot read the log, and nodes that belong to another cluster.
 func (n *Node) watchMembers(stop <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
-	told, outdated, split := make(map[member.ID]bool), make(map[member.ID]bool), ""
+	logged, outdated, split := make(map[member.ID]bool), make(map[member.ID]bool), ""
 	for {
 		select {
 		case <-tick.C:
 		case <-stop:
 			return
 		}
-		for _, id := range n.raft.peers() {
+		for _, id := range n.raft.Peers() {
 			is := n.member(id).Outdated
 			if is && !outdated[id] {
 				n.log.Warn("a member runs a version that cannot read the cluster's log, so it receives no entries and does not count toward the quorum: start it with the version of the other nodes", "peer", id)
@@ -244,18 +246,18 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 				n.log.Error(text)
 			}
 		}
-		missing := n.mesh.missing()
+		missing := n.mesh.Missing()
 		for _, id := range missing {
-			if !told[id] {
-				told[id] = true
+			if !logged[id] {
+				logged[id] = true
 				n.log.Warn("a member of the cluster is unreachable. It stays a member. Bring it back on its data directory. If that is lost and the cluster has a leader, "+
-					"start it on a new directory or remove it with: spoolraft cluster remove "+id.Node(), "peer", id, "for", n.cfg.tuning.goneAfter.String(), "error", n.mesh.contact(id).failure)
+					"start it on a new directory or remove it with: spoolraft cluster remove "+id.Node(), "peer", id, "for", n.cfg.tuning.goneAfter.String(), "error", n.mesh.Contact(id).Failure)
 			}
 		}
-		for id := range told {
+		for id := range logged {
 			if !slices.Contains(missing, id) {
-				delete(told, id)
-				if n.raft.isPeer(id) {
+				delete(logged, id)
+				if n.raft.IsPeer(id) {
 					n.log.Info("a member of the cluster is reachable again", "peer", id)
 				}
 			}
@@ -265,11 +267,16 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 
 // Missing returns the names of the members that have been unreachable for a while.
 func (n *Node) Missing() (names []string) {
-	if n.raft.Load() == nil {
+	if n.raft.Instance() == nil {
 		return nil
 	}
-	for _, id := range n.mesh.missing() {
+	for _, id := range n.mesh.Missing() {
 		names = append(names, id.Node())
 	}
 	return names
+}
+
+// splitBrain returns a warning about nodes of another cluster, or "" if there are none.
+func (n *Node) splitBrain() string {
+	return membership.SplitBrain(n.identity.ClusterID(), n.raft.Members(), n.discovery.Peers())
 }

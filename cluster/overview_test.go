@@ -71,7 +71,7 @@ func TestOverviewShowsAJoiningNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = testTimeout / 10 })
 	leader := c.leader()
-	leader.membership.changing <- struct{}{}
+	resume := leader.membership.Pause()
 	n := c.add("d")
 	role := func(at *Node) string {
 		for _, m := range at.Overview(t.Context()).Members {
@@ -85,7 +85,7 @@ func TestOverviewShowsAJoiningNode(t *testing.T) {
 	if got := role(n); got != RoleJoining {
 		t.Errorf("it takes itself for %q", got)
 	}
-	<-leader.membership.changing
+	resume()
 	await.Until(t, "it is added", func() bool { return role(leader) == RoleNonVoter })
 	c.votersAre(c.ids()...)
 	await.Until(t, "it has its vote", func() bool { return role(n) == RoleVoter })

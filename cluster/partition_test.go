@@ -83,9 +83,8 @@ func TestLeadershipLostInFlight(t *testing.T) {
 	}
 	c.leader(name(old))
 	await.Until(t, "no key is in flight at the old leader", func() bool {
-		old.batcher.mu.Lock()
-		defer old.batcher.mu.Unlock()
-		return len(old.batcher.keys.keys) == 0 && len(old.batcher.queue.items) == 0
+		l := old.batcher.Load()
+		return l.Keys == 0 && l.Queued == 0
 	})
 	c.fabric.heal()
 	c.leader()
@@ -131,7 +130,7 @@ func TestWithoutAQuorum(t *testing.T) {
 	c.stop("b")
 	c.stop("c")
 	n := c.nodes["a"]
-	await.Until(t, "the node alone knows no leader", func() bool { return n.raft.leaderID() == "" })
+	await.Until(t, "the node alone knows no leader", func() bool { return n.raft.LeaderID() == "" })
 	cmd := keyed("q", "k", "")
 	if _, err := n.Do(within(t), &cmd); !errors.Is(err, fsm.ErrNotApplied) {
 		t.Errorf("send without a leader: %v", err)

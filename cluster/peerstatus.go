@@ -2,71 +2,43 @@ package cluster
 
 import (
 	"encoding/json"
+	"errors"
+	"strings"
+	"syscall"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/fsm"
 )
-
-// peerStatus is what nodes report to each other in pings and pongs, twice a second.
-type peerStatus struct {
-	Applied uint64 // index of the last entry applied
-	Commit  uint64 // index of the last entry that it knows to be committed
-	Last    uint64 // index of the last entry in the log
-	ClockMs int64
-	Full    bool         `json:",omitempty"` // its disk is too full for any write
-	Saving  bool         `json:",omitempty"` // it is taking a snapshot
-	Settled bool         `json:",omitempty"` // it has recorded its membership
-	Removed bool         `json:",omitempty"` // from the leader: the receiver is no longer a member
-	Hashes  []hashSample `json:",omitempty"`
-
-	Obstacle obstacle `json:",omitzero"` // a known reason why it cannot keep up with the log
-
-	resources
-	copyStatus
-	payloadStatus
-
-	Knows     fsm.Version    `json:"LastOp,omitempty"` // the last version of the log that it knows
-	Noted     fsm.Version    `json:",omitempty"`       // the log version that its data directory records
-	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, as far as it has applied the log
-	LastFrame peer.FrameType `json:",omitempty"`       // the last type of frame that it knows
-	LogTimeMs int64          `json:",omitempty"`       // its log time, if it trusts it
-	Version   string         `json:",omitempty"`
-	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
-	Gossip    string         `json:",omitempty"`
-	Note      string         `json:",omitempty"` // see [Config.Note]
-}
-
-func (v *peerStatus) process() peer.Process {
-	return peer.Process{Started: v.start(), LastFrame: v.LastFrame, LogVersion: v.Knows}
-}
 
 const hashesPerPing = 8
 
-func (n *Node) peerStatus() peerStatus {
-	v := peerStatus{
-		Applied: n.replica.index.Load(), ClockMs: n.cfg.Clock().UnixMilli(), Full: n.capacity.disk.full.Load(), Saving: n.snapshots.saving.Load(),
-		resources: n.capacity.resources(),
-		Settled:   !n.identity.joining(), copyStatus: n.checker.status(),
-		Hashes: n.replica.hashes.latest(hashesPerPing),
-		Knows:  n.cfg.tuning.version, Noted: n.versions.logVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
+func (n *Node) peerStatus() mesh.Status {
+	v := mesh.Status{
+		Applied: n.replica.AppliedIndex(), ClockMs: n.cfg.Clock().UnixMilli(), Full: n.disk.Full(), Saving: n.snapshots.Saving(),
+		Resources: n.capacity.Resources(),
+		Settled:   !n.identity.Joining(), CopyStatus: n.checker.Status(),
+		Hashes: n.replica.RecentHashes(hashesPerPing),
+		Knows:  n.cfg.tuning.version, Noted: n.versions.LogVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
 		Version: n.cfg.Version, API: n.cfg.API, Gossip: n.cfg.Gossip.Listen,
-		LogTimeMs: n.clock.steady.trustedMs(), Obstacle: n.ownObstacle(), Note: n.cfg.note(),
+		LogTimeMs: n.logTime.TrustedMs(), Obstacle: n.ownObstacle(), Note: n.cfg.note(),
 	}
-	if r := n.raft.Load(); r != nil {
+	if r := n.raft.Instance(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()
 	}
-	v.payloadStatus = n.repair.status() // Read this after Applied, so that Applied never describes a newer state.
-	index, hash := n.replica.hash()
-	v.Hashes = append(v.Hashes, hashSample{index, hash})
+	v.PayloadStatus = n.repair.Status() // Read this after Applied, so that Applied never describes a newer state.
+	index, hash := n.replica.Hash()
+	v.Hashes = append(v.Hashes, replica.HashSample{Index: index, Hash: hash})
 	return v
 }
 
 func (s *server) ping(f peer.Frame) error {
-	var v peerStatus
+	var v mesh.Status
 	if err := json.Unmarshal(f.Payload, &v); err != nil {
 		return err
 	}
@@ -74,89 +46,78 @@ func (s *server) ping(f peer.Frame) error {
 	pong := func(verdict stalecopy.Verdict, removed bool) {
 		mine := s.n.peerStatus()
 		mine.Removed = removed
-		mine.setVerdict(verdict)
-		if answer, err := json.Marshal(mine); err == nil { // A struct of numbers and strings always encodes.
-			s.Respond(f.ID, peer.FramePong, answer)
+		mine.SetVerdict(verdict)
+		if response, err := json.Marshal(mine); err == nil { // A struct of numbers and strings always encodes.
+			s.Respond(f.ID, peer.FramePong, response)
 		}
 	}
 	check := func() {
-		verdict := s.n.checker.checkCaller(s.Peer, &v)
+		verdict := s.n.checker.CheckCaller(s.Peer, &v)
 		if verdict == stalecopy.Accept {
 			s.n.compareHashes(s.Peer, v.Hashes)
-			s.n.mesh.onPing(s.Peer, &v)
-			s.n.capacity.update()
-			s.n.versions.follow(&v)
+			s.n.mesh.OnPing(s.Peer, &v)
+			s.n.capacity.Update()
+			s.n.versions.Follow(&v)
 		}
 		pong(verdict, false)
 	}
-	switch isMember := s.n.raft.isPeer(s.Peer); {
+	switch isMember := s.n.raft.IsPeer(s.Peer); {
 	case v.Probe:
 		pong(stalecopy.Wait, false)
-	case isMember && s.n.checker.isAccepted(s.Peer, &v):
+	case isMember && s.n.checker.IsAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.tasks.start(check) // The check may block, because it probes the previously accepted process.
-	case !s.n.raft.serving():
+		s.n.life.Tasks().Go(check) // The check may block, because it probes the previously accepted process.
+	case !s.n.raft.Serving():
 		pong(stalecopy.Accept, false)
 	default:
-		s.n.confirmer.confirm(func(leads bool) { pong(stalecopy.Accept, leads && s.n.raft.hasLeft(s.Peer)) })
+		s.n.confirmer.Confirm(func(leads bool) { pong(stalecopy.Accept, leads && s.n.raft.HasLeft(s.Peer)) })
 	}
 	return nil
 }
 
 // payloadsOf returns which payloads this node or a reachable member lacks.
-func (n *Node) payloadsOf(id member.ID) payloadStatus {
+func (n *Node) payloadsOf(id member.ID) mesh.PayloadStatus {
 	if id == n.self {
-		return n.repair.status()
+		return n.repair.Status()
 	}
-	v, _ := n.mesh.view(id)
-	return v.payloadStatus
-}
-
-// peerView is a peer's last status, with what this node derives from it.
-type peerView struct {
-	peerStatus
-	at      time.Time     // when it arrived
-	rtt     time.Duration // the ping's round-trip time
-	lag     uint64        // how many entries the peer is behind this node
-	behind  obstacle      // why it does not keep up with the log
-	offset  time.Duration // how far the peer's clock is ahead of this node's
-	differs bool          // whether its state differs from this node's at the same index
+	v, _ := n.mesh.View(id)
+	return v.PayloadStatus
 }
 
 // onPeerStatus passes the status of an accepted process to the parts that act on it.
-func (n *Node) onPeerStatus(id member.ID, v peerView) {
-	n.versions.follow(&v.peerStatus)
-	v.differs = n.compareHashes(id, v.Hashes)
-	v.behind = judgeProgress(&v.peerStatus, n.dueIndex(v.at))
-	n.mesh.setView(id, v)
-	n.capacity.update()
-	n.checker.checkLeader(id, &v.peerStatus)
+func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
+	n.versions.Follow(&v.Status)
+	v.Differs = n.compareHashes(id, v.Hashes)
+	v.Behind = mesh.JudgeProgress(&v.Status, n.dueIndex(v.At))
+	n.mesh.SetView(id, v)
+	n.capacity.Update()
+	n.checker.CheckLeader(id, &v.Status)
 	n.retireIfDiverged()
 	if v.Removed {
-		n.identity.onRemoved(id)
+		n.identity.OnRemoved(id)
 	}
 }
 
 // retireIfDiverged retires this node if its state differs from that of a quorum.
 func (n *Node) retireIfDiverged() {
-	voters, differ := n.raft.peerVoters(), 0
+	voters, differ := n.raft.PeerVoters(), 0
 	for _, id := range voters {
-		if v, ok := n.mesh.view(id); ok && v.differs {
+		if v, ok := n.mesh.View(id); ok && v.Differs {
 			differ++
 		}
 	}
 	if differ > (len(voters)+1)/2 {
-		n.identity.retire(storage.RetiredOdd, "")
+		n.identity.Retire(storage.RetiredOdd, "")
 	}
 }
 
 // compareHashes compares a peer's state digests with this node's. States that differ at the
 // same index never converge, and any response may be wrong.
-func (n *Node) compareHashes(peer member.ID, samples []hashSample) (differ bool) {
-	index, hash := n.replica.hash()
+func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (differ bool) {
+	index, hash := n.replica.Hash()
 	for _, s := range samples {
-		mine, ok := n.replica.hashes.at(s.Index)
+		mine, ok := n.replica.HashAt(s.Index)
 		if s.Index == index {
 			mine, ok = hash, true
 		}
@@ -164,11 +125,55 @@ func (n *Node) compareHashes(peer member.ID, samples []hashSample) (differ bool)
 			continue
 		}
 		n.metrics.divergences.Inc()
-		if n.diverged.allow() {
+		if n.diverged.Allow() {
 			n.log.Error("the states of two nodes differ at the same log index: stop both, keep their data directories and report this as a bug",
 				"peer", peer, "index", s.Index)
 		}
 		return true
 	}
 	return false
+}
+
+// dueIndex returns the index that a healthy member has applied by now. A node that has just started
+// has no old samples, but knows that the entries which it started with are not new.
+func (n *Node) dueIndex(now time.Time) uint64 {
+	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
+}
+
+// trackProgress samples the leader's applied index, or this node's if that is higher.
+func (n *Node) trackProgress(stop <-chan struct{}) {
+	lifecycle.Every(n.cfg.tuning.pingInterval, stop, func() {
+		leader, _ := n.mesh.View(n.raft.RemoteLeader())
+		n.progress.Record(time.Now(), max(leader.Applied, n.replica.AppliedIndex()))
+		n.headroom.Update(time.Now())
+	})
+}
+
+// ownObstacle returns a known reason why this node cannot keep up with the log. It matters only
+// if the node is behind.
+func (n *Node) ownObstacle() mesh.Obstacle {
+	if n.raft.Instance() == nil {
+		return mesh.Obstacle{}
+	}
+	switch snapshot, write := n.transport.SnapshotState(), n.store.Log.WriteFailure(); {
+	case n.leader.DiskStalled():
+		return mesh.Obstacle{Reason: mesh.ReasonDiskStalled, Detail: "its disk does not respond"}
+	case snapshot.Err != nil:
+		return mesh.Obstacle{Reason: mesh.ReasonSnapshotFailed, Detail: "it cannot install the leader's snapshot: " + briefly(snapshot.Err)}
+	case snapshot.Installing:
+		return mesh.Obstacle{Reason: mesh.ReasonInstalling, Detail: "it is installing the leader's snapshot"}
+	case write != nil:
+		return mesh.Obstacle{Reason: mesh.ReasonLogWriteFailed, Detail: "it cannot write to its log: " + briefly(write)}
+	}
+	return mesh.Obstacle{}
+}
+
+// briefly shortens an error to one line, and omits the file name of a system error. The node's
+// log has the full text.
+func briefly(err error) string {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno.Error()
+	}
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
 }

@@ -9,7 +9,7 @@ import (
 
 func (n *Node) newRouter() *publish.Router {
 	return &publish.Router{ReadStale: n.ReadStale, Read: n.Read, Propose: n.doAll, LocalVersion: func(spool, topic string) fsm.FilterVersion {
-		version, _ := n.replica.fanout(spool, topic)
+		version, _ := n.replica.Fanout(spool, topic)
 		return version
 	}}
 }

@@ -83,12 +83,12 @@ func (ch series) counter(d *prometheus.Desc, v uint64, labels ...string) {
 }
 
 func (c stateCollector) queues(nowMs int64, ch series) {
-	image := c.n.replica.imageNow()
+	image := c.n.replica.ImageNow()
 	queues := sampleQueues(image, nowMs)
 	for _, s := range sumBySpool(image, queues) {
 		s.report(ch)
 	}
-	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.serving()
+	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.Serving()
 	for _, q := range shown {
 		q.report(nowMs, ch)
 		if leads {

@@ -7,7 +7,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -18,31 +22,31 @@ const maxHeavyReads = 8 // limits concurrent expensive queries, each of which ho
 func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
-	again := retry{pause: leaderRetry}
+	again := raftview.NewBackoff()
 	for begun := time.Now(); ; {
-		if !n.life.requests.enter() {
+		if !n.life.Requests().Enter() {
 			return fsm.Answer{}, fsm.ErrClosed
 		}
-		changed := n.raft.leaderChanged.wait()
+		changed := n.raft.Changed()
 		a, err := n.readOnce(ctx, q)
-		n.life.requests.exit()
+		n.life.Requests().Exit()
 		if err == nil {
 			return a, nil
 		}
 		if ctx.Err() != nil {
-			return a, cancelled(ctx)
+			return a, propose.Cancelled(ctx)
 		}
 		switch {
-		case err == errUnreadAnswer:
+		case err == repair.ErrUnread:
 			return a, err
 		case time.Since(begun) <= n.cfg.tuning.leaderWait:
-		case err != errNotLeader && errors.Is(err, fsm.ErrNotApplied):
+		case err != fsm.ErrNoLeader && errors.Is(err, fsm.ErrNotApplied):
 			return a, err
 		default:
-			return a, cmp.Or(n.repair.strandedError(), n.explain(errNotLeader))
+			return a, cmp.Or(n.repair.StrandedError(), n.explain(fsm.ErrNoLeader))
 		}
-		if !again.wait(ctx, changed) {
-			return a, cancelled(ctx)
+		if !again.Wait(ctx, changed) {
+			return a, propose.Cancelled(ctx)
 		}
 	}
 }
@@ -52,10 +56,10 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
-	if !n.life.requests.enter() {
+	if !n.life.Requests().Enter() {
 		return fsm.Answer{}, fsm.ErrClosed
 	}
-	defer n.life.requests.exit()
+	defer n.life.Requests().Exit()
 	if _, ok := n.Sealer(); !ok {
 		return fsm.Answer{}, fsm.ErrNoState
 	}
@@ -63,18 +67,18 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 }
 
 func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
-	if n.raft.serving() {
-		if !n.confirmer.await(ctx) {
-			return fsm.Answer{}, errNotLeader
+	if n.raft.Serving() {
+		if !n.confirmer.Await(ctx) {
+			return fsm.Answer{}, fsm.ErrNoLeader
 		}
 		return n.readLocal(ctx, q)
 	}
-	l := n.mesh.leaderLink()
+	l := n.mesh.LeaderLink()
 	if l == nil {
-		return fsm.Answer{}, errNotLeader
+		return fsm.Answer{}, fsm.ErrNoLeader
 	}
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
-	if !supportsVersion(l, q.Needs()) {
+	if !mesh.SupportsVersion(l, q.Needs()) {
 		return fsm.Answer{}, behind
 	}
 	doc, err := json.Marshal(q)
@@ -106,7 +110,7 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		return r.a, r.err
 	case <-ctx.Done():
 		l.Abandon(id)
-		return fsm.Answer{}, cancelled(ctx)
+		return fsm.Answer{}, propose.Cancelled(ctx)
 	}
 }
 
@@ -121,15 +125,15 @@ func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		case n.heavyReads <- struct{}{}:
 			defer func() { <-n.heavyReads }()
 		case <-ctx.Done():
-			return fsm.Answer{}, cancelled(ctx)
+			return fsm.Answer{}, propose.Cancelled(ctx)
 		}
 		q.Abandoned = func() bool { return ctx.Err() != nil }
 	}
 	a := n.readState(q)
 	if q.Abandoned != nil && q.Abandoned() {
-		return fsm.Answer{}, cancelled(ctx)
+		return fsm.Answer{}, propose.Cancelled(ctx)
 	}
-	if err := n.replica.load(&a); err != nil {
+	if err := n.repair.Load(&a); err != nil {
 		return fsm.Answer{}, err
 	}
 	return a, nil
@@ -137,7 +141,7 @@ func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 
 // readState runs a query on this node's state and adds the long polls, which only a leader has.
 func (n *Node) readState(q fsm.Query) fsm.Answer {
-	a := n.replica.read(q)
+	a := n.replica.Read(q)
 	for i := range a.Queues {
 		a.Queues[i].Stats.WaitingConsumers = uint64(n.waits.Count(q.Spool, a.Queues[i].Name))
 	}

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -35,14 +38,14 @@ func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, erro
 		}
 	}
 	res, err := n.do(ctx, &c, releaseLeases)
-	if err == nil && skipped(&res) {
-		for end := time.Now().Add(maxSkipTime); err == nil && skipped(&res) && time.Now().Before(end); {
+	if err == nil && repair.Skipped(&res) {
+		for end := time.Now().Add(repair.MaxSkipTime); err == nil && repair.Skipped(&res) && time.Now().Before(end); {
 			res, err = n.do(ctx, &c, releaseLeases)
 		}
 	}
 	if err == nil && ctx.Err() != nil {
 		releaseLeases(res)
-		return fsm.Result{}, cancelled(ctx)
+		return fsm.Result{}, propose.Cancelled(ctx)
 	}
 	return res, err
 }
@@ -58,7 +61,7 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 		lease := fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
 		releases[i] = fsm.Command{Op: fsm.OpRelease, Spool: spool, Token: lease}
 	}
-	n.life.tasks.start(func() {
+	n.life.Tasks().Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), n.cfg.tuning.callTimeout)
 		defer cancel()
 		for _, o := range n.DoAll(ctx, releases) {
@@ -76,9 +79,9 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 // leave ends the wait. A woken caller keeps its turn until then, so it should call leave after
 // its Receive.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
-	drop := n.raft.leaderChanged.call(wake)
+	drop := n.raft.OnChange(wake)
 	select {
-	case <-n.life.requests.closing:
+	case <-n.life.Requests().Closing():
 		wake()
 	default:
 	}
@@ -93,7 +96,7 @@ func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 // with the same key is granted messages, since the receive would then replay them.
 func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func()) {
 	cancel := n.waits.OnGrant(spool, queue, key, wake)
-	if n.replica.knowsReceiveKey(spool, queue, key) {
+	if n.replica.KnowsReceiveKey(spool, queue, key) {
 		wake()
 	}
 	end := n.Await(spool, queue, wake)
@@ -103,28 +106,19 @@ func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (
 	}
 }
 
-func (r *replica) knowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool {
-	if key == (fsm.Fingerprint{}) {
-		return false
-	}
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.m.KnowsReceiveKey(spool, queue, key, r.nowMs())
-}
-
 // registerWait adds a waiter to the leader's list. Without a leader, it calls wake after a
 // short pause.
 func (n *Node) registerWait(spool, queue string, wake func()) (forget func()) {
-	leader := n.mesh.leaderLink()
+	leader := n.mesh.LeaderLink()
 	switch {
-	case n.raft.serving():
+	case n.raft.Serving():
 		w := n.waits.Add(spool, queue, func(bool) { wake() })
 		return func() { n.waits.End(w) }
 	case leader != nil:
 		id := leader.Request(peer.FrameWait, appendNames(nil, spool, queue), func(peer.Frame, error) bool { wake(); return true })
 		return func() { leader.Cancel(id) }
 	default:
-		timer := time.AfterFunc(leaderRetry, wake)
+		timer := time.AfterFunc(raftview.LeaderRetry, wake)
 		return func() { timer.Stop() }
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -227,7 +228,7 @@ func TestWaitSurvivesHandover(t *testing.T) {
 	old := c.leader()
 	ch := receiving(t.Context(), old, "q")
 	waiting(t, fixed(old), "q", 1)
-	if err := old.leader.handOver(within(t), anyVoter); err != nil {
+	if err := old.leader.HandOver(within(t), mesh.AnyVoter); err != nil {
 		t.Fatal(err)
 	}
 	await.Until(t, "another node leads", func() bool { return c.leader() != old })
@@ -361,11 +362,11 @@ func TestReceiveWaitsOutAFullDisk(t *testing.T) {
 	ch := receiving(t.Context(), n, "q")
 	waiting(t, fixed(n), "q", 1)
 	full.Store(true)
-	n.capacity.disk.check()
+	n.disk.Check()
 	c.skew["a"].Add(int64(101 * time.Second))
 	waiting(t, fixed(n), "q", 0) // The receive has been woken, and its attempts are rejected.
 	full.Store(false)
-	n.capacity.disk.check()
+	n.disk.Check()
 	mustReceive(t, ch)
 }
 

@@ -93,7 +93,7 @@ func TestRecover(t *testing.T) {
 			}
 
 			n := c.startOn(survivor, into)
-			await.Until(t, "it leads alone", func() bool { return n.raft.serving() && n.Ready() == nil })
+			await.Until(t, "it leads alone", func() bool { return n.raft.Serving() && n.Ready() == nil })
 			if n.ClusterID() != cluster || cluster == oldCluster || n.self == old || n.self.Node() != old.Node() {
 				t.Errorf("it is %s of %s, was %s of %s", n.self, n.ClusterID(), old, oldCluster)
 			}
@@ -121,8 +121,8 @@ func TestRecover(t *testing.T) {
 			if r := mustDo(t, n, keyed("q", "of the old cluster", "")); r.Code != fsm.CodeOK {
 				t.Errorf("the new cluster knows what was sent to the old one: %+v", r)
 			}
-			if !slices.Equal(n.raft.members(), []member.ID{n.self}) {
-				t.Errorf("members of the new cluster: %v", n.raft.members())
+			if !slices.Equal(n.raft.Members(), []member.ID{n.self}) {
+				t.Errorf("members of the new cluster: %v", n.raft.Members())
 			}
 			for _, other := range lost {
 				c.stop(other)

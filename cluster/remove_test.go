@@ -10,49 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
-
-func TestRemovalRefusal(t *testing.T) {
-	voter := func(id member.ID) memberView { return memberView{id: id, voter: true, alive: true} }
-	dead := func(id member.ID) memberView { return memberView{id: id, voter: true, gone: true} }
-	silent := func(id member.ID) memberView { return memberView{id: id, voter: true} }
-	behind := func(id member.ID) memberView { return memberView{id: id, voter: true, alive: true, behind: true} }
-	fresh := func(id member.ID) memberView { return memberView{id: id, alive: true} }
-	for _, tt := range []struct {
-		name    string
-		servers []memberView
-		id      member.ID
-		want    RefusalReason
-	}{
-		{"one of three", []memberView{voter("a/1"), voter("b/1"), voter("c/1")}, "c/1", ""},
-		{"the dead one of three", []memberView{voter("a/1"), voter("b/1"), dead("c/1")}, "c/1", ""},
-		{"a living one beside a dead one", []memberView{voter("a/1"), voter("b/1"), dead("c/1")}, "b/1", RefusedNoMajority},
-		{"a living one beside a silent one", []memberView{voter("a/1"), voter("b/1"), silent("c/1")}, "b/1", RefusedNoMajority},
-		{"a living one beside one that catches up", []memberView{voter("a/1"), voter("b/1"), behind("c/1")}, "b/1", RefusedNoMajority},
-		{"one that catches up", []memberView{voter("a/1"), voter("b/1"), behind("c/1")}, "c/1", ""},
-		{"one of two", []memberView{voter("a/1"), voter("b/1")}, "a/1", ""},
-		{"the living one of two", []memberView{voter("a/1"), dead("b/1")}, "a/1", RefusedNoMajority},
-		{"the dead one of two", []memberView{voter("a/1"), dead("b/1")}, "b/1", ""},
-		{"the last one", []memberView{voter("a/1")}, "a/1", RefusedLastVoter},
-		{"the last one beside one without a vote", []memberView{voter("a/1"), fresh("b/1")}, "a/1", RefusedLastVoter},
-		{"one without a vote", []memberView{voter("a/1"), dead("b/1"), fresh("c/1")}, "c/1", ""},
-		{"one of five, two dead", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), dead("d/1"), dead("e/1")}, "c/1", RefusedNoMajority},
-		{"a dead one of five", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), dead("d/1"), dead("e/1")}, "d/1", ""},
-		{"one of four", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), dead("d/1")}, "c/1", ""},
-	} {
-		r := removalRefusal(tt.servers, tt.id)
-		switch {
-		case (r == nil) != (tt.want == ""):
-			t.Errorf("%s: %v", tt.name, r)
-		case r != nil && (r.Reason != tt.want || r.Node != tt.id.Node() || !strings.HasSuffix(r.Text, ".")):
-			t.Errorf("%s: %+v", tt.name, r)
-		}
-	}
-}
 
 // refusedWith fails the test unless err is a refusal for that reason.
 func refusedWith(t *testing.T, what string, err error, reason RefusalReason) {
@@ -148,7 +110,7 @@ func TestRemoveDeadNode(t *testing.T) {
 	await.Until(t, "it is missed", func() bool { return slices.Equal(dead.Missing(), []string{victim}) })
 	refusedWith(t, "no majority would be left", c.nodes[leader].Remove(within(t), other, ""), RefusedNoMajority)
 	refusedWith(t, "no majority would be left, of itself", c.nodes[other].Remove(within(t), leader, ""), RefusedNoMajority)
-	if !c.nodes[leader].raft.serving() {
+	if !c.nodes[leader].raft.Serving() {
 		t.Error("a refused removal has moved the lead")
 	}
 	removeNode(t, c.nodes[other], victim)
@@ -228,22 +190,21 @@ func TestRemoveANonVoter(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = time.Hour })
 	n := c.add("d")
-	await.Until(t, "it is a member", func() bool { return !n.identity.joining() && slices.Contains(c.nodes["a"].raft.members(), n.self) })
+	await.Until(t, "it is a member", func() bool { return !n.identity.Joining() && slices.Contains(c.nodes["a"].raft.Members(), n.self) })
 	refusedWith(t, "it cannot lead", transferError(t, c.nodes["a"], "d"), RefusedNotAVoter)
 	removeNode(t, c.nodes["b"], "d")
 	c.endsRemoved("d")
 	c.votersAre(c.ids()...)
 	await.Until(t, "the leader has nothing to change", func() bool {
 		leader := c.leader()
-		current := leader.raft.leadership.Load()
+		current := leader.raft.Leadership()
 		if current == nil {
 			return false
 		}
-		servers, _ := leader.membership.survey(current, nil)
-		if slices.ContainsFunc(servers, func(v memberView) bool { return v.id == n.self && v.joining }) {
+		if slices.Contains(leader.membership.Applicants(), n.self) {
 			t.Fatal("the leader would add the removed node again")
 		}
-		return nextChange(servers).kind == changeNone
+		return leader.membership.NextChange(current, nil).Kind == membership.ChangeNone
 	})
 	c.votersAre(c.ids()...)
 }
@@ -258,11 +219,11 @@ func TestRemoveSparesTheReplacement(t *testing.T) {
 	c.wipe(victim)
 	n := c.start(victim)
 	await.Until(t, "the new one is a member beside the dead one", func() bool {
-		members := leader.raft.members()
-		return !n.identity.joining() && slices.Contains(members, old) && slices.Contains(members, n.self)
+		members := leader.raft.Members()
+		return !n.identity.Joining() && slices.Contains(members, old) && slices.Contains(members, n.self)
 	})
 	removeNode(t, leader, victim)
-	if members := leader.raft.members(); slices.Contains(members, old) || !slices.Contains(members, n.self) {
+	if members := leader.raft.Members(); slices.Contains(members, old) || !slices.Contains(members, n.self) {
 		t.Errorf("the members are %v; %s was dead, and %s takes its place", members, old, n.self)
 	}
 }
@@ -276,27 +237,30 @@ func TestMembershipThatWasUndone(t *testing.T) {
 	makeQueue(t, c.nodes["a"], "q")
 	cut := c.leader()
 	rest := c.otherNames(name(cut))
+	var paused []func()
 	for _, n := range c.others() {
-		n.membership.changing <- struct{}{} // Holding this lock keeps the node from being added yet.
+		paused = append(paused, n.membership.Pause()) // This keeps the node from being added yet.
 	}
 	n := c.add("d")
-	await.Until(t, "the new node waits to be added", func() bool { return n.raft.Load() != nil && len(cut.membership.applicants.current()) > 0 })
-	index := cut.raft.committed.Load().index
+	await.Until(t, "the new node waits to be added", func() bool { return n.raft.Instance() != nil && len(cut.membership.Applicants()) > 0 })
+	index := cut.raft.Committed().Index
 	c.fabric.isolate(name(cut), rest...)
 	c.fabric.isolate("d", rest...)
 	done := make(chan error, 1)
-	go func() { done <- cut.membership.apply(within(t), change{changeAdd, n.self}, index) }()
-	await.Until(t, "the new node has the entry", func() bool { return slices.Contains(n.raft.members(), n.self) })
+	go func() {
+		done <- cut.membership.Apply(within(t), membership.Change{Kind: membership.ChangeAdd, ID: n.self}, index)
+	}()
+	await.Until(t, "the new node has the entry", func() bool { return slices.Contains(n.raft.Members(), n.self) })
 	if err := <-done; !errors.Is(err, fsm.ErrUnknown) {
 		t.Errorf("the change ended with %v", err)
 	}
 	c.leader(name(cut), "d")
-	if n.joiner.recordMembership() || !n.identity.joining() { // The node makes this check before each retry.
+	if n.joiner.RecordMembership() || !n.identity.Joining() { // The node makes this check before each retry.
 		t.Error("the new node takes itself for a member")
 	}
 	c.fabric.heal()
-	for _, n := range c.others("d") {
-		<-n.membership.changing
+	for _, resume := range paused {
+		resume()
 	}
 	c.votersAre(c.ids()...)
 	ready(t, n)
@@ -308,15 +272,15 @@ func TestChangeNamesItsConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 64 << 10 })
 	leader := c.leader()
-	index := leader.raft.committed.Load().index
+	index := leader.raft.Committed().Index
 	c.add("d")
 	c.votersAre(c.ids()...)
 	leader = c.leader()
-	if now := leader.raft.committed.Load().index; now <= index {
+	if now := leader.raft.Committed().Index; now <= index {
 		t.Fatalf("the configuration has index %d, had %d", now, index)
 	}
 	victim := c.nodes[c.otherNames(name(leader))[0]].self
-	if err := leader.membership.apply(within(t), change{changeRemove, victim}, index); err == nil {
+	if err := leader.membership.Apply(within(t), membership.Change{Kind: membership.ChangeRemove, ID: victim}, index); err == nil {
 		t.Error("it was changed")
 	}
 	c.votersAre(c.ids()...)
@@ -330,7 +294,7 @@ func TestChangeNamesItsConfiguration(t *testing.T) {
 	c.start(late)
 	for _, n := range c.others() {
 		await.Until(t, "all know the same configuration", func() bool {
-			return n.raft.committed.Load().index == leader.raft.committed.Load().index
+			return n.raft.Committed().Index == leader.raft.Committed().Index
 		})
 	}
 }
@@ -374,13 +338,13 @@ func TestAChangeFailsIfTheMembersHaveChanged(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	leader := c.leader()
-	seen := leader.raft.committed.Load().index
-	leader.membership.changing <- struct{}{}
-	if err := leader.membership.apply(within(t), change{changeAdd, "d/0123456789abcdef"}, seen); err != nil {
+	seen := leader.raft.Committed().Index
+	leader.membership.Pause()
+	if err := leader.membership.Apply(within(t), membership.Change{Kind: membership.ChangeAdd, ID: "d/0123456789abcdef"}, seen); err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range []changeKind{changeAdd, changePromote, changeRemove} {
-		if err := leader.membership.apply(within(t), change{kind, c.others(name(leader))[0].self}, seen); err == nil {
+	for _, kind := range []membership.ChangeKind{membership.ChangeAdd, membership.ChangePromote, membership.ChangeRemove} {
+		if err := leader.membership.Apply(within(t), membership.Change{Kind: kind, ID: c.others(name(leader))[0].self}, seen); err == nil {
 			t.Errorf("%s: the members were changed from an outdated view of them", kind)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -16,7 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -46,7 +46,7 @@ func flipPayload(t *testing.T, n *Node, i int) {
 	t.Helper()
 	var found fsm.Stored
 	await.Until(t, "the payload is on disk", func() bool {
-		for found = range n.replica.shared().Image().Stored() {
+		for found = range n.replica.Shared().Image().Stored() {
 			if found.ID.Message == uint64(i+1) {
 				return true
 			}
@@ -66,7 +66,7 @@ func flipPayload(t *testing.T, n *Node, i int) {
 // unreadable counts the payloads that a node cannot read from its own disk.
 func unreadable(n *Node) (count int) {
 	var from fsm.PlaceReader
-	for s := range n.replica.shared().Image().Stored() {
+	for s := range n.replica.Shared().Image().Stored() {
 		if _, err := from.Check(&s.Placed); err != nil {
 			count++
 		}
@@ -77,7 +77,7 @@ func unreadable(n *Node) (count int) {
 func awaitComplete(t *testing.T, n *Node) {
 	t.Helper()
 	await.Until(t, name(n)+" is ready and has every payload", func() bool {
-		return n.Ready() == nil && !n.replica.backlog.Health().Partial && unreadable(n) == 0
+		return n.Ready() == nil && !n.replica.Payloads().Health().Partial && unreadable(n) == 0
 	})
 }
 
@@ -113,9 +113,9 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 		}
 	}
 	for _, n := range c.nodes {
-		await.Until(t, name(n)+" has repaired its payloads", func() bool { return n.repair.counters.Repaired.Load() == 100 })
-		if bad := unreadable(n); bad > 0 || n.repair.counters.ReadErrors.Load() > 0 {
-			t.Errorf("%s has %d bad payloads and counted %d I/O errors", name(n), bad, n.repair.counters.ReadErrors.Load())
+		await.Until(t, name(n)+" has repaired its payloads", func() bool { return n.repair.Counters().Repaired.Load() == 100 })
+		if bad := unreadable(n); bad > 0 || n.repair.Counters().ReadErrors.Load() > 0 {
+			t.Errorf("%s has %d bad payloads and counted %d I/O errors", name(n), bad, n.repair.Counters().ReadErrors.Load())
 		}
 	}
 	drain(t, c, 0, 1000)
@@ -136,7 +136,7 @@ func TestAReceiveFetchesADamagedPayload(t *testing.T) {
 		t.Fatalf("the first delivery is %.30q, with %d retries", got.Payload, got.Retries)
 	}
 	drain(t, c, 1, 1000)
-	if leader.life.hasFailed.Load() {
+	if leader.life.HasFailed() {
 		t.Error("the node has stopped")
 	}
 }
@@ -147,7 +147,7 @@ func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 	c := newCluster(t, 3, smallMemory)
 	stockBacklog(t, c, 1000)
 	n := c.followers()[0]
-	if err := n.snapshots.take(1, 1); err != nil {
+	if err := n.snapshots.Take(1, 1); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(name(n))
@@ -171,7 +171,7 @@ func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	stockBacklog(t, c, 400)
 	c.settled()
 	holder := c.followers()[0]
-	if err := holder.snapshots.take(1, 1); err != nil {
+	if err := holder.snapshots.Take(1, 1); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(name(holder))
@@ -182,15 +182,12 @@ func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	if got := receiveNext(t, c.followers()[0]); got.Payload != payloadOf(1) {
 		t.Fatalf("the first delivery is %.30q", got.Payload)
 	}
-	await.Until(t, "the payload is reported as unavailable", func() bool { return c.leader().replica.backlog.Health().Unavailable.Count == 1 })
+	await.Until(t, "the payload is reported as unavailable", func() bool { return c.leader().replica.Payloads().Health().Unavailable.Count == 1 })
 	leader := c.leader()
 	if warnings := strings.Join(leader.Overview(within(t)).Warnings, "\n"); !strings.Contains(warnings, "1-1 in default/q") {
 		t.Errorf("the status does not name the message: %q", warnings)
 	}
-	servers, _ := leader.membership.survey(leader.raft.leadership.Load(), nil)
-	if r := removalRefusal(servers, holder.self); r == nil || r.Reason != RefusedUnreachable {
-		t.Errorf("the removal of the only good copy is answered with %+v", r)
-	}
+	refusedWith(t, "the removal of the only good copy", leader.Remove(within(t), name(holder), ""), RefusedUnreachable)
 
 	c.start(name(holder))
 	for _, n := range c.nodes {
@@ -229,17 +226,17 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 		for _, n := range c.nodes {
 			inspect := fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Handle, Queue: 1, Message: 1}}
 			failed, err := n.Read(within(t), fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: "q", State: fsm.StateFailed, Limit: 1})
-			if err != nil || len(failed.Messages) != 1 || failed.Messages[0].Reason != lostReason {
+			if err != nil || len(failed.Messages) != 1 || failed.Messages[0].Reason != "the payload is lost: no node has a good copy" {
 				t.Fatalf("the failed messages are %+v, %v", failed.Messages, err)
 			}
 			inspect.Token.Moves = failed.Messages[0].Moves
-			if _, err := n.Read(within(t), inspect); !errors.Is(err, errUnreadAnswer) {
+			if _, err := n.Read(within(t), inspect); !errors.Is(err, repair.ErrUnread) {
 				t.Errorf("inspecting it at %s returns %v", name(n), err)
 			}
 			saveAndCut(t, n)
 		}
 		d := c.add("d")
-		await.Until(t, "the new node is ready", func() bool { return d.Ready() == nil && d.replica.backlog.Health().Lost.Count == 1 })
+		await.Until(t, "the new node is ready", func() bool { return d.Ready() == nil && d.replica.Payloads().Health().Lost.Count == 1 })
 		if bad := unreadable(d); bad != 1 {
 			t.Errorf("the new node lacks %d payloads", bad)
 		}
@@ -269,19 +266,19 @@ func TestANodeIsNotPromotedBeforeItHasThePayloads(t *testing.T) {
 			return m.Name == "d" && m.MissingPayloadBytes > 0 && m.LagEntries == 0
 		})
 	}
-	await.Until(t, "the new node has the log but not the payloads", func() bool { return lacking() && !d.identity.joining() })
+	await.Until(t, "the new node has the log but not the payloads", func() bool { return lacking() && !d.identity.Joining() })
 	c.stop("d")
 	d = c.start("d")
 	await.Until(t, "it says so after a restart", func() bool { return errors.Is(d.Ready(), errBehind) && lacking() })
 	leader, keptUp := c.leader(), map[member.ID]time.Time{d.self: {}}
-	if servers, _ := leader.membership.survey(leader.raft.leadership.Load(), keptUp); nextChange(servers).kind != changeNone || leader.raft.committed.Load().votes(d.self) {
-		t.Fatalf("it is promoted without the payloads: %+v", servers)
+	if next := leader.membership.NextChange(leader.raft.Leadership(), keptUp); next.Kind != membership.ChangeNone || leader.raft.Committed().Votes(d.self) {
+		t.Fatalf("it is promoted without the payloads: %+v", next)
 	}
 	mustDo(t, c.leader(), keyed("q", "meanwhile", payloadOf(1000)))
 
 	free.Store(1 << 30)
 	awaitComplete(t, d)
-	if fetched, stored := d.repair.counters.FetchedBytes.Load(), storage.DiskTaken(filepath.Join(d.cfg.DataDir, storage.BacklogDir)); fetched == 0 || stored > int64(1100*len(payloadOf(0))) {
+	if fetched, stored := d.repair.Counters().FetchedBytes.Load(), storage.DiskTaken(filepath.Join(d.cfg.DataDir, storage.BacklogDir)); fetched == 0 || stored > int64(1100*len(payloadOf(0))) {
 		t.Errorf("it fetched %d bytes and has %d in payload files", fetched, stored)
 	}
 }
@@ -294,7 +291,7 @@ func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 	stockBacklog(t, c, 1000)
 	c.settled()
 	away := c.followers()[0]
-	if err := away.snapshots.take(1, 1); err != nil {
+	if err := away.snapshots.Take(1, 1); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(name(away))
@@ -306,10 +303,10 @@ func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 		saveAndCut(t, n)
 	}
 	back := c.start(name(away))
-	await.Until(t, "it has installed a snapshot", func() bool { return back.replica.restored.Load() > 1 })
+	await.Until(t, "it has installed a snapshot", func() bool { return back.replica.Restores() > 1 })
 	awaitComplete(t, back)
 	size := int64(len(payloadOf(0)))
-	if fetched := back.repair.counters.FetchedBytes.Load(); fetched == 0 || fetched > 200*size {
+	if fetched := back.repair.Counters().FetchedBytes.Load(); fetched == 0 || fetched > 200*size {
 		t.Errorf("it fetched %d bytes for 200 new messages of %d", fetched, size)
 	}
 	await.Until(t, "the consumed payloads are gone from its disk", func() bool {
@@ -325,11 +322,11 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	from, to := newCluster(t, 1, smallMemory), newCluster(t, 1, smallMemory).leader()
 	stockBacklog(t, from, 3000)
 	var whole bytes.Buffer
-	if err := snapshot.Write(&whole, from.leader().replica.shared().Image()); err != nil {
+	if err := snapshot.Write(&whole, from.leader().replica.Shared().Image()); err != nil {
 		t.Fatal(err)
 	}
 	receive := func(data []byte, end func(raft.SnapshotSink) error) error {
-		sink, err := receivingStore{to.store.Snapshots, to.replica, to.store.Log}.Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
+		sink, err := to.replica.ReceiveInto(to.store.Snapshots, to.store.Log).Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -352,53 +349,5 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	payloads := storage.DiskTaken(filepath.Join(to.cfg.DataDir, storage.BacklogDir))
 	if taken := payloads + storage.DiskTaken(snapshots); payloads == 0 || taken > int64(whole.Len())*11/10 {
 		t.Errorf("a snapshot of %d bytes takes %d, of which %d in payload files", whole.Len(), taken, payloads)
-	}
-}
-
-// A new node knows only its snapshot's members until it receives the log. They may not include
-// the nodes that have the payloads, so it must not declare a payload lost.
-func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
-	t.Parallel()
-	config := raft.DefaultConfig()
-	config.LocalID, config.LogOutput = "new", io.Discard
-	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
-	address, transport := raft.NewInmemTransport("new")
-	store := raft.NewInmemStore()
-	r, err := raft.NewRaft(config, new(raft.MockFSM), store, store, raft.NewInmemSnapshotStore(), transport)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Shutdown()
-	_, leader := raft.NewInmemTransportWithTimeout("leader", testTimeout)
-	leader.Connect(address, transport)
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")}
-	if err := leader.AppendEntries("new", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1}, new(raft.AppendEntriesResponse)); err != nil {
-		t.Fatal(err)
-	}
-	f := &fetcher{raft: newRaftView(), spares: func([]fsm.Stored) []copyAnswer { return []copyAnswer{{code: copyBad}} }}
-	f.raft.Store(r)
-	if got := f.Fetch(t.Context(), make([]fsm.Stored, 1))[0].Outcome; got != backlog.Pending || f.raft.leaderID() != "leader" {
-		t.Errorf("with the leader %q and no other known member, the outcome is %d", f.raft.leaderID(), got)
-	}
-}
-
-func TestMalformedPayloadFramesAreRejected(t *testing.T) {
-	t.Parallel()
-	large := fsm.Stored{Placed: fsm.Placed{Bytes: backlog.BatchBytes}}
-	for what, request := range map[string][]byte{
-		"empty":          nil,
-		"cut off":        appendFetch(nil, 1, []fsm.Stored{large})[:4],
-		"too many bytes": appendFetch(nil, 1, []fsm.Stored{large, large}),
-		"too many":       appendFetch(nil, 1, make([]fsm.Stored, backlog.BatchPayloads+1)),
-	} {
-		if _, _, err := decodeFetch(request); err == nil {
-			t.Errorf("a request is accepted: %s", what)
-		}
-	}
-	want := []fsm.Stored{{Placed: fsm.Placed{Bytes: 5, Sum: 1}}}
-	for _, response := range []string{"", "\x00lamps", "\x00la", "\x05lamps", "\x06", "\x01\x01"} {
-		if _, err := decodeCopies([]byte(response), want); err == nil {
-			t.Errorf("the response %q is accepted", response)
-		}
 	}
 }

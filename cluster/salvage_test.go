@@ -33,7 +33,7 @@ func lastCopy(t *testing.T) (c *testCluster, file string) {
 // firstFile returns the file in which a node keeps the payload of the first message.
 func firstFile(t *testing.T, n *Node) string {
 	t.Helper()
-	for s := range n.replica.shared().Image().Stored() {
+	for s := range n.replica.Shared().Image().Stored() {
 		return backlog.PathOf(s.In)
 	}
 	t.Fatal("no payload is in a file")

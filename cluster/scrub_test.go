@@ -82,11 +82,11 @@ func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 					}
 				}
 				if !byItself {
-					n.store.Scrub(n.replica.index.Load(), func(int64) bool { return true })
+					n.store.Scrub(n.replica.AppliedIndex(), func(int64) bool { return true })
 				}
 				await.Until(t, "the node has taken a new snapshot", func() bool { return n.store.Log.Snapshot() != before })
 				send(later...)
-				await.Until(t, "a snapshot covers the damaged files", func() bool { return !n.store.Log.NeedsSnapshot(n.replica.index.Load()) })
+				await.Until(t, "a snapshot covers the damaged files", func() bool { return !n.store.Log.NeedsSnapshot(n.replica.AppliedIndex()) })
 				c.stop("a")
 				if damage.store == storage.WAL {
 					remains, err := storage.Examine(dir)

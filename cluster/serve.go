@@ -7,12 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -22,16 +24,21 @@ type server struct {
 	*peer.Session
 	n *Node
 
-	waits map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
-	open  atomic.Int64             // requests that have no response yet
-	knows atomic.Uint32            // the last log version of the peer's process, from its pings on this link
+	waits     map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
+	proposals *propose.Receiver
+	open      atomic.Int64  // admin requests that have no response yet
+	knows     atomic.Uint32 // the last log version of the peer's process, from its pings on this link
 }
 
 // serveLink handles a peer's requests in the background until its link ends.
 func (n *Node) serveLink(session *peer.Session) {
 	s := &server{Session: session, n: n, waits: make(map[uint64]*waits.Waiter)}
+	s.proposals = propose.NewReceiver(propose.ReceiverConfig{
+		Tracer: n.cfg.Tracer, Respond: session.Respond, PeerVersion: func() fsm.Version { return fsm.Version(s.knows.Load()) },
+		Received: n.metrics.received, Accept: n.admission.Accept, Complete: n.repair.Complete,
+	})
 	n.servers.add(s)
-	started := n.life.tasks.start(func() {
+	started := n.life.Tasks().Go(func() {
 		defer n.servers.remove(s)
 		s.Serve(s.handle, n.cfg.tuning.peerTimeout)
 		for _, w := range s.waits {
@@ -52,7 +59,7 @@ func (set *serverSet) remove(s *server) { set.all.Delete(s) }
 // idle reports whether every request has had its response written.
 func (set *serverSet) idle() bool {
 	for key := range set.all.Range {
-		if s := key.(*server); s.open.Load() > 0 || !s.Flushed() {
+		if s := key.(*server); s.open.Load() > 0 || !s.proposals.Idle() || !s.Flushed() {
 			return false
 		}
 	}
@@ -72,7 +79,7 @@ func (set *serverSet) close() {
 func (s *server) handle(f peer.Frame) error {
 	switch f.Type {
 	case peer.FramePropose, peer.FrameTracedPropose:
-		return s.propose(f)
+		return s.proposals.Handle(f)
 	case peer.FrameRead:
 		return s.query(f)
 	case peer.FrameWait:
@@ -81,7 +88,7 @@ func (s *server) handle(f peer.Frame) error {
 		s.forget(f.ID)
 		return nil
 	case peer.FrameConfirm:
-		s.Respond(f.ID, peer.FrameTerm, binary.BigEndian.AppendUint64(nil, s.n.raft.term()))
+		s.Respond(f.ID, peer.FrameTerm, binary.BigEndian.AppendUint64(nil, s.n.raft.Term()))
 		return nil
 	case peer.FramePing:
 		return s.ping(f)
@@ -90,90 +97,10 @@ func (s *server) handle(f peer.Frame) error {
 	case peer.FrameAdmin:
 		return s.administer(f)
 	case peer.FrameFetch:
-		return s.fetch(f)
+		return s.n.repair.Serve(s.Peer, f.Payload, func(copies []byte) { s.Respond(f.ID, peer.FramePayloads, copies) })
 	default:
 		return peer.ErrBadFrame
 	}
-}
-
-// forwarded is the sink of a batch that a follower forwarded.
-type forwarded struct {
-	s     *server
-	id    uint64
-	frame []byte // holds the commands' payloads until all are settled
-	mu    sync.Mutex
-	left  int
-	outs  []fsm.Outcome
-}
-
-func (s *server) propose(f peer.Frame) error {
-	var ts traces
-	var err error
-	frame := f.Payload
-	if f.Type == peer.FrameTracedPropose {
-		if ts, f.Payload, err = decodeTraces(f.Payload); err != nil {
-			return err
-		}
-	}
-	runs, cmds, err := decodeProposal(f.Payload)
-	if err != nil {
-		return err
-	}
-	fw := &forwarded{s: s, id: f.ID, frame: frame, left: len(cmds), outs: make([]fsm.Outcome, len(cmds))}
-	all, items := make([]item, len(cmds)), make([]*item, len(cmds))
-	slot := 0
-	for _, run := range runs {
-		var call callID
-		if run.call != 0 {
-			call = callID{s, run.call}
-		}
-		for range run.commands {
-			i := &all[slot]
-			i.cmd, i.to, i.slot, i.call = &cmds[slot], fw, slot, call
-			items[slot] = i
-			s.n.resume(ts, i)
-			slot++
-		}
-	}
-	s.open.Add(1)
-	s.n.metrics.forwardedIn.Add(float64(len(cmds)))
-	s.n.admission.accept(items...)
-	return nil
-}
-
-func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
-	fw.mu.Lock()
-	fw.outs[slot] = fsm.Outcome{Result: r, Err: err}
-	fw.left--
-	done := fw.left == 0
-	fw.mu.Unlock()
-	switch {
-	case !done:
-	case slices.ContainsFunc(fw.outs, func(o fsm.Outcome) bool { return !o.Result.Loaded() }):
-		go func() { // The goroutine that settles commands must not wait for the disk.
-			for i := range fw.outs {
-				fw.s.n.replica.complete(&fw.outs[i])
-			}
-			fw.answer()
-		}()
-	default:
-		fw.answer()
-	}
-}
-
-func (fw *forwarded) answer() {
-	peer.Recycle(fw.frame)
-	if fsm.Version(fw.s.knows.Load()) < explainedRefusals {
-		for i := range fw.outs {
-			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
-				o.Err = errUnexplained // An older peer would treat the more specific code as an unknown outcome.
-			}
-		}
-	}
-	splitResults(fw.outs, func(first int, part []fsm.Outcome) {
-		fw.s.Respond(fw.id, peer.FrameResults, appendResults(nil, first, part))
-	})
-	fw.s.open.Add(-1)
 }
 
 // query responds to a forwarded read after it has confirmed this node's leadership.
@@ -187,7 +114,7 @@ func (s *server) query(f peer.Frame) error {
 		s.Respond(f.ID, peer.FrameAnswer, []byte{answerLater})
 		return nil
 	}
-	s.n.confirmer.confirm(func(leads bool) {
+	s.n.confirmer.Confirm(func(leads bool) {
 		if !leads {
 			s.Respond(f.ID, peer.FrameAnswer, nil)
 			return
@@ -198,7 +125,7 @@ func (s *server) query(f peer.Frame) error {
 			switch {
 			case ctx.Err() != nil:
 				s.Respond(f.ID, peer.FrameAnswer, nil) // An empty response means that this node is not the leader.
-			case s.n.replica.load(&a) != nil:
+			case s.n.repair.Load(&a) != nil:
 				s.Respond(f.ID, peer.FrameAnswer, []byte{answerUnread})
 			default:
 				s.Respond(f.ID, peer.FrameAnswer, encodeAnswer(a))
@@ -244,7 +171,7 @@ func (s *server) wait(f peer.Frame) error {
 
 // join responds to a node that asks to join.
 func (s *server) join(f peer.Frame) error {
-	var a joinRequest
+	var a membership.JoinRequest
 	if err := json.Unmarshal(f.Payload, &a); err != nil {
 		return err
 	}
@@ -254,7 +181,7 @@ func (s *server) join(f peer.Frame) error {
 	if host, _, err := net.SplitHostPort(s.RemoteAddr().String()); err == nil {
 		a.Address = discovery.WithHost(a.Address, host)
 	}
-	answer, err := json.Marshal(s.n.membership.admit(a))
+	answer, err := json.Marshal(s.n.membership.Admit(a))
 	if err != nil {
 		return err
 	}
@@ -305,13 +232,13 @@ func encodeAnswer(a fsm.Answer) []byte {
 
 func decodeAnswer(data []byte) (a fsm.Answer, err error) {
 	if len(data) == 0 {
-		return a, errNotLeader
+		return a, fsm.ErrNoLeader
 	}
 	if len(data) == 1 && data[0] == answerLater {
 		return a, errLaterRequest
 	}
 	if len(data) == 1 && data[0] == answerUnread {
-		return a, errUnreadAnswer
+		return a, repair.ErrUnread
 	}
 	if len(data) < 4 || uint64(len(data)) < 4+uint64(binary.BigEndian.Uint32(data)) {
 		return a, peer.ErrBadFrame
@@ -322,4 +249,30 @@ func decodeAnswer(data []byte) (a fsm.Answer, err error) {
 	}
 	a.Payload = string(data[end:])
 	return a, nil
+}
+
+func appendNames(dst []byte, names ...string) []byte {
+	for _, s := range names {
+		dst = append(append(dst, byte(len(s))), s...)
+	}
+	return dst
+}
+
+// decodeNames decodes a spool name and a queue name. It rejects invalid names and trailing
+// bytes.
+func decodeNames(data []byte) (spool, queue string, err error) {
+	var names [2]string
+	for i := range names {
+		if len(data) == 0 || len(data) < 1+int(data[0]) {
+			return "", "", peer.ErrBadFrame
+		}
+		names[i], data = string(data[1:1+int(data[0])]), data[1+int(data[0]):]
+		if !fsm.ValidName(names[i]) {
+			return "", "", peer.ErrBadFrame
+		}
+	}
+	if len(data) > 0 {
+		return "", "", peer.ErrBadFrame
+	}
+	return names[0], names[1], nil
 }

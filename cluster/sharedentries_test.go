@@ -13,34 +13,6 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-func TestSharedEntriesHaveALimit(t *testing.T) {
-	const size = 4 * minSharedEntryBytes
-	s := &sharedEntries{limit: 3 * size}
-	// decode reports whether the payload changes with the entry.
-	decode := func() (payload string, shared bool) {
-		entry := encode(1, []fsm.Command{keyed("q", "k", strings.Repeat("x", size))}, size+256)
-		var b fsm.Batch
-		if err := s.decode(&b, entry); err != nil {
-			t.Fatal(err)
-		}
-		entry[size/2] = 'y'
-		return b.Commands[0].Payload, strings.Contains(b.Commands[0].Payload, "y")
-	}
-	var kept []string
-	for i, want := range []bool{true, true, false} {
-		payload, shared := decode()
-		if kept = append(kept, payload); shared != want {
-			t.Errorf("entry %d is shared: %v, want %v", i, shared, want)
-		}
-		runtime.GC()
-	}
-	runtime.KeepAlive(kept)
-	await.Until(t, "the entries of removed messages no longer count", func() bool {
-		runtime.GC()
-		return s.bytes.Load() == 0
-	})
-}
-
 // TestPayloadsAreRarelyCopied counts what three nodes allocate for each byte of payload, including
 // the request's body. It must not run in parallel with other tests.
 func TestPayloadsAreRarelyCopied(t *testing.T) {

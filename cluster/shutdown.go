@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
@@ -20,26 +22,26 @@ func (n *Node) Shutdown(ctx context.Context) error {
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
-	n.life.requests.close()
-	n.raft.leaderChanged.fire() // This wakes the long polls and the requests that wait for a leader.
+	n.life.Requests().Close()
+	n.raft.NotifyChange() // This wakes the long polls and the requests that wait for a leader.
 	select {
-	case <-n.life.requests.drained:
+	case <-n.life.Requests().Drained():
 	case <-time.After(drainTime):
 	case <-ctx.Done():
 	}
-	n.life.end()
+	n.life.End()
 	n.Resign(ctx)
-	r := n.raft.Load()
-	n.life.tasks.cancel()
+	r := n.raft.Instance()
+	n.life.Tasks().Cancel()
 	var hung error
 	if r != nil {
-		n.batcher.close()
-		hung = awaitStop(ctx, "raft", func() { r.Shutdown().Error() })
+		n.batcher.Close()
+		hung = lifecycle.AwaitStop(ctx, "raft", func() { r.Shutdown().Error() })
 	}
 	if n.transport != nil {
 		n.transport.Shutdown()
 	}
-	n.mesh.close()
+	n.mesh.Close()
 	if n.acceptor != nil {
 		n.acceptor.Close()
 		n.servers.close()
@@ -48,8 +50,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.discovery != nil {
 		storage.LogClose(n.log, "discovery", n.discovery.Close())
 	}
-	err = awaitStop(ctx, "background work", n.life.tasks.running.Wait)
-	n.replica.backlog.Close()
+	err = lifecycle.AwaitStop(ctx, "background work", n.life.Tasks().Wait)
+	n.replica.Payloads().Close()
 	if hung == nil && err == nil {
 		n.store.Close() // Close the store only if no goroutine can still write to it.
 	}
@@ -59,11 +61,11 @@ func (n *Node) shutdown(ctx context.Context) error {
 // Resign transfers leadership if this node leads and there is another voter. Call it early in a
 // shutdown, so that a slow shutdown does not stall the cluster.
 func (n *Node) Resign(ctx context.Context) {
-	r := n.raft.Load()
-	if r == nil || r.State() != raft.Leader || len(n.raft.peerVoters()) == 0 || n.life.hasFailed.Load() {
+	r := n.raft.Instance()
+	if r == nil || r.State() != raft.Leader || len(n.raft.PeerVoters()) == 0 || n.life.HasFailed() {
 		return
 	}
-	if err := n.leader.handOver(ctx, anyVoter); err != nil {
+	if err := n.leader.HandOver(ctx, mesh.AnyVoter); err != nil {
 		n.log.Warn("cannot transfer leadership", "error", err)
 	}
 	n.drainFollowers(ctx)
@@ -97,8 +99,8 @@ func (n *Node) drainFollowers(ctx context.Context) {
 // awaitSuccessor waits until another node leads, as far as this one knows.
 func (n *Node) awaitSuccessor(ctx context.Context) {
 	for {
-		changed := n.raft.leaderChanged.wait()
-		if id := n.raft.leaderID(); id != "" && id != n.self {
+		changed := n.raft.Changed()
+		if id := n.raft.LeaderID(); id != "" && id != n.self {
 			return
 		}
 		select {

@@ -17,7 +17,7 @@ import (
 func votesAsked(of []*Node) <-chan raft.Observation {
 	asked := make(chan raft.Observation, 64)
 	for _, n := range of {
-		n.raft.Load().RegisterObserver(raft.NewObserver(asked, false, func(o *raft.Observation) bool {
+		n.raft.Instance().RegisterObserver(raft.NewObserver(asked, false, func(o *raft.Observation) bool {
 			_, vote := o.Data.(raft.RequestVoteRequest)
 			return vote
 		}))

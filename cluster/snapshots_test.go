@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
@@ -107,7 +109,7 @@ func TestASnapshotIsOvertaken(t *testing.T) {
 	n := newCluster(t, 1, nil).nodes["a"]
 	makeQueue(t, n, "q")
 	var sent bytes.Buffer
-	image, err := n.replica.image()
+	image, err := n.replica.Image()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +136,7 @@ func TestASnapshotIsOvertaken(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if !errors.Is(err, errOutdated) {
+	if !errors.Is(err, replica.ErrOutdated) {
 		t.Errorf("it becomes the newest: %v", err)
 	}
 }
@@ -250,12 +252,12 @@ func TestASnapshotLeavesEnoughOfTheLog(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
-	const sends = 4 * minTrailing
+	const sends = 4 * snapshotter.MinTrailing
 	for range sends {
 		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: "x"})
 	}
 	bytes := n.store.Log.Bytes.Load()
-	if err := n.snapshots.take(bytes/2, minTrailing); err != nil {
+	if err := n.snapshots.Take(bytes/2, snapshotter.MinTrailing); err != nil {
 		t.Fatal(err)
 	}
 	first, err := n.store.Log.FirstIndex()
@@ -275,9 +277,7 @@ func TestDivergenceIsNoticed(t *testing.T) {
 	makeQueue(t, c.nodes["a"], "q")
 	c.settled()
 	odd := c.nodes["b"]
-	odd.replica.mu.Lock()
-	odd.replica.m.Apply(odd.replica.m.AppliedIndex(), fsm.Batch{NowMs: odd.replica.m.NowMs() + 1})
-	odd.replica.mu.Unlock()
+	odd.replica.Corrupt(fsm.Batch{NowMs: odd.replica.LogTimeMs() + 1})
 	await.Until(t, "somebody notices", func() bool {
 		for _, n := range c.others() {
 			if counterValue(t, n.metrics.divergences) > 0 {

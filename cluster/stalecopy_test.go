@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -55,7 +57,7 @@ func ends(t *testing.T, n *Node, why error) {
 func knows(t *testing.T, n, other *Node) {
 	t.Helper()
 	await.Until(t, name(n)+" has heard of "+name(other), func() bool {
-		record, _ := n.checker.copies.Record(other.self)
+		record, _ := n.checker.Record(other.self)
 		return record.Start == other.store.ID.Started
 	})
 }
@@ -115,7 +117,7 @@ func TestACloneRetires(t *testing.T) {
 	cfg := c.config("b")
 	cfg.DataDir = c.copyOf("b")
 	b := c.start("b")
-	identity := *b.identity.current()
+	identity := *b.identity.Current()
 	if err := identity.Save(cfg.DataDir); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +208,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	t.Parallel()
 	compact := func(t *testing.T, c *testCluster) {
 		leader := c.leader()
-		for i := range minTrailing + 20 {
+		for i := range snapshotter.MinTrailing + 20 {
 			payload := ""
 			if i < 15 { // The log is removed by whole segments.
 				payload = strings.Repeat("x", 100<<10)
@@ -215,7 +217,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 		}
 		c.settled()
 		for _, n := range c.nodes {
-			if err := n.snapshots.take(0, minTrailing); err != nil {
+			if err := n.snapshots.Take(0, snapshotter.MinTrailing); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -235,7 +237,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 				compact(t, c)
 			}
 			c.settled()
-			applied := c.nodes["a"].everApplied()
+			applied := c.nodes["a"].checker.EverApplied()
 			c.stopAll()
 
 			c.putBack("b", old)
@@ -249,7 +251,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 			}
 			a := c.start("a")
 			ends(t, a, storage.RetiredAhead)
-			if got := a.everApplied(); got != applied {
+			if got := a.checker.EverApplied(); got != applied {
 				t.Errorf("a has applied entry %d, want %d", got, applied)
 			}
 		})
@@ -279,13 +281,13 @@ func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	patient.Store(true)
 	c.fabric.isolate("a", "b", "c")
 	b, lagging := c.start("b"), c.start("c")
-	await.Until(t, "b and c accept each other", func() bool { return b.mesh.link(lagging.self) != nil && lagging.mesh.link(b.self) != nil })
-	if _, err := b.checker.raftAddress(lagging.self); err == nil {
+	await.Until(t, "b and c accept each other", func() bool { return b.mesh.Link(lagging.self) != nil && lagging.mesh.Link(b.self) != nil })
+	if _, err := b.checker.RaftAddress(lagging.self); err == nil {
 		t.Error("b uses Raft before a has replied")
 	}
 	c.fabric.heal()
 	ends(t, b, storage.RetiredOlder)
-	if record, _ := lagging.checker.copies.Record(b.self); record.Start == b.store.ID.Started {
+	if record, _ := lagging.checker.Record(b.self); record.Start == b.store.ID.Started {
 		t.Error("c recorded the rejected process")
 	}
 	c.stop("b")
@@ -329,7 +331,7 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	live.fabric.heal()
 	await.Until(t, "a live node reports the copy of b", func() bool {
 		live.hub.Service().Heard(discovery.Peer{NodeID: "b", InstanceID: copyB.self.Instance(), Address: copyB.peerAddress(), Started: math.MaxInt64})
-		return liveA.checker.copies.flagged(copyB.self) || live.nodes["c"].checker.copies.flagged(copyB.self)
+		return liveA.checker.Flagged(copyB.self) || live.nodes["c"].checker.Flagged(copyB.self)
 	})
 
 	// Each side loses a node and finds the other side's process in its place.
@@ -337,7 +339,7 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	copies.stop("a")
 	live.hub.Service().Confirm(copyC.announcement())
 	await.Until(t, "the sides have met", func() bool {
-		return liveA.checker.copies.flagged(copyC.self) && copyC.checker.copies.flagged(liveA.self)
+		return liveA.checker.Flagged(copyC.self) && copyC.checker.Flagged(liveA.self)
 	})
 
 	live.settled()
@@ -392,7 +394,7 @@ func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	moved.Started++
 	moved.Address = c.addressOf("a") // Any other address will do, and this one is never dialed.
 	a.discovery.Heard(moved)
-	if verdict := a.checker.checkCaller(b.self, &peerStatus{}); verdict != stalecopy.Accept {
+	if verdict := a.checker.CheckCaller(b.self, &mesh.Status{}); verdict != stalecopy.Accept {
 		t.Fatalf("verdict %d", verdict)
 	}
 	if at, _ := a.discovery.Address("b", b.self.Instance()); at != moved.Address {
@@ -412,7 +414,7 @@ func TestDisplacedOriginalSaysWhyItIsNotReady(t *testing.T) {
 	cfg.DataDir, cfg.Network = c.copyOf("b"), c.fabric.node("clone")
 	b := c.start("b")
 	ready(t, b)
-	identity := *b.identity.current()
+	identity := *b.identity.Current()
 	if err := identity.Save(cfg.DataDir); err != nil {
 		t.Fatal(err)
 	}

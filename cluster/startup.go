@@ -8,9 +8,10 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
-	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // open opens the ports. It starts Raft if the data directory belongs to a cluster, and the
@@ -23,7 +24,7 @@ func (n *Node) open() error {
 	}
 	n.acceptor = &peer.Acceptor{
 		Self: n.self, Credentials: n.cfg.Credentials, Log: n.log, Cluster: n.acceptedCluster,
-		AcceptsVersion: n.versions.acceptsPreamble, OnAdmitted: n.checker.onCaller, AcceptsRaft: n.checker.acceptsRaft, ServeLink: n.serveLink,
+		AcceptsVersion: n.versions.AcceptsPreamble, OnAdmitted: n.checker.OnCaller, AcceptsRaft: n.checker.AcceptsRaft, ServeLink: n.serveLink,
 	}
 	n.acceptor.Start(ln)
 	if err := n.discovery.Start(n.announcement()); err != nil {
@@ -31,45 +32,22 @@ func (n *Node) open() error {
 		return err
 	}
 	n.transport = peer.NewTransport(peer.TransportConfig{
-		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftLogger(n.log).Named("transport"), Stop: n.life.tasks.stop,
-		Raft: &n.raft.Pointer, Locate: n.checker.raftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.acceptsSnapshot, MayOutline: n.repair.mayOutline,
+		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftview.Logger(n.log).Named("transport"), Stop: n.life.Tasks().Stopping(),
+		Raft: &n.instance, Locate: n.checker.RaftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.AcceptsSnapshot, MayOutline: n.repair.MayOutline,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
 	})
-	n.leader.transport = n.transport
-	n.life.tasks.start(n.transport.Run)
-	if exists := n.store.HasState(); exists || n.identity.clusterID() != "" {
+	n.life.Tasks().Go(n.transport.Run)
+	if exists := n.store.HasState(); exists || n.identity.ClusterID() != "" {
 		return n.run(exists)
 	}
-	n.life.tasks.start(n.joiner.run)
+	n.life.Tasks().Go(n.joiner.Run)
 	return nil
-}
-
-// acceptsPipeline reports whether a member's running process understands append streams.
-func (n *Node) acceptsPipeline(id member.ID) bool {
-	l := n.mesh.link(id)
-	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries
-}
-
-// appliedSnapshot returns the last entry of the newest snapshot, or zeros until Raft has applied it.
-func (n *Node) appliedSnapshot() (index, term uint64) {
-	if r, s := n.raft.Load(), n.store.Log.Snapshot(); r != nil && s.Index <= r.AppliedIndex() {
-		return s.Index, s.Term
-	}
-	return 0, 0
-}
-
-// acceptedCluster is the cluster whose nodes may connect. It is "" until Raft runs.
-func (n *Node) acceptedCluster() string {
-	if n.raft.Load() == nil {
-		return ""
-	}
-	return n.identity.clusterID()
 }
 
 // announcement is what this node publishes through discovery.
 func (n *Node) announcement() discovery.Peer {
-	id := n.identity.current()
+	id := n.identity.Current()
 	return discovery.Peer{
 		NodeID: id.NodeID, InstanceID: id.InstanceID, ClusterID: id.ClusterID, HasState: id.ClusterID != "",
 		Expect: n.cfg.Expect, Address: n.peerAddress(), Started: id.Started, Version: peer.ProtocolVersion,
@@ -99,19 +77,19 @@ func (n *Node) peerAddress() string {
 
 // run starts Raft and the background loops. exists says whether the data directory has Raft state.
 func (n *Node) run(exists bool) error {
-	return n.life.unlessEnded(func() error {
+	return n.life.UnlessEnded(func() error {
 		r, err := n.newRaft(exists)
 		if err != nil {
 			return err
 		}
-		n.raft.Store(r)
+		n.instance.Store(r)
 		for _, loop := range n.loops() {
-			n.life.tasks.start(func() { loop(n.life.tasks.stop) })
+			n.life.Tasks().Go(func() { loop(n.life.Tasks().Stopping()) })
 		}
-		if n.identity.joining() {
-			n.life.tasks.start(n.joiner.awaitMembership)
+		if n.identity.Joining() {
+			n.life.Tasks().Go(n.joiner.AwaitMembership)
 		}
-		n.batcher.start()
+		n.batcher.Start()
 		return nil
 	})
 }
@@ -119,22 +97,22 @@ func (n *Node) run(exists bool) error {
 // loops lists the background work of a running node. Each loop returns when stop is closed.
 func (n *Node) loops() []func(stop <-chan struct{}) {
 	return []func(<-chan struct{}){
-		n.leader.run,            // opens and closes service as leadership changes
-		n.leader.watchDiskSpace, // transfers leadership away from a full disk
+		n.leader.Run,            // opens and closes service as leadership changes
+		n.leader.WatchDiskSpace, // transfers leadership away from a full disk
 		n.watchLeader,           // wakes the requests that wait for a leader
-		n.mesh.run,              // dials and pings the peers
-		n.membership.run,        // adds, promotes and replaces members
+		n.mesh.Run,              // dials and pings the peers
+		n.membership.Run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
 		n.trackProgress,         // remembers how far a healthy member must be
-		n.saveRecords,           // saves the peers' progress for the stale-copy check
-		n.clock.run,             // compares the voters' clocks
-		n.versions.run,          // adopts a new version after an upgrade
-		n.capacity.run,          // decides whether sends must be rejected
-		n.capacity.disk.run,     // measures the free disk space
+		n.checker.Run,           // saves the peers' progress for the stale-copy check
+		n.clock.Run,             // compares the voters' clocks
+		n.versions.Run,          // adopts a new version after an upgrade
+		n.capacity.Run,          // decides whether sends must be rejected
+		n.disk.Run,              // measures the free disk space
 		n.store.Watch.Run,       // detects a stalled disk
-		n.snapshots.run,         // takes snapshots and compacts the log
-		n.replica.spill,         // moves payloads from memory to disk
-		n.repair.run,            // scrubs the payload files, and fetches what is missing or damaged
+		n.snapshots.Run,         // takes snapshots and compacts the log
+		n.replica.Run,           // moves payloads from memory to disk
+		n.repair.Run,            // scrubs the payload files, and fetches what is missing or damaged
 		n.waits.Run,             // wakes long polls when a message falls due
 		n.advanceTime,           // proposes empty entries in an idle cluster
 		n.runJobs,               // proposes the pieces of jobs and dead-letter moves
@@ -149,20 +127,20 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
-	r := n.raft.Load()
+	r := n.raft.Instance()
 	r.RegisterObserver(observer)
 	defer r.DeregisterObserver(observer)
 	for {
 		select {
 		case <-changes:
-			if n.raft.leaderID() != "" {
-				n.checker.onLeaderKnown()
+			if n.raft.LeaderID() != "" {
+				n.checker.OnLeaderKnown()
 			}
-			if id := n.raft.remoteLeader(); id != "" {
-				n.mesh.want(id)
+			if id := n.raft.RemoteLeader(); id != "" {
+				n.mesh.Connect(id)
 			}
-			n.forwarder.onLeaderChanged()
-			n.raft.leaderChanged.fire()
+			n.forwarder.OnLeaderChanged()
+			n.raft.NotifyChange()
 		case <-stop:
 			return
 		}
@@ -187,7 +165,7 @@ func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 		return s.r, s.err
 	case <-n.store.Fault.Struck:
 	}
-	n.life.tasks.start(func() {
+	n.life.Tasks().Go(func() {
 		if s := <-done; s.r != nil { // Raft finished starting just as the disk failed.
 			s.r.Shutdown().Error()
 		}
@@ -196,7 +174,7 @@ func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 }
 
 func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
-	id := n.identity.current()
+	id := n.identity.Current()
 	conf := n.raftConfig()
 	if !exists && !id.Joining {
 		servers := make([]raft.Server, len(id.Founders))
@@ -208,17 +186,19 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 		}
 	}
 	if !id.Bootstrapped && !id.Joining {
-		if err := n.identity.update(func(id *storage.Identity) { id.Bootstrapped, id.Founders = true, nil }); err != nil {
+		if err := n.identity.Update(func(id *storage.Identity) { id.Bootstrapped, id.Founders = true, nil }); err != nil {
 			return nil, err
 		}
 	}
-	log := &readAhead{n.store.Cache, n.raft.commitIndex, n.replica.index.Load, &n.replica.moved, n.life.tasks.stop}
-	var machine raft.ConfigurationStore = &raftFSM{replica: n.replica, snapshots: n.store.Snapshots.List, dropped: n.membership.onRemoved, ended: n.noticed.onEnded, committed: &n.raft.committed}
+	log := n.replica.ThrottleLog(n.store.Cache, n.raft.CommitIndex)
+	machine := n.replica.ForRaft(replica.RaftConfig{
+		View: n.raft, Snapshots: n.store.Snapshots.List, OnRemoved: n.membership.OnRemoved, OnConfiguration: n.noticed.OnEnded,
+	})
 	if wrap := n.cfg.tuning.wrapFSM; wrap != nil {
 		machine = wrap(machine)
 	}
-	r, err := raft.NewRaft(conf, machine, log, n.store.Stable, receivingStore{n.store.Snapshots, n.replica, n.store.Log}, n.transport)
-	if failed := n.replica.err(); storage.OfLaterVersion(failed) {
+	r, err := raft.NewRaft(conf, machine, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), n.transport)
+	if failed := n.replica.Err(); storage.OfLaterVersion(failed) {
 		err = failed
 	} else if failed != nil {
 		err = storage.DamagedError{Path: n.store.NewestPath(), What: "it cannot be restored", Err: failed}
@@ -229,7 +209,7 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 		}
 		return nil, fmt.Errorf("cannot start on the data in %s: %w", n.cfg.DataDir, err)
 	}
-	n.replica.backlog.Kept().DropUnused()
+	n.replica.Payloads().Kept().DropUnused()
 	if servers := r.GetConfiguration().Configuration().Servers; exists && len(servers) == 1 && servers[0].ID == conf.LocalID {
 		electNow(r)
 	}
@@ -253,8 +233,8 @@ func (n *Node) raftConfig() *raft.Config {
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.cfg.tuning.heartbeat, n.cfg.tuning.heartbeat, n.cfg.tuning.lease
 	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be half a MiB.
 	c.SnapshotThreshold = 1 << 62
-	c.TrailingLogs = minTrailing
+	c.TrailingLogs = snapshotter.MinTrailing
 	c.NoLegacyTelemetry = true
-	c.Logger = raftLogger(n.log)
+	c.Logger = raftview.Logger(n.log)
 	return c
 }

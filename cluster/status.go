@@ -7,6 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
@@ -30,18 +33,16 @@ type Status struct {
 // Status returns the node's view.
 func (n *Node) Status() Status {
 	s := Status{
-		NodeID: n.store.ID.NodeID, InstanceID: n.store.ID.InstanceID, ClusterID: n.identity.clusterID(), State: "Founding",
-		Serving: n.raft.serving(), LeaderID: n.raft.leaderID().Node(), DiskFull: n.capacity.disk.full.Load(),
+		NodeID: n.store.ID.NodeID, InstanceID: n.store.ID.InstanceID, ClusterID: n.identity.ClusterID(), State: "Founding",
+		Serving: n.raft.Serving(), LeaderID: n.raft.LeaderID().Node(), DiskFull: n.disk.Full(),
 	}
-	n.replica.mu.RLock()
-	s.AppliedIndex, s.Hash, s.NowMs = n.replica.m.AppliedIndex(), n.replica.m.Hash(), n.replica.m.NowMs()
-	n.replica.mu.RUnlock()
-	r := n.raft.Load()
+	s.AppliedIndex, s.Hash, s.NowMs = n.replica.Position()
+	r := n.raft.Instance()
 	if r == nil {
 		return s
 	}
 	s.State, s.Term, s.CommitIndex, s.LastIndex = r.State().String(), r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
-	for _, server := range n.raft.servers() {
+	for _, server := range n.raft.Servers() {
 		if server.Suffrage == raft.Voter {
 			s.Voters = append(s.Voters, member.ID(server.ID).Node())
 		}
@@ -53,9 +54,9 @@ func (n *Node) Status() Status {
 // It omits the nodes that have no note.
 func (n *Node) Notes() map[string]string {
 	notes := make(map[string]string)
-	if n.raft.Load() != nil {
-		for _, id := range n.raft.peers() {
-			if v, ok := n.mesh.view(id); ok && v.Note != "" && n.mesh.alive(id) {
+	if n.raft.Instance() != nil {
+		for _, id := range n.raft.Peers() {
+			if v, ok := n.mesh.View(id); ok && v.Note != "" && n.mesh.Alive(id) {
 				notes[id.Node()] = v.Note
 			}
 		}
@@ -66,74 +67,73 @@ func (n *Node) Notes() map[string]string {
 	return notes
 }
 
-// maxLag is how many entries a node that is ready may be behind the leader.
-const maxLag = 4096
-
 var (
-	errNoLeader    = errors.New("no leader is known: the cluster has lost its quorum or is electing a leader")
-	errRejected    = errors.New("another member rejects this process as a stale copy or a clone, and the cluster may be running without it: see this node's log")
-	errNotReached  = errors.New("the leader cannot be reached from this node")
-	errBehind      = errors.New("this node is still catching up with the leader")
-	errNoVote      = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
-	errNoSecret    = errors.New("this node has not received the cluster's state yet")
-	errStarting    = errors.New("this node is starting")
-	errNodeClosing = errors.New("this node is shutting down")
+	errNoLeader   = errors.New("no leader is known: the cluster has lost its quorum or is electing a leader")
+	errRejected   = errors.New("another member rejects this process as a stale copy or a clone, and the cluster may be running without it: see this node's log")
+	errNotReached = errors.New("the leader cannot be reached from this node")
+	errBehind     = errors.New("this node is still catching up with the leader")
+	errNoVote     = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
+	errNoSecret   = errors.New("this node has not received the cluster's state yet")
+	errStarting   = errors.New("this node is starting")
 )
 
 // Ready returns nil if this node can serve requests and is a voter, and a human-readable reason
 // otherwise. An operator who replaces nodes one by one must wait for it, because the cluster
 // cannot spare the next node until the new one votes.
 func (n *Node) Ready() error {
-	if why := n.identity.retired.Load(); why != nil {
-		return *why
+	if why := n.identity.Retired(); why != nil {
+		return why
 	}
 	select {
-	case <-n.life.requests.closing:
-		return errNodeClosing
+	case <-n.life.Requests().Closing():
+		return lifecycle.ErrClosing
 	default:
 	}
-	switch why := n.joiner.waiting.Load(); {
+	switch why := n.joiner.Waiting(); {
 	case why != nil:
-		return errors.New(*why)
-	case n.raft.Load() == nil:
+		return why
+	case n.raft.Instance() == nil:
 		return errStarting
 	}
-	if dispute, ok := errors.AsType[*clockDispute](n.clock.check()); ok {
+	if dispute, ok := errors.AsType[*logtime.Dispute](n.clock.Check()); ok {
 		return dispute
 	}
 	if _, ok := n.Sealer(); !ok {
 		return errNoSecret
 	}
-	if n.raft.serving() {
+	if n.raft.Serving() {
 		return nil
 	}
-	leader := n.raft.leaderID()
+	leader := n.raft.LeaderID()
 	switch {
-	case leader == "" && n.checker.copies.flagged(n.self):
+	case leader == "" && n.checker.Flagged(n.self):
 		return errRejected
 	case leader == "" || leader == n.self:
 		return errNoLeader
-	case n.mesh.link(leader) == nil:
+	case n.mesh.Link(leader) == nil:
 		return errNotReached
 	}
-	v, ok := n.mesh.view(leader)
+	v, ok := n.mesh.View(leader)
 	if !ok {
 		return errNotReached
 	}
-	own, due := peerStatus{Applied: n.replica.index.Load(), Commit: n.raft.commitIndex(), Obstacle: n.ownObstacle()}, n.dueIndex(time.Now())
+	own, due := mesh.Status{Applied: n.replica.AppliedIndex(), Commit: n.raft.CommitIndex(), Obstacle: n.ownObstacle()}, n.dueIndex(time.Now())
 	if own.Applied >= v.Applied {
 		n.caughtUp.Store(true)
-	} else if !n.caughtUp.Load() || v.Applied-own.Applied > maxLag {
+	} else if !n.caughtUp.Load() || v.Applied-own.Applied > mesh.MaxLag {
 		due = v.Applied
 	}
-	if o := judgeProgress(&own, due); o.Reason != "" {
+	if o := mesh.JudgeProgress(&own, due); o.Reason != "" {
 		return fmt.Errorf("%w: %s", errBehind, o.Detail)
 	}
-	if missing := n.replica.backlog.Health().MissingBytes; missing > 0 {
+	if missing := n.replica.Payloads().Health().MissingBytes; missing > 0 {
 		return fmt.Errorf("%w: it has %d bytes of payloads left to fetch", errBehind, missing)
 	}
-	if !n.raft.committed.Load().votes(n.self) {
+	if !n.raft.Committed().Votes(n.self) {
 		return errNoVote
 	}
 	return nil
 }
+
+// Leads reports whether this node is the serving leader, which forwards no requests.
+func (n *Node) Leads() bool { return n.raft.Serving() }

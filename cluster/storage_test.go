@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -402,7 +403,7 @@ func lead(t *testing.T, c *testCluster, name string) {
 		if l == to {
 			return true
 		}
-		l.raft.Load().LeadershipTransferToServer(raft.ServerID(to.self), raft.ServerAddress(to.self)).Error()
+		l.raft.Instance().LeadershipTransferToServer(raft.ServerID(to.self), raft.ServerAddress(to.self)).Error()
 		return false
 	})
 }
@@ -436,11 +437,11 @@ func TestFullDiskLeader(t *testing.T) {
 		full := withRoom()
 		filled[name(full)] = true
 		free.Store(name(full), uint64(1<<10))
-		full.capacity.disk.check()
+		full.disk.Check()
 		return full
 	}
 	for i := range 2 {
-		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.successor(hasDiskSpace) != "" })
+		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.Successor(mesh.HasDiskSpace) != "" })
 		fill()
 		for _, n := range c.others() { // This also holds while the full node is still the leader.
 			if i == 0 {
@@ -459,7 +460,7 @@ func TestFullDiskLeader(t *testing.T) {
 	delete(filled, name(last))
 	for name := range filled {
 		free.Store(name, uint64(1<<30))
-		c.nodes[name].capacity.disk.check()
+		c.nodes[name].disk.Check()
 	}
 	await.Until(t, "a node with room leads again", func() bool { return c.leader() != last })
 	taken(t, last, keyed("q", "refused", ""))
@@ -483,7 +484,7 @@ func TestFullDisk(t *testing.T) {
 	makeQueue(t, n, "q")
 	<-free
 	free <- 1 << 10
-	n.capacity.disk.check()
+	n.disk.Check()
 	if full := refusedFor(t, n); full.On != fsm.OnDisk {
 		t.Errorf("a send is refused for %+v", full)
 	}
@@ -499,6 +500,6 @@ func TestFullDisk(t *testing.T) {
 	}
 	<-free
 	free <- 1 << 30
-	n.capacity.disk.check()
+	n.disk.Check()
 	taken(t, n, keyed("q", "k", ""))
 }

@@ -75,30 +75,3 @@ func TestAMemberOfAnotherCluster(t *testing.T) {
 		t.Error("it does not say that another cluster has a node of its name")
 	}
 }
-
-func TestRelevantPeers(t *testing.T) {
-	in := func(cluster string, seed bool) func(*discovery.Peer) {
-		return func(p *discovery.Peer) { p.ClusterID, p.HasState, p.Seed = cluster, true, seed }
-	}
-	waits := announced("w", func(p *discovery.Peer) { p.Expect = 5 })
-	for _, tt := range []struct {
-		name   string
-		others []discovery.Peer
-		want   string // the remaining nodes, or the reason for waiting
-	}{
-		{"one cluster, not at the addresses", []discovery.Peer{announced("b", in("1", false)), announced("c", nil)}, "bc"},
-		{"one of two is meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", false))}, "bc"},
-		{"both are meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", true))}, "b, c of the cluster 1 and x of the cluster 2"},
-		{"none is meant", []discovery.Peer{announced("x", in("2", false)), announced("b", in("1", false))}, "b of the cluster 1 and x of the cluster 2"},
-		{"somebody waits to found another", []discovery.Peer{announced("b", in("1", false)), waits}, "b"},
-		{"no cluster yet", []discovery.Peer{announced("b", nil), waits}, "bw"},
-	} {
-		left, got := relevantPeers(announced("a", nil), tt.others)
-		for _, p := range left {
-			got += p.NodeID
-		}
-		if !strings.Contains(got, tt.want) {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
-	}
-}

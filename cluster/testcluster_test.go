@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ type testCluster struct {
 	names  []string
 	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
+	slow   sync.Map                     // holds the *overlapping of each node, by name; see [testCluster.overlapAt]
 	change func(name string, c *Config) // adjusts each node's configuration
 }
 
@@ -63,11 +65,11 @@ func (c *testCluster) elect() {
 	c.t.Helper()
 	await.Until(c.t, "all have founded the cluster and hear of each other", func() bool {
 		for _, n := range c.nodes {
-			if r := n.raft.Load(); r == nil || len(r.GetConfiguration().Configuration().Servers) < len(c.names) {
+			if r := n.raft.Instance(); r == nil || len(r.GetConfiguration().Configuration().Servers) < len(c.names) {
 				return false
 			}
 			for _, other := range c.nodes {
-				if _, heard := n.mesh.view(other.self); !heard && other != n {
+				if _, heard := n.mesh.View(other.self); !heard && other != n {
 					return false
 				}
 			}
@@ -77,7 +79,7 @@ func (c *testCluster) elect() {
 	if len(c.names) == 1 {
 		return // A single node already has a short timeout.
 	}
-	r := c.nodes[c.names[0]].raft.Load()
+	r := c.nodes[c.names[0]].raft.Instance()
 	config := r.ReloadableConfig()
 	config.HeartbeatTimeout-- // Raft checks for a leader at once when its timeout is lowered.
 	if err := r.ReloadConfig(config); err != nil {
@@ -110,6 +112,7 @@ func (c *testCluster) config(name string) Config {
 	cfg.tuning.goneAfter, cfg.tuning.promoteAfter = 2*time.Second, 300*time.Millisecond
 	cfg.tuning.leaderWait, cfg.tuning.confirmTimeout = testTimeout/2, time.Second
 	cfg.tuning.minFreeBytes, cfg.tuning.Segment = 0, 1<<20
+	cfg.tuning.adjustBatcher = c.allowOverlap(name)
 	if c.change != nil {
 		c.change(name, &cfg)
 	}
@@ -178,7 +181,7 @@ func (c *testCluster) leader(without ...string) (leader *Node) {
 	await.Until(c.t, "a leader serves and all know it", func() bool {
 		leader = nil
 		for _, n := range c.others(without...) {
-			if n.raft.serving() {
+			if n.raft.Serving() {
 				leader = n
 			}
 		}
@@ -186,7 +189,7 @@ func (c *testCluster) leader(without ...string) (leader *Node) {
 			return false
 		}
 		for _, n := range c.others(without...) {
-			if n != leader && (n.raft.leaderID() != leader.self || n.mesh.link(leader.self) == nil) {
+			if n != leader && (n.raft.LeaderID() != leader.self || n.mesh.Link(leader.self) == nil) {
 				return false
 			}
 		}

@@ -25,16 +25,16 @@ func (n *Node) advanceTime(stop <-chan struct{}) {
 			return
 		}
 		step = timeStep
-		n.batcher.awaitFutures()
-		if !n.raft.serving() || !n.batcher.idle() || !n.replica.due(0) {
+		n.batcher.AwaitFutures()
+		if !n.raft.Serving() || !n.batcher.Idle() || !n.replica.Due(0) {
 			continue
 		}
-		if n.replica.due(backlogAge) {
+		if n.replica.Due(backlogAge) {
 			step = backlogStep
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), n.cfg.tuning.confirmTimeout)
-		if n.confirmer.await(ctx) {
-			n.batcher.advance()
+		if n.confirmer.Await(ctx) {
+			n.batcher.Advance()
 		}
 		cancel()
 	}

@@ -54,7 +54,7 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	old["c"] = false
 	c.start("c")
 	await.Until(t, "all have told that they know the command", func() bool {
-		return len(c.nodes["a"].versions.behind(fsm.Version(fsm.OpCreateSpool))) == 0 && len(c.nodes["b"].versions.behind(fsm.Version(fsm.OpCreateSpool))) == 0
+		return len(c.nodes["a"].versions.Behind(fsm.Version(fsm.OpCreateSpool))) == 0 && len(c.nodes["b"].versions.Behind(fsm.Version(fsm.OpCreateSpool))) == 0
 	})
 	c.stop("c")
 	if err := create("s"); err != nil {
@@ -151,7 +151,7 @@ func TestAdoption(t *testing.T) {
 	wantBehind("with a node that refuses the setting")
 	var behind *fsm.BehindError
 	command := fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "long", Patch: long}
-	if _, err := c.leader().batcher.apply([]fsm.Command{command}, 512); !errors.As(err, &behind) {
+	if _, err := c.leader().batcher.Apply([]fsm.Command{command}, 512); !errors.As(err, &behind) {
 		t.Errorf("a leader that proposes it by itself: %v", err)
 	}
 	c.stop("c")
@@ -169,10 +169,10 @@ func TestAdoption(t *testing.T) {
 	c.fabric.heal()
 	await.Until(t, "the others have noted the version", func() bool { return noted("a") == fsm.LastVersion && noted("b") == fsm.LastVersion })
 	for range 5 { // This gives the leader several chances to adopt the version.
-		before, _ := c.nodes["a"].mesh.view(c.nodes["c"].self)
+		before, _ := c.nodes["a"].mesh.View(c.nodes["c"].self)
 		await.Until(t, "a hears of c again", func() bool {
-			now, _ := c.nodes["a"].mesh.view(c.nodes["c"].self)
-			return now.at.After(before.at)
+			now, _ := c.nodes["a"].mesh.View(c.nodes["c"].self)
+			return now.At.After(before.At)
 		})
 	}
 	if v := c.nodes["a"].Rules(); v != 0 {
@@ -207,7 +207,7 @@ func TestANewClusterUsesTheLatestVersion(t *testing.T) {
 		t.Errorf("defaults of a new cluster: %+v", s)
 	}
 	for _, n := range c.others() {
-		if n.versions.logVersion() != fsm.LastVersion {
+		if n.versions.LogVersion() != fsm.LastVersion {
 			t.Errorf("an earlier program could start on the log of %s", name(n))
 		}
 	}
@@ -218,7 +218,7 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, nil)
 	await.Until(t, "the peer has told", func() bool {
-		l := c.nodes["a"].mesh.link(c.nodes["b"].self)
+		l := c.nodes["a"].mesh.Link(c.nodes["b"].self)
 		return l != nil && l.Supports(peer.LastFrameType) && !l.Supports(peer.LastFrameType+1)
 	})
 }
@@ -298,7 +298,7 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 		peer.FrameAdmin: `{"Op":"remove","IDs":["x/0123456789abcdef"],"Unless":"it leads"}`,
 	} {
 		answers := make(chan peer.Frame, 1)
-		asks.mesh.leaderLink().Request(typ, []byte(request), func(f peer.Frame, err error) bool {
+		asks.mesh.LeaderLink().Request(typ, []byte(request), func(f peer.Frame, err error) bool {
 			if err != nil {
 				t.Error(err)
 			}
@@ -343,7 +343,7 @@ func TestTheLogOfALaterVersion(t *testing.T) {
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
 	entry := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1, Commands: []fsm.Command{fsm.AdoptRules(fsm.LastVersion+1, false)}})
-	n.raft.Load().Apply(entry, 0)
+	n.raft.Instance().Apply(entry, 0)
 	<-n.Failed()
 	c.stop("a")
 	dir := filepath.Join(c.dir, "a")

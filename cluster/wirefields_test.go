@@ -6,7 +6,10 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/goldenfile"
@@ -22,14 +25,14 @@ func TestGoldenJSON(t *testing.T) {
 		pinned[reflect.TypeOf(document)] = true
 	}
 	pin("gossip", discovery.Peer{})
-	pin("status", peerStatus{})
-	pin("join request", joinRequest{})
-	pin("join response", joinResponse{})
+	pin("status", mesh.Status{})
+	pin("join request", membership.JoinRequest{})
+	pin("join response", membership.JoinResponse{})
 	pin("admin request", adminRequest{})
 	pin("admin response", adminAnswer{})
 	pin("query", fsm.Query{})
 	pin("query response", fsm.Answer{})
-	pin("traces", traces{})
+	pin("traces", propose.Traces{})
 	goldenfile.Check(t, "testdata/json.golden", append(lines, jsonValues(t)...))
 
 	for typ := peer.FramePropose; typ <= peer.LastFrameType; typ++ {
@@ -56,7 +59,7 @@ func jsonValues(t *testing.T) (lines []goldenfile.Line) {
 	pin("admin operations", adminOverview, adminFind, adminRemove, adminTransfer, adminHistory)
 	pin("admin verdicts", adminDone, adminElsewhere, adminRefused, adminUnknown, adminLater)
 	pin("refusal reasons", RefusedNotFound, RefusedNotAVoter, RefusedUnreachable, RefusedBehind, RefusedNoMajority, RefusedLastVoter, RefusedNoSuccessor)
-	pin("lapses", lapseNone, lapseOlder, lapseTwin)
+	pin("lapses", mesh.LapseNone, mesh.LapseOlder, mesh.LapseTwin)
 	pin("standings", stalecopy.Unreported, stalecopy.Provisional, stalecopy.Established)
 	pin("envelope", envelope)
 	pin("trace context", fsm.ParseTraceContext("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))

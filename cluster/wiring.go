@@ -1,111 +1,157 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/admission"
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/leadership"
+	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
+	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/repair"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/history"
 )
 
-// wire creates the parts and gives each its dependencies. Nothing runs yet. Parts that depend
-// on each other are allocated first and filled in afterwards.
+// wire builds the parts from the lowest layer to the highest. Nothing runs yet.
+//
+// A part receives the parts below it directly. It reaches a part above it, or the transport, only
+// through a function, which must not be called before the node is open.
 func (n *Node) wire(payloads *backlog.Store) {
-	n.mesh, n.checker, n.leader = new(mesh), new(copyChecker), new(leaderRole)
-	n.versions, n.membership = new(versionGate), new(membership)
-	n.discovery = n.cfg.Discovery
-	if n.discovery == nil {
-		n.discovery = discovery.NewGossip(n.cfg.Gossip, n.cfg.Advertise, n.cfg.DataDir, n.log)
-	}
+	n.wireState(payloads)
 	n.wirePeers()
-	n.wireRequests(payloads)
+	n.wireLimits()
+	n.wireRequests()
 	n.wireBackground()
 }
 
-func (n *Node) wirePeers() {
-	t, stop := &n.cfg.tuning, n.life.tasks.stop
-	n.dialer = &peer.Dialer{
-		Self: n.self, Started: n.store.ID.Started, Network: n.cfg.Network, Credentials: n.cfg.Credentials,
-		Cluster: n.identity.clusterID, Version: n.versions.preambleVersion, Advertised: n.peerAddress, Lookup: n.discovery.Address,
-	}
-	*n.checker = copyChecker{
-		copies:   newCopyDetector(n.cfg.DataDir, n.self, n.store.HasState(), t.peerTimeout),
-		identity: n.identity, baseIndex: n.store.LastIndexAtOpen(), raft: n.raft, mesh: n.mesh, discovery: n.discovery,
-		disconnect: func(id member.ID) { n.transport.Disconnect(id) }, tasks: &n.life.tasks, log: n.log, applied: n.everApplied,
-	}
-	*n.mesh = mesh{
-		raft: n.raft, dialer: n.dialer, discovery: n.discovery, checker: n.checker, tuning: t, wallClock: n.cfg.Clock, stop: stop, log: n.log,
-		status: n.peerStatus, onStatus: n.onPeerStatus,
-		closeStalled: func(id member.ID, after time.Duration) { n.transport.CloseStalled(id, after) },
-		links:        make(map[member.ID]*peer.Link), dialing: make(map[member.ID]bool), contacts: make(map[member.ID]contact),
-	}
+func (n *Node) wireState(payloads *backlog.Store) {
+	n.raft = raftview.New(n.self, &n.instance)
+	n.identity = raftview.NewIdentity(n.cfg.DataDir, *n.store.ID, n.life, n.log)
+	n.logTime = logtime.NewClock(n.cfg.Clock, n.cfg.tuning.clockLimit)
+	n.replica = replica.New(replica.Config{
+		DataDir: n.cfg.DataDir, Payloads: payloads, Memory: n.cfg.Memory, Log: n.log, Stop: n.life.Tasks().Stopping(),
+		ClusterID: n.identity.ClusterID, Clock: n.logTime.Now, AwaitFsync: n.store.Log.Late.Await,
+		Fatal: n.life.Fail, OnApplied: n.onApplied, OnResults: n.onResults, OnSnapshot: n.metrics.snapshotted,
+		Elected:   func(term uint64) bool { return n.raft.IsLeader() && term < n.raft.Term() },
+		Crowded:   func() bool { return n.capacity.Crowded() },
+		OnVersion: func(v fsm.Version) { n.versions.OnEntry(v) },
+	})
 }
 
-func (n *Node) wireRequests(payloads *backlog.Store) {
-	t, steady := &n.cfg.tuning, newSteadyClock(n.cfg.Clock, n.cfg.tuning.clockLimit)
-	n.snapshots = &snapshotter{compactor: backlog.NewCompactor(payloads)}
-	n.capacity = &capacity{
-		disk:   &diskGuard{dir: n.cfg.DataDir, logPath: n.store.Log.Path, min: t.minFreeBytes, space: t.diskSpace, borrowed: n.snapshots.compactor.Borrowed, log: n.log},
-		memory: n.cfg.Memory, memoryLimit: n.checker.copies.memoryLimit, raft: n.raft, mesh: n.mesh, interval: t.pingInterval, log: n.log,
+func (n *Node) wirePeers() {
+	t := &n.cfg.tuning
+	if n.discovery = n.cfg.Discovery; n.discovery == nil {
+		n.discovery = discovery.NewGossip(n.cfg.Gossip, n.cfg.Advertise, n.cfg.DataDir, n.log)
 	}
-	n.capacity.disk.check()
-	n.headroom = &headroom{disk: n.capacity.disk, raft: n.raft, mesh: n.mesh}
-	n.replica = &replica{
-		m: fsm.New(), backlog: payloads, toDisk: make(chan struct{}, 1),
-		clusterID: n.identity.clusterID, clock: steady.now, log: n.log, fatal: n.life.fail,
-		awaitFsync: n.store.Log.Late.Await, holds: n.versions.onEntry, applied: n.applied, answered: n.answer,
-		pace: pace{dataDir: n.cfg.DataDir, stop: n.life.tasks.stop}, persisted: n.metrics.snapshotted, crowded: n.crowded,
-		elected: func(term uint64) bool { return n.raft.isLeader() && term < n.raft.term() },
+	n.dialer = &peer.Dialer{
+		Self: n.self, Started: n.store.ID.Started, Network: n.cfg.Network, Credentials: n.cfg.Credentials,
+		Cluster: n.identity.ClusterID, Advertised: n.peerAddress, Lookup: n.discovery.Address,
+		Version: func(kind peer.Kind) uint8 { return n.versions.PreambleVersion(kind) },
 	}
-	n.replica.entries.limit = n.cfg.Memory.Share(sharedPart, maxSharedBytes)
-	n.capacity.replica = n.replica
-	n.clock = &clockMonitor{
-		steady: steady, raft: n.raft, mesh: n.mesh, logTime: n.replica.logTimeMs, handOver: n.leader.handOver,
-		offset: n.metrics.clockOffset, tuning: t, log: n.log,
+	n.mesh = mesh.New(mesh.Config{
+		Raft: n.raft, Identity: n.identity, Dialer: n.dialer, Discovery: n.discovery, Tasks: n.life.Tasks(), Log: n.log,
+		DataDir: n.cfg.DataDir, Restarted: n.store.HasState(), BaseIndex: n.store.LastIndexAtOpen(),
+		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, GoneAfter: t.goneAfter,
+		WallClock: n.cfg.Clock, Applied: n.replica.AppliedIndex, Status: n.peerStatus, OnStatus: n.onPeerStatus,
+		CloseStalled: func(id member.ID, after time.Duration) { n.transport.CloseStalled(id, after) },
+		Disconnect:   func(id member.ID) { n.transport.Disconnect(id) },
+	})
+	n.checker = n.mesh.Checker()
+}
+
+// wireLimits builds the parts that decide what the cluster may do: by its clocks, its versions and
+// its capacity.
+func (n *Node) wireLimits() {
+	t, compactor := &n.cfg.tuning, backlog.NewCompactor(n.replica.Payloads())
+	n.clock = logtime.NewMonitor(logtime.Config{
+		Clock: n.logTime, Raft: n.raft, Mesh: n.mesh, Offset: n.metrics.clockOffset, Log: n.log,
+		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, AppliedMs: n.replica.LogTimeMs, HandOver: n.handOver,
+	})
+	n.versions = versions.New(versions.Config{
+		Supported: t.version, Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Tasks: n.life.Tasks(),
+		Interval: t.pingInterval, Log: n.log, Applied: n.replica.Rules,
+		Propose: func(cmds []fsm.Command, size int) (*replica.Applied, error) { return n.batcher.Apply(cmds, size) },
+	})
+	n.disk = capacity.NewDisk(capacity.DiskConfig{
+		Dir: n.cfg.DataDir, LogPath: n.store.Log.Path, MinFreeBytes: t.minFreeBytes, Log: n.log,
+		Space: t.diskSpace, Borrowed: compactor.Borrowed,
+	})
+	n.capacity = capacity.NewMonitor(capacity.Config{
+		Disk: n.disk, Memory: n.cfg.Memory, Replica: n.replica, Raft: n.raft, Mesh: n.mesh,
+		Interval: t.pingInterval, Log: n.log, MemoryLimit: n.checker.MemoryLimit,
+	})
+	n.headroom = capacity.NewHeadroom(n.disk, n.raft, n.mesh)
+	n.snapshots = snapshotter.New(snapshotter.Config{
+		MinBytes: t.snapshotBytes, Store: n.store, Replica: n.replica, Compactor: compactor, Disk: n.disk, Raft: n.raft, Mesh: n.mesh,
+		Failures: n.metrics.snapshotFailures, Stop: n.life.Tasks().Stopping(), Log: n.log, Propose: n.Do,
+	})
+}
+
+func (n *Node) wireRequests() {
+	t := &n.cfg.tuning
+	n.noticed = propose.NewNoticed(n.lastNoticed, t.confirmTimeout)
+	batching := propose.BatcherConfig{
+		Memory: n.cfg.Memory, Noticed: n.noticed, Raft: n.raft.Instance, NowMs: n.replica.NowMs,
+		CheckClock: n.clock.Check, CheckVersion: n.versions.Check, Observe: n.metrics.committed,
+		CheckDisk:  func() error { return n.leader.CheckDiskSpace() },
+		MayOverlap: func() bool { return n.Rules() >= fsm.OverlappingEntries },
+		RoundTrip:  func() time.Duration { return n.transport.RoundTrip() },
 	}
-	n.batcher.raft, n.batcher.nowMs, n.batcher.observe = n.raft.Load, n.replica.nowMs, n.metrics.committed
-	n.batcher.checkDisk, n.batcher.checkVersion, n.batcher.checkClock = n.leader.checkDiskSpace, n.versions.check, n.clock.check
-	n.batcher.roundTrip = func() time.Duration { return n.transport.RoundTrip() }
-	n.batcher.mayOverlap = func() bool { return n.Rules() >= fsm.OverlappingEntries }
-	n.noticed = &noticedEntries{last: n.lastNoticed, timeout: t.confirmTimeout}
-	n.batcher.noticed = n.noticed
-	n.forwarder = newForwarder(n.mesh.leaderLink, func(k int) { n.metrics.forwardedOut.Add(float64(k)) })
-	n.waits = waits.New(n.replica.receivable, t.turnTimeout)
-	n.confirmer = &confirmer{leadership: n.raft.currentLeadership, voters: n.raft.peerVoters, link: n.mesh.link, noticed: n.noticed, timeout: t.confirmTimeout}
-	n.admission = &admission{versions: n.versions, capacity: n.capacity, replica: n.replica, batcher: n.batcher, confirmer: n.confirmer}
+	if t.adjustBatcher != nil {
+		t.adjustBatcher(&batching)
+	}
+	n.batcher = propose.NewBatcher(batching)
+	n.forwarder = propose.NewForwarder(n.mesh.LeaderLink, n.metrics.forwarded)
+	n.confirmer = propose.NewConfirmer(propose.ConfirmerConfig{
+		Leadership: n.raft.CurrentLeadership, Voters: n.raft.PeerVoters, Link: n.mesh.Link, Noticed: n.noticed, Timeout: t.confirmTimeout,
+	})
+	n.dispatcher = propose.NewDispatcher(propose.DispatcherConfig{
+		Raft: n.raft, Requests: n.life.Requests(), LeaderWait: t.leaderWait, Offer: n.offer, Explain: n.explain,
+	})
+	n.admission = admission.New(admission.Config{
+		Versions: n.versions, Capacity: n.capacity, Replica: n.replica, Batcher: n.batcher, Confirmer: n.confirmer,
+	})
+	n.waits = waits.New(n.replica.Receivable, t.turnTimeout)
+	n.router = n.newRouter()
 }
 
 func (n *Node) wireBackground() {
-	t, tasks := &n.cfg.tuning, &n.life.tasks
-	*n.versions = versionGate{
-		supported: t.version, applied: n.Rules, propose: n.batcher.apply,
-		raft: n.raft, mesh: n.mesh, identity: n.identity, tasks: tasks, interval: t.pingInterval, log: n.log,
-	}
-	*n.leader = leaderRole{
-		raft: n.raft, mesh: n.mesh, batcher: n.batcher, replica: n.replica, waits: n.waits, clock: n.clock, versions: n.versions,
-		identity: n.identity, disk: n.capacity.disk, tasks: tasks, caps: n.cfg.Caps, tuning: t, log: n.log, stallChanged: make(chan bool, 1),
-	}
-	*n.membership = membership{
-		raft: n.raft, mesh: n.mesh, leader: n.leader, confirmer: n.confirmer, copies: n.checker.copies, versions: n.versions, payloads: n.payloadsOf,
-		discovery: n.discovery, tuning: t, stop: tasks.stop, log: n.log, applicants: newApplicants(), changing: make(chan struct{}, 1),
-	}
-	n.joiner = &joiner{
-		identity: n.identity, raft: n.raft, discovery: n.discovery, dialer: n.dialer, life: n.life,
-		announcement: n.announcement, startRaft: n.run, log: n.log,
-	}
-	*n.snapshots = snapshotter{
-		minBytes: t.snapshotBytes, store: n.store, replica: n.replica, compactor: n.snapshots.compactor, disk: n.capacity.disk,
-		raft: n.raft, mesh: n.mesh, propose: n.Do, failures: n.metrics.snapshotFailures, log: n.log,
-	}
-	n.repair = &repairer{
-		replica: n.replica, store: n.store, raft: n.raft, mesh: n.mesh, disk: n.capacity.disk, tasks: tasks, handOver: n.leader.handOver, propose: n.DoAll, ready: n.Ready,
-		fetcher:   &fetcher{raft: n.raft, mesh: n.mesh, dial: n.dialForPayloads, applied: n.replica.index.Load, links: make(map[member.ID]*peer.Link)},
-		scrubRate: n.cfg.ScrubRate, interval: t.pingInterval, log: n.log, urgent: make(chan struct{}, maxUrgentFetches),
-	}
-	n.replica.repair, n.repair.fetcher.spares = n.repair, n.repair.spares
+	t, tasks := &n.cfg.tuning, n.life.Tasks()
+	n.repair = repair.New(repair.Config{
+		Replica: n.replica, Store: n.store, Raft: n.raft, Mesh: n.mesh, Disk: n.disk, Tasks: tasks,
+		ScrubRate: n.cfg.ScrubRate, Interval: t.pingInterval, Log: n.log, HandOver: n.handOver, Propose: n.DoAll, Ready: n.Ready,
+	})
+	n.leader = leadership.New(leadership.Config{
+		Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Replica: n.replica, Batcher: n.batcher, Waits: n.waits, Clock: n.clock,
+		Versions: n.versions, Disk: n.disk, Tasks: tasks, Log: n.log, Caps: n.cfg.Caps, PingInterval: t.pingInterval,
+		RequestElection: func(id member.ID) error { return n.transport.RequestElection(id) },
+		SuspendRaft:     func(suspended bool) { n.transport.Suspend(suspended) },
+	})
+	n.membership = membership.NewManager(membership.Config{
+		Raft: n.raft, Mesh: n.mesh, Leader: n.leader, Confirmer: n.confirmer, Versions: n.versions, Discovery: n.discovery,
+		Stop: tasks.Stopping(), Log: n.log, PingInterval: t.pingInterval, GoneAfter: t.goneAfter, PromoteAfter: t.promoteAfter,
+		Payloads: n.payloadsOf,
+	})
+	n.joiner = membership.NewJoiner(membership.JoinerConfig{
+		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log,
+		Announcement: n.announcement, StartRaft: n.run,
+	})
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}
+}
+
+func (n *Node) handOver(ctx context.Context, eligible mesh.Eligibility) error {
+	return n.leader.HandOver(ctx, eligible)
 }

@@ -114,6 +114,39 @@ func TestImportDirections(t *testing.T) {
 	}
 }
 
+// nodeParts lists the packages under cluster/internal that make up a node. Each may import only
+// those before it, so that it can be read and tested without the later ones.
+var nodeParts = []string{
+	"seam", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
+	"capacity", "admission", "snapshotter", "repair", "leadership", "membership",
+}
+
+// maxClusterFiles keeps package cluster to the work of connecting the parts.
+const maxClusterFiles = 30
+
+func TestThePartsOfANodeAreLayered(t *testing.T) {
+	for _, p := range list(t) {
+		if p.name() == "cluster" && len(p.GoFiles) > maxClusterFiles {
+			t.Errorf("cluster has %d source files, more than %d: move a subject into a part", len(p.GoFiles), maxClusterFiles)
+		}
+		part, ok := strings.CutPrefix(p.name(), "cluster/internal/")
+		if !ok || matches(part, "sim") { // The simulator runs whole nodes.
+			continue
+		}
+		layer := slices.Index(nodeParts, part)
+		if layer < 0 {
+			t.Errorf("%s is not in nodeParts: give it a place in the order", p.name())
+			continue
+		}
+		for _, path := range slices.Concat(p.Imports, p.TestImports) {
+			other, isPart := strings.CutPrefix(path, module+"/cluster/internal/")
+			if isPart && !slices.Contains(nodeParts[:layer], other) {
+				t.Errorf("%s imports %s, which is not before it in nodeParts", p.name(), other)
+			}
+		}
+	}
+}
+
 // onlyIn restricts third-party modules to the one directory that may import each. Tests are
 // exempt.
 var onlyIn = []struct{ path, in, reason string }{

@@ -13,5 +13,5 @@
 //   - Raft addresses are member ids, never network addresses.
 //   - Every Raft request, including a heartbeat, reaches Raft through its main goroutine.
 //
-// The package knows nothing of what frames contain. ../../DESIGN.md gives the reasons.
+// The package knows nothing of what frames contain. DESIGN.md gives the reasons.
 package peer

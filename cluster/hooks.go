@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file holds the callbacks through which the storage, the transport and the replica reach the
+// parts above them.
+
+// storageHooks returns the callbacks of the data directory. It is opened before the parts exist,
+// so the callbacks that can run during that time check for them.
+func (n *Node) storageHooks() storage.Hooks {
+	return storage.Hooks{
+		Fsync: n.onLogWritten, Fatal: n.onStorageError, Stop: n.life.Tasks().Stopping(),
+		Leads:        func() bool { return n.raft != nil && n.raft.IsLeader() },
+		NeedsEntries: func(first, last uint64) bool { return n.repair != nil && n.repair.NeedsEntries(first, last) },
+		Applied:      func() uint64 { return n.checker.EverApplied() },
+		Silence:      func(stalled bool) { n.leader.SetDiskStalled(stalled) },
+		Room:         func() error { return n.headroom.Check() },
+	}
+}
+
+func (n *Node) suspendRaft() {
+	if n.transport != nil {
+		n.transport.Suspend(true)
+	}
+}
+
+// onStorageError stops the node after a fatal storage error.
+func (n *Node) onStorageError(err error) {
+	if err == storage.RetiredAhead {
+		n.identity.Retire(storage.RetiredAhead, n.raft.LeaderID())
+		return
+	}
+	n.life.Fail(err)
+}
+
+func (n *Node) onLogWritten(took time.Duration) {
+	n.metrics.fsynced(took)
+	if n.batcher != nil {
+		n.batcher.OnStored()
+	}
+}
+
+// onResults settles the commands of an applied entry that wait at this node.
+func (n *Node) onResults(l *raft.Log, a *replica.Applied) {
+	n.batcher.OnApplied(l.Data, a)
+	n.forwarder.OnApplied(l.Extensions, a.Results)
+	n.noticed.OnEnded(l.Index)
+}
+
+// onApplied updates the memory budget, the long polls and the metrics after a batch. It does not
+// count the duplicates in entries that were already in the log at startup, because the previous
+// process counted them.
+func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
+	n.capacity.OnApplied(b, a.Results)
+	n.waits.Applied(b, a.Results)
+	for i := range a.Results {
+		hit := a.Results[i].Code == fsm.CodeDuplicate || a.Results[i].Code == fsm.CodeDedupClaimed
+		if c := &b.Commands[i]; hit && c.Keyed && a.Index > n.store.Held {
+			n.metrics.dedupHits.WithLabelValues(c.Spool).Inc()
+		}
+	}
+}
+
+// lastNoticed returns the last entry of this leadership that a follower may have applied first,
+// after a commit notice or an ordinary commit index. The leader announces a commit index as
+// soon as it has fsynced the entry, even if it has not applied it yet.
+func (n *Node) lastNoticed() uint64 {
+	if l := n.raft.Leadership(); l != nil {
+		return max(n.transport.Noticed(l.Term), n.store.Log.Late.Limit(n.raft.CommitIndex()))
+	}
+	return 0
+}
+
+// needsSnapshot reports whether a member has no space for entries that this node's snapshot covers.
+// They may be the very entries that remove its backlog, and only a snapshot lets it free that space
+// without writing first.
+func (n *Node) needsSnapshot(id member.ID) bool {
+	v, _ := n.mesh.View(id)
+	if v.Behind.Reason != mesh.ReasonLogWriteFailed || v.Last >= n.store.Log.Snapshot().Index {
+		return false
+	}
+	first, err := n.store.Log.FirstIndex()
+	return err == nil && first != 1
+}
+
+// acceptsPipeline reports whether a member's running process understands append streams.
+func (n *Node) acceptsPipeline(id member.ID) bool {
+	l := n.mesh.Link(id)
+	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries
+}
+
+// appliedSnapshot returns the last entry of the newest snapshot, or zeros until Raft has applied it.
+func (n *Node) appliedSnapshot() (index, term uint64) {
+	if r, s := n.raft.Instance(), n.store.Log.Snapshot(); r != nil && s.Index <= r.AppliedIndex() {
+		return s.Index, s.Term
+	}
+	return 0, 0
+}
+
+// acceptedCluster is the cluster whose nodes may connect. It is "" until Raft runs.
+func (n *Node) acceptedCluster() string {
+	if n.raft.Instance() == nil {
+		return ""
+	}
+	return n.identity.ClusterID()
+}

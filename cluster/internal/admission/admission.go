@@ -1,0 +1,177 @@
+package admission
+
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds the parts that a [Controller] consults and passes commands to.
+type Config struct {
+	Versions  *versions.Gate
+	Capacity  *capacity.Monitor
+	Replica   *replica.Replica
+	Batcher   *propose.Batcher
+	Confirmer *propose.Confirmer
+}
+
+// Controller decides which of the commands that reach the leader go into the log.
+type Controller struct{ cfg Config }
+
+// New returns a controller.
+func New(cfg Config) *Controller { return &Controller{cfg} }
+
+// Accept passes commands to the batcher or settles them at once. A receive that would find
+// nothing needs no log entry. Accept overwrites the slice.
+func (a *Controller) Accept(items ...*propose.Item) {
+	a.weigh(items)
+	items = a.rejectIfFull(a.trimIfFull(a.cfg.Versions.Filter(items)))
+	batch := items[:0]
+	for _, i := range items {
+		switch {
+		case receives(i.Command()) && !a.mayFindMessage(i.Command()):
+			a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
+		case !a.ration(i):
+			i.Refuse(propose.ErrCritical)
+		default:
+			batch = append(batch, i)
+		}
+	}
+	if len(batch) > 0 {
+		a.cfg.Batcher.Submit(batch...)
+	}
+}
+
+// copyOverheadBytes is the weight of storing one more copy, without its payload.
+const copyOverheadBytes = 120
+
+// weigh charges each publish for the copies that it may store beyond the first.
+func (a *Controller) weigh(items []*propose.Item) {
+	for _, i := range items {
+		if c := i.Command(); c.Topic != "" {
+			_, subscriptions := a.cfg.Replica.Fanout(c.Spool, c.Topic)
+			i.Charge(max(subscriptions-1, 0) * (c.DataBytes() + max(len(c.Sends()), 1)*copyOverheadBytes))
+		}
+	}
+}
+
+func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }
+
+// mayFindMessage reports whether a receive may return a message.
+func (a *Controller) mayFindMessage(c *fsm.Command) bool {
+	p, _ := a.cfg.Replica.Receivable(c.Spool, c.Queue)
+	return changes(c, p) || a.replays(c)
+}
+
+// changes reports whether a receive may grant messages or clear failed ones.
+func changes(c *fsm.Command, p fsm.Prospect) bool {
+	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
+}
+
+// replays reports whether a receive's key has already been granted messages. Call it after
+// checking the queue. In the other order, both checks would miss a grant that happens between
+// them.
+func (a *Controller) replays(c *fsm.Command) bool {
+	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
+}
+
+// settleEmptyReceive settles a receive that found nothing, once leadership has been verified.
+func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
+	p, _ := a.cfg.Replica.Receivable(i.Command().Spool, i.Command().Queue)
+	switch {
+	case !leads:
+		i.Refuse(fsm.ErrNoLeader)
+	case changes(i.Command(), p) && !a.ration(i):
+		i.Refuse(propose.ErrCritical)
+	case changes(i.Command(), p), a.replays(i.Command()):
+		a.cfg.Batcher.Submit(i)
+	default:
+		i.Resolve(fsm.Result{Code: p.Code, RetryAfterMs: p.RetryAfterMs})
+	}
+}
+
+// rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the
+// others. The retry of a stored send must get its 200. A deposed leader may not know of that
+// send, so it confirms its leadership before it rejects a keyed one.
+func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
+	full := a.cfg.Capacity.Full()
+	if full == nil {
+		return items
+	}
+	return slices.DeleteFunc(items, func(i *propose.Item) bool {
+		if !a.adds(i.Command()) {
+			return false
+		}
+		if i.Command().Op == fsm.OpSend && !i.Command().Keyed {
+			i.Resolve(full.Refusal())
+			return true
+		}
+		a.cfg.Confirmer.Confirm(func(leads bool) {
+			switch {
+			case !leads:
+				i.Refuse(fsm.ErrNoLeader)
+			case a.adds(i.Command()):
+				i.Resolve(full.Refusal())
+			default:
+				a.cfg.Batcher.Submit(i)
+			}
+		})
+		return true
+	})
+}
+
+// adds reports whether a command would grow the state. It checks the keys in flight before the
+// state, because a key moves from the first to the second. An ack-and-send eventually frees
+// capacity, so it counts only when memory is critical.
+func (a *Controller) adds(c *fsm.Command) bool {
+	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
+}
+
+// ration reduces the number of messages that a command handles while memory is critical. It
+// reports false if the command may handle none.
+func (a *Controller) ration(i *propose.Item) bool {
+	if !a.cfg.Capacity.Critical() {
+		return true
+	}
+	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
+	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
+		plain := *i.Command()
+		plain.NoFailedState = false // The leader moves failed messages itself, within the ration.
+		i.Replace(&plain)
+	}
+	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {
+		fewer := *i.Command()
+		fewer.Count = count
+		i.Replace(&fewer)
+	}
+	return count > 0
+}
+
+// trimIfFull reduces commands to what a full cluster can still accept. A settlement loses its
+// reason, so that it succeeds and frees capacity. An ordered send is cut off before its first
+// new message, so that the messages stored by an earlier attempt are reported as duplicates.
+func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
+	full := a.cfg.Capacity.Full()
+	if full == nil {
+		return items
+	}
+	for _, i := range items {
+		if i.Command().Reason != "" {
+			bare := *i.Command()
+			bare.Reason = ""
+			i.Replace(&bare)
+		}
+		sends := i.Command().Sends()
+		for next := 1; next < len(sends); next++ {
+			if a.adds(&sends[next]) {
+				i.Truncate(next, full)
+				break
+			}
+		}
+	}
+	return items
+}

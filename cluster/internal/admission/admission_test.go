@@ -1,0 +1,116 @@
+package admission
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// leader is the request path of a single node that has a queue named q.
+type leader struct {
+	*parttest.Node
+	t          *testing.T
+	dispatcher *propose.Dispatcher
+	fill       func() // makes the node's disk low
+}
+
+func newLeader(t *testing.T) *leader {
+	var batcher *propose.Batcher
+	n := parttest.New(t, func(l *raft.Log, a *replica.Applied) { batcher.OnApplied(l.Data, a) })
+	noticed := propose.NewNoticed(func() uint64 { return 0 }, 0)
+	batcher = propose.NewBatcher(propose.BatcherConfig{
+		Noticed: noticed, Raft: n.Raft.Instance, NowMs: n.Replica.NowMs, Observe: func(int, time.Duration) {},
+		MayOverlap: func() bool { return false }, RoundTrip: func() time.Duration { return 0 },
+		CheckDisk: func() error { return nil }, CheckClock: func() error { return nil }, CheckVersion: func(*fsm.Command) error { return nil },
+	})
+	n.StartRaft(t)
+	batcher.Start()
+	t.Cleanup(batcher.Close)
+	await.Until(t, "the node is elected", n.Raft.IsLeader)
+	window := fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
+	if _, err := batcher.Apply([]fsm.Command{
+		{Op: fsm.OpInit, ClusterID: n.Identity.ClusterID()}, fsm.AdoptRules(fsm.LastVersion, true),
+		{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: window},
+	}, 0); err != nil {
+		t.Fatal(err)
+	}
+	n.Raft.BeginLeadership(new(raftview.Leadership))
+	batcher.SetOpen(true)
+
+	free := uint64(1 << 40)
+	disk := capacity.NewDisk(capacity.DiskConfig{
+		LogPath: t.TempDir(), Log: n.Log, Borrowed: func() int64 { return 0 },
+		Space: func(string) (uint64, uint64, error) { return free, 1 << 40, nil },
+	})
+	monitor := capacity.NewMonitor(capacity.Config{Disk: disk, Replica: n.Replica, Raft: n.Raft, Mesh: n.Mesh, Log: n.Log})
+	controller := New(Config{
+		Versions:  versions.New(versions.Config{Raft: n.Raft, Identity: n.Identity, Mesh: n.Mesh, Applied: n.Replica.Rules}),
+		Confirmer: propose.NewConfirmer(propose.ConfirmerConfig{Leadership: n.Raft.Leadership, Voters: n.Raft.PeerVoters, Noticed: noticed}),
+		Capacity:  monitor, Replica: n.Replica, Batcher: batcher,
+	})
+	dispatcher := propose.NewDispatcher(propose.DispatcherConfig{
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: -1, Explain: func(err error) error { return err },
+		Offer: func(_ context.Context, items []*propose.Item) { controller.Accept(items...) },
+	})
+	return &leader{n, t, dispatcher, func() {
+		free = 1 << 20
+		disk.Check()
+		monitor.Update()
+	}}
+}
+
+// do returns a command's outcome, and whether the command entered the log.
+func (l *leader) do(c fsm.Command) (out *fsm.Outcome, logged bool) {
+	before := l.Replica.AppliedIndex()
+	out = l.dispatcher.Do(l.t.Context(), &c, nil)
+	return out, l.Replica.AppliedIndex() > before
+}
+
+func send(key string) fsm.Command {
+	return fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Keyed: true, Key: fsm.FingerprintOf(key)}
+}
+
+var receive = fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}
+
+func TestAFullClusterRejectsOnlyWhatWouldGrowIt(t *testing.T) {
+	l := newLeader(t)
+	l.do(send("stored"))
+	l.fill()
+	if out, logged := l.do(send("new")); out.Result.FullNode() == nil || logged {
+		t.Errorf("a new send got %+v, and entered the log: %v", out, logged)
+	}
+	if out, _ := l.do(send("stored")); out.Result.Code != fsm.CodeDuplicate {
+		t.Errorf("the retry of a stored send got %+v", out)
+	}
+	if out, _ := l.do(fsm.SendInOrder([]fsm.Command{send("stored"), send("new")})); out.Result.FullNode() == nil || len(out.Result.Sent) != 1 {
+		t.Errorf("an ordered send that begins with a stored message got %+v", out)
+	}
+	if out, _ := l.do(receive); out.Err != nil || out.Result.Code != fsm.CodeOK {
+		t.Errorf("a receive got %+v", out)
+	}
+}
+
+func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
+	l := newLeader(t)
+	if out, logged := l.do(receive); out.Result.Code != fsm.CodeEmpty || logged {
+		t.Errorf("an empty receive got %+v, and entered the log: %v", out, logged)
+	}
+	l.fill()
+	l.Raft.EndLeadership(l.Raft.Leadership())
+	for _, c := range []fsm.Command{receive, send("stored by the next leader")} {
+		if out, _ := l.do(c); out.Err != fsm.ErrNoLeader {
+			t.Errorf("command %d got %+v", c.Op, out)
+		}
+	}
+}

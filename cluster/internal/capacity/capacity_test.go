@@ -1,0 +1,70 @@
+package capacity
+
+import (
+	"cmp"
+	"log/slog"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const gib = 1 << 30
+
+// testDisk returns a disk of 100 GiB whose free space the test sets.
+func testDisk(t *testing.T, free *uint64) *Disk {
+	return NewDisk(DiskConfig{
+		LogPath: t.TempDir(), MinFreeBytes: 64 << 20, Log: slog.New(slog.DiscardHandler), Borrowed: func() int64 { return 0 },
+		Space: func(string) (uint64, uint64, error) { return *free, 100 * gib, nil },
+	})
+}
+
+func TestADiskIsLowBeforeItIsFull(t *testing.T) {
+	free := uint64(50 * gib)
+	d := testDisk(t, &free)
+	for _, step := range []struct {
+		why       string
+		free      uint64
+		snapshot  int64
+		low, full bool
+	}{
+		{"the reserve is intact", gib, 0, false, false},
+		{"the reserve is in use", gib - 1, 0, true, false},
+		{"too little has been freed", gib + 1, 0, true, false},
+		{"the minimum is in use", 1 << 20, 0, true, true},
+		{"enough has been freed", 2 * gib, 0, false, false},
+		{"the next snapshot would not fit", 2 * gib, 2 * gib, true, false},
+	} {
+		free = step.free
+		d.Expect(step.snapshot, 0)
+		if d.Check(); d.Low() != step.low || d.Full() != step.full {
+			t.Errorf("%s: low is %v, and full is %v", step.why, d.Low(), d.Full())
+		}
+	}
+}
+
+func TestOneMembersMemoryFillsTheClusterButOneDiskDoesNot(t *testing.T) {
+	const b, c member.ID = "b/2", "c/3"
+	n, free := parttest.New(t, nil), uint64(50*gib)
+	n.StartRaft(t, b, c)
+	m := NewMonitor(Config{Disk: testDisk(t, &free), Replica: n.Replica, Raft: n.Raft, Mesh: n.Mesh, Log: n.Log})
+	for _, test := range []struct {
+		b, c string // the resource that each lacks
+		want fsm.FullNode
+	}{
+		{"", "", fsm.FullNode{}},
+		{fsm.OnMemory, "", fsm.FullNode{Name: "b", On: fsm.OnMemory}},
+		{"", fsm.OnDisk, fsm.FullNode{}},
+		{fsm.OnDisk, fsm.OnDisk, fsm.FullNode{Name: "c", On: fsm.OnDisk}},
+	} {
+		for id, lacks := range map[member.ID]string{b: test.b, c: test.c} {
+			n.Mesh.SetView(id, mesh.View{Status: mesh.Status{Resources: mesh.Resources{Lacks: lacks}}})
+		}
+		m.Update()
+		if got := *cmp.Or(m.Full(), new(fsm.FullNode)); got != test.want {
+			t.Errorf("if b lacks %q and c lacks %q, the full node is %+v", test.b, test.c, got)
+		}
+	}
+}

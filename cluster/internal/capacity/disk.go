@@ -1,0 +1,161 @@
+package capacity
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// DiskConfig describes the disk of a data directory.
+type DiskConfig struct {
+	Dir          string
+	LogPath      string // the path of the Raft log
+	MinFreeBytes uint64 // with less free space, all writes are rejected
+	Log          *slog.Logger
+
+	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
+	Borrowed func() int64                                     // see [backlog.Compactor.Borrowed]
+}
+
+// Disk watches the free disk space, so that the leader can reject writes before the disk
+// is full. A log write that fails halfway would leave its outcome unknown. The leader rejects
+// commands that grow the state much earlier than the others, which free space.
+type Disk struct {
+	cfg DiskConfig
+
+	snapshot  atomic.Int64 // an upper bound on the next snapshot's size
+	step      atomic.Int64 // bytes that a compaction step should be able to write
+	full, low atomic.Bool
+
+	// These values are from the last check, so that a metrics scrape never waits for the disk.
+	freeBytes, sizeBytes, keptBytes atomic.Uint64
+	logBytes                        atomic.Int64
+}
+
+// NewDisk measures the disk for the first time.
+func NewDisk(cfg DiskConfig) *Disk {
+	d := &Disk{cfg: cfg}
+	d.Check()
+	return d
+}
+
+// Full reports whether the free space is too small for any write.
+func (d *Disk) Full() bool { return d.full.Load() }
+
+// Low reports whether only the reserve is left.
+func (d *Disk) Low() bool { return d.low.Load() }
+
+// FreeBytes returns the free space at the last check.
+func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
+
+// ReservedBytes returns the size of the reserve at the last check.
+func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
+
+// LogBytes returns the size of the Raft log at the last check.
+func (d *Disk) LogBytes() int64 { return d.logBytes.Load() }
+
+// MeasureFree returns the free space now. It may wait for the disk.
+func (d *Disk) MeasureFree() (uint64, error) {
+	free, _, err := d.cfg.Space(d.cfg.Dir)
+	return free, err
+}
+
+// Expect makes the reserve large enough for the next snapshot and compaction step.
+func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
+	d.snapshot.Store(snapshotBytes)
+	d.step.Store(stepBytes)
+}
+
+// NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
+func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
+
+// The basic disk reserve is keptBytes, or 1/keptPart of a small disk.
+const (
+	keptBytes = 1 << 30
+	keptPart  = 4
+)
+
+// kept returns the size of the disk reserve. To free space, a node must first write log
+// entries, a compaction step and a snapshot.
+func (d *Disk) kept(size uint64) uint64 {
+	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
+}
+
+// snapshotSpace returns the space that is set aside for the next snapshot.
+func (d *Disk) snapshotSpace() int64 {
+	next := d.snapshot.Load()
+	return next + next/4
+}
+
+// Spare returns the free space beyond twice the reserve. Only this space may hold log entries
+// for a lagging member.
+func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.keptBytes.Load()) }
+
+// Tight reports whether the disk is full enough that freeing space is worth extra work.
+func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.sizeBytes.Load()/4 }
+
+// minStepBytes is how much a compaction step may write even if that briefly takes the disk
+// below its minimum. Otherwise a disk at its minimum could never recover.
+const minStepBytes = 16 << 20
+
+// CompactionStep returns the limits for a step that begins now. The step gets half of the
+// reserve that remains after the next snapshot and the minimum, and the log gets the other
+// half. The fuller the disk, the more a step may copy for each byte that it frees: 1, 3 or 19
+// bytes.
+func (d *Disk) CompactionStep() backlog.Step {
+	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
+	space := int64(min(free, kept)) - d.snapshotSpace()
+	step := backlog.Step{LivePercent: 50, Bytes: max((space-int64(d.cfg.MinFreeBytes))/2, min(space/2, minStepBytes))}
+	switch {
+	case free < kept+kept/4:
+		step.LivePercent = 95
+	case d.Tight():
+		step.LivePercent = 75
+	}
+	return step
+}
+
+// Check measures the disk, and decides whether it is low or full.
+func (d *Disk) Check() {
+	free, size, err := d.cfg.Space(d.cfg.Dir)
+	if err != nil {
+		d.cfg.Log.Warn("cannot measure the free disk space", "dir", d.cfg.Dir, "error", err)
+		return
+	}
+	d.freeBytes.Store(free)
+	d.sizeBytes.Store(size)
+	d.logBytes.Store(storage.DiskTaken(d.cfg.LogPath))
+	kept := d.kept(size)
+	d.keptBytes.Store(kept)
+	if d.low.Load() {
+		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
+	} else {
+		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept) // Compaction may use the reserve without making the disk count as low.
+	}
+	full := free < d.cfg.MinFreeBytes
+	if d.full.Swap(full) == full {
+		return
+	}
+	if full {
+		d.cfg.Log.Error("the disk is full: all writes are rejected until there is space", "dir", d.cfg.Dir, "freeBytes", free, "neededBytes", d.cfg.MinFreeBytes)
+	} else {
+		d.cfg.Log.Info("there is disk space again", "dir", d.cfg.Dir, "freeBytes", free)
+	}
+}
+
+// Run checks the disk every second until stop is closed.
+func (d *Disk) Run(stop <-chan struct{}) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			d.Check()
+		case <-stop:
+			return
+		}
+	}
+}

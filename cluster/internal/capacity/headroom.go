@@ -1,0 +1,70 @@
+package capacity
+
+import (
+	"fmt"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// neededAfterStall is how long a follower keeps appending after the leader could not commit.
+const neededAfterStall = time.Minute
+
+// ErrHeadroom is the error with which a follower rejects entries to keep space for a snapshot.
+var ErrHeadroom = fmt.Errorf("the rest of the disk is kept for a snapshot: %w", syscall.ENOSPC)
+
+// Headroom stops a follower's log before it takes the space for the next snapshot. Only a snapshot
+// frees the log, so a disk that the log has filled would stay full however small the state became.
+// A follower that the cluster needs for its quorum uses that space too.
+type Headroom struct {
+	disk *Disk
+	raft *raftview.View
+	mesh *mesh.Mesh
+
+	spare       atomic.Bool   // the other voters commit without this node
+	proposed    mesh.Progress // recent samples of the leader's last index
+	neededUntil time.Time
+}
+
+// NewHeadroom returns a headroom that rejects nothing until its first update.
+func NewHeadroom(disk *Disk, raft *raftview.View, mesh *mesh.Mesh) *Headroom {
+	return &Headroom{disk: disk, raft: raft, mesh: mesh}
+}
+
+// Check returns an error if this node should reject the leader's entries.
+func (h *Headroom) Check() error {
+	if !h.spare.Load() || !h.disk.Tight() {
+		return nil
+	}
+	// The last measurement can be a second old, in which a small disk fills up.
+	if free, err := h.disk.MeasureFree(); err != nil || int64(free) >= h.disk.NextSnapshotBytes() {
+		return nil
+	}
+	return ErrHeadroom
+}
+
+// Update decides whether the cluster can do without this node. Healthy voters do not prove that,
+// because the leader may be unable to reach them.
+func (h *Headroom) Update(now time.Time) {
+	leader, up := h.mesh.View(h.raft.RemoteLeader())
+	if h.proposed.Record(now, leader.Last); up && leader.Commit < h.proposed.Due(now) {
+		h.neededUntil = now.Add(neededAfterStall)
+	}
+	voters, able := h.raft.PeerVoters(), 0
+	for _, id := range voters {
+		if h.canStore(id) {
+			able++
+		}
+	}
+	h.spare.Store(up && able > (len(voters)+1)/2 && now.After(h.neededUntil))
+}
+
+func (h *Headroom) canStore(id member.ID) bool {
+	v, up := h.mesh.View(id)
+	return up && v.Lacks != fsm.OnDisk && !v.Lags()
+}

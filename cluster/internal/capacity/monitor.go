@@ -1,0 +1,191 @@
+package capacity
+
+import (
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds what a [Monitor] needs from its node.
+type Config struct {
+	Disk     *Disk
+	Memory   *budget.Memory // nil means no limit
+	Replica  *replica.Replica
+	Raft     *raftview.View
+	Mesh     *mesh.Mesh
+	Interval time.Duration // how often the decision is renewed if nothing has changed
+	Log      *slog.Logger
+
+	MemoryLimit func(member.ID) int64 // returns the limit that a member last reported, or 0
+}
+
+// Monitor tracks the memory and disk of all members, and decides whether the cluster can store
+// more.
+type Monitor struct {
+	cfg Config
+
+	full      atomic.Pointer[fsm.FullNode]
+	critical  atomic.Bool
+	exhausted atomic.Bool
+	reserved  atomic.Int64 // the bytes that this node has reserved in the memory budget
+}
+
+// NewMonitor returns a monitor that reports no shortage until its first update.
+func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
+
+// Full returns the member for which sends are rejected, or nil.
+func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
+
+// Critical reports whether a member has almost no memory left.
+func (c *Monitor) Critical() bool { return c.critical.Load() }
+
+// Exhausted reports whether memory is critical even without the reserve for the growth of messages.
+func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
+
+// lacks returns the resource that this node has exhausted, or "".
+func (c *Monitor) lacks() string {
+	switch {
+	case c.cfg.Memory.Full():
+		return fsm.OnMemory
+	case c.cfg.Disk.low.Load():
+		return fsm.OnDisk
+	}
+	return ""
+}
+
+// Resources returns this node's memory and disk use, for its peers.
+func (c *Monitor) Resources() mesh.Resources {
+	return mesh.Resources{
+		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(),
+		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(),
+	}
+}
+
+// Run keeps the decision current. It notifies the other members as soon as this node becomes
+// full, because at full load more messages than fit would arrive before the next ping.
+func (c *Monitor) Run(stop <-chan struct{}) {
+	tick := time.NewTicker(c.cfg.Interval)
+	defer tick.Stop()
+	for reported := ""; ; {
+		changed := c.cfg.Memory.Changed()
+		if now := c.lacks(); now != reported {
+			reported = now
+			c.cfg.Mesh.PingAll()
+		}
+		c.Update()
+		select {
+		case <-tick.C:
+		case <-changed:
+		case <-stop:
+			c.cfg.Memory.Reserve(-c.reserved.Swap(0)) // Other nodes in the process may share the budget.
+			return
+		}
+	}
+}
+
+// Update decides whether the cluster can store more.
+func (c *Monitor) Update() {
+	c.reserve() // A snapshot may have replaced the state.
+	now := c.fullNode()
+	was := c.full.Swap(now)
+	c.critical.Store(c.isCritical(0))
+	c.exhausted.Store(c.isCritical(c.reserved.Load()))
+	switch {
+	case now != nil && (was == nil || *was != *now):
+		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity", "full", now.Name, "on", now.On)
+	case now == nil && was != nil:
+		c.cfg.Log.Info("the cluster has capacity again and accepts sends")
+	}
+}
+
+// isCritical reports whether a member has almost no memory left. It does not count except bytes
+// of each member's usage.
+func (c *Monitor) isCritical(except int64) bool {
+	return budget.IsCritical(c.cfg.Memory.Used()-except, c.cfg.Memory.Limit()) || slices.ContainsFunc(c.cfg.Raft.Peers(), func(id member.ID) bool {
+		v, ok := c.cfg.Mesh.View(id)
+		return ok && v.Memory > 0 && budget.IsCritical(v.MemoryUsed-except, v.Memory)
+	})
+}
+
+// fullNode returns a member for which sends must be rejected, or nil. Any member without
+// memory counts, because it has to apply whatever is committed.
+func (c *Monitor) fullNode() *fsm.FullNode {
+	if c.cfg.Memory.Full() {
+		return &fsm.FullNode{Name: c.cfg.Raft.Self().Node(), On: fsm.OnMemory}
+	}
+	for _, id := range c.cfg.Raft.Peers() {
+		if c.lacksMemory(id) {
+			return &fsm.FullNode{Name: id.Node(), On: fsm.OnMemory}
+		}
+	}
+	return c.fullDisk()
+}
+
+// lacksMemory reports whether a member's memory is full. A member that is down will have to
+// hold what this node holds.
+func (c *Monitor) lacksMemory(id member.ID) bool {
+	if v, up := c.cfg.Mesh.View(id); up {
+		return v.Lacks == fsm.OnMemory
+	}
+	limit, was := c.cfg.MemoryLimit(id), c.full.Load()
+	return limit > 0 && budget.IsFull(c.cfg.Memory.Used(), limit, was != nil && was.Name == id.Node())
+}
+
+// fullDisk returns a voter with a nearly full disk, if the voters with free space are not a
+// quorum. Otherwise that voter merely falls behind when its disk fills.
+func (c *Monitor) fullDisk() (full *fsm.FullNode) {
+	voters, withSpace := c.cfg.Raft.PeerVoters(), 0
+	count := func(id member.ID, low bool) {
+		if low {
+			full = &fsm.FullNode{Name: id.Node(), On: fsm.OnDisk}
+		} else {
+			withSpace++
+		}
+	}
+	for _, id := range voters {
+		if v, up := c.cfg.Mesh.View(id); up {
+			count(id, v.Lacks == fsm.OnDisk)
+		}
+	}
+	count(c.cfg.Raft.Self(), c.cfg.Disk.low.Load())
+	if withSpace > (len(voters)+1)/2 {
+		return nil
+	}
+	return full
+}
+
+// OnApplied adds a batch's estimated memory to the budget.
+func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
+	bytes := 0
+	for i := range b.Commands {
+		bytes += b.Commands[i].Footprint() * max(len(results[i].Targets), 1)
+	}
+	c.cfg.Memory.Add(int64(bytes))
+	c.reserve()
+}
+
+// reserve updates the memory that the budget reserves for the growth of stored messages.
+func (c *Monitor) reserve() {
+	c.cfg.Replica.WithReserve(func(bytes int64) { c.cfg.Memory.Reserve(bytes - c.reserved.Swap(bytes)) })
+}
+
+// Crowded reports whether this node's state and the leader's might not fit into the memory
+// together. The node would then report itself as full, and the cluster would reject sends.
+func (c *Monitor) Crowded() bool {
+	memory := c.cfg.Memory
+	incoming := memory.Used()
+	for _, id := range c.cfg.Raft.Peers() {
+		if v, ok := c.cfg.Mesh.View(id); ok {
+			incoming = max(incoming, v.MemoryUsed)
+		}
+	}
+	return memory.Used()+incoming > memory.Limit()/5*3
+}

@@ -1,0 +1,141 @@
+package leadership
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	handoverTime = 2 * time.Second
+	handoverPoll = 5 * time.Millisecond
+	stepDownTime = 500 * time.Millisecond
+)
+
+// Successor returns the eligible voter that lacks the fewest payloads and has the longest log, or "".
+func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
+	var best mesh.View
+	for _, id := range l.cfg.Raft.PeerVoters() {
+		if v, ok := l.cfg.Mesh.View(id); ok && l.cfg.Mesh.Link(id) != nil && !v.Differs && eligible(id, v) &&
+			(to == "" || v.MissingBytes < best.MissingBytes || v.MissingBytes == best.MissingBytes && v.Last > best.Last) {
+			to, best = id, v
+		}
+	}
+	return to
+}
+
+// HandOver transfers leadership to an eligible voter. It does not use Raft's own transfer. If
+// the target's disk stalls, that can stay in progress forever, and the process then rejects
+// every command in this and all later terms (hashicorp/raft#696).
+func (l *Role) HandOver(ctx context.Context, eligible mesh.Eligibility) error {
+	to, r := l.Successor(eligible), l.cfg.Raft.Instance()
+	if r == nil || to == "" {
+		return mesh.ErrNoSuccessor
+	}
+	l.cfg.Log.Info("transferring leadership", "to", to)
+	term := r.CurrentTerm()
+	resume := l.pause(ctx)
+	defer resume()
+	ctx, cancel := context.WithTimeoutCause(ctx, handoverTime, errors.New("the leadership transfer timed out"))
+	defer cancel()
+	poll := time.NewTicker(handoverPoll)
+	defer poll.Stop()
+	var asked chan error
+	for r.State() == raft.Leader && r.CurrentTerm() == term {
+		if asked == nil && l.hasWholeLog(to) {
+			asked = make(chan error, 1)
+			go func() { asked <- l.cfg.RequestElection(to) }()
+		}
+		select {
+		case err := <-asked:
+			if err != nil {
+				return err
+			}
+		case <-poll.C:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// stepDown asks another voter to start an election, which is faster than an election timeout.
+// It does not wait for the result. If the request fails, the followers time out as usual.
+func (l *Role) stepDown() {
+	to := l.Successor(mesh.UpToDate)
+	if to == "" {
+		return
+	}
+	asked := make(chan struct{})
+	go func() {
+		defer close(asked)
+		if err := l.cfg.RequestElection(to); err != nil {
+			l.cfg.Log.Debug("cannot ask another voter to take over", "error", err)
+		}
+	}()
+	select {
+	case <-asked:
+	case <-time.After(stepDownTime):
+	}
+}
+
+// hasWholeLog reports whether a member has this node's last entry. If not, it asks for a new status.
+func (l *Role) hasWholeLog(id member.ID) bool {
+	if v, ok := l.cfg.Mesh.View(id); ok && v.Last >= l.cfg.Raft.Instance().LastIndex() {
+		return true
+	}
+	if link := l.cfg.Mesh.Link(id); link != nil {
+		l.cfg.Mesh.Ping(link)
+	}
+	return false
+}
+
+// pause rejects new commands and completes those in flight, whose outcome a transfer would make
+// unknown. resume accepts commands again if this node is still the leader.
+func (l *Role) pause(ctx context.Context) (resume func()) {
+	current := l.cfg.Raft.Leadership()
+	l.cfg.Batcher.SetOpen(false)
+	for end := time.Now().Add(handoverTime / 2); !l.cfg.Batcher.Idle() && time.Now().Before(end) && ctx.Err() == nil; {
+		time.Sleep(time.Millisecond)
+	}
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if current != nil && l.cfg.Raft.Leadership() == current {
+			l.cfg.Batcher.SetOpen(true)
+		}
+	}
+}
+
+// WatchDiskSpace transfers leadership to a voter with free space when this leader's disk is
+// full. If there is no such voter, this node stays the leader and rejects writes.
+func (l *Role) WatchDiskSpace(stop <-chan struct{}) {
+	lifecycle.Every(min(time.Second, 2*l.cfg.PingInterval), stop, func() {
+		if !l.cfg.Disk.Full() || !l.cfg.Raft.Serving() {
+			return
+		}
+		if err := l.HandOver(context.Background(), mesh.HasDiskSpace); err != nil && err != mesh.ErrNoSuccessor {
+			l.cfg.Log.Warn("cannot transfer leadership", "error", err)
+		}
+	})
+}
+
+// CheckDiskSpace returns an error if this leader's disk is full. If another voter is about to
+// take over, the error is fsm.ErrNoLeader, so that the commands are offered to that one.
+func (l *Role) CheckDiskSpace() error {
+	switch {
+	case !l.cfg.Disk.Full():
+		return nil
+	case l.Successor(mesh.HasDiskSpace) != "":
+		return fsm.ErrNoLeader
+	}
+	return propose.ErrDiskFull
+}

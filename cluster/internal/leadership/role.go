@@ -1,0 +1,202 @@
+package leadership
+
+import (
+	"crypto/rand"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/waits"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds what a [Role] needs from its node.
+type Config struct {
+	Raft     *raftview.View
+	Identity *raftview.Identity
+	Mesh     *mesh.Mesh
+	Replica  *replica.Replica
+	Batcher  *propose.Batcher
+	Waits    *waits.List
+	Clock    *logtime.Monitor
+	Versions *versions.Gate
+	Disk     *capacity.Disk
+	Tasks    *lifecycle.Tasks
+	Log      *slog.Logger
+
+	Caps         fsm.Caps // the default spool's quotas in a new cluster
+	PingInterval time.Duration
+
+	RequestElection func(member.ID) error // see [peer.Transport.RequestElection]
+	SuspendRaft     func(bool)            // see [peer.Transport.Suspend]
+}
+
+// Role opens this node for service when it is elected, closes it when it is deposed, and
+// transfers leadership to another voter.
+type Role struct {
+	cfg Config
+
+	mu           sync.Mutex // held while service is opened or closed
+	diskStalled  atomic.Bool
+	stallChanged chan bool
+}
+
+// New returns the role of a node that does not lead.
+func New(cfg Config) *Role { return &Role{cfg: cfg, stallChanged: make(chan bool, 1)} }
+
+// tenure is a leadership from the election on, which includes the time before the node serves.
+type tenure struct {
+	raftview.Leadership
+	lost chan struct{}
+}
+
+// DiskStalled reports whether the disk watchdog has taken this node out of Raft.
+func (l *Role) DiskStalled() bool { return l.diskStalled.Load() }
+
+// Run follows Raft's leadership notifications and the disk watchdog.
+func (l *Role) Run(stop <-chan struct{}) {
+	r := l.cfg.Raft.Instance()
+	var current *tenure
+	leave := func() {
+		if current != nil {
+			l.end(current)
+			current = nil
+		}
+	}
+	enter := func() {
+		leave()
+		if !l.diskStalled.Load() {
+			next := &tenure{Leadership: raftview.Leadership{Since: time.Now()}, lost: make(chan struct{})}
+			current = next
+			l.cfg.Tasks.Go(func() { l.begin(next) })
+		}
+	}
+	for {
+		select {
+		case leads := <-r.LeaderCh():
+			if leads {
+				enter()
+			} else {
+				leave()
+			}
+		case stalled := <-l.stallChanged:
+			if stalled {
+				leave()
+			} else if r.State() == raft.Leader {
+				enter()
+			}
+		case <-stop:
+			leave()
+			return
+		}
+	}
+}
+
+// SetDiskStalled is the disk watchdog's callback. A stalled leader steps down and stops its
+// Raft traffic, so that another node can be elected.
+func (l *Role) SetDiskStalled(stalled bool) {
+	l.diskStalled.Store(stalled)
+	if stalled && l.cfg.Raft.IsLeader() {
+		l.stepDown()
+	}
+	l.cfg.SuspendRaft(stalled)
+	select {
+	case l.stallChanged <- stalled:
+	case <-l.cfg.Tasks.Stopping():
+	}
+}
+
+// begin prepares a leadership and then opens the node for service.
+func (l *Role) begin(next *tenure) {
+	for {
+		err := l.prepare(next)
+		if err == nil {
+			break
+		}
+		if !l.cfg.Raft.IsLeader() {
+			return
+		}
+		l.cfg.Log.Debug("cannot serve as the leader yet", "error", err)
+		select {
+		case <-time.After(raftview.LeaderRetry):
+		case <-next.lost:
+			return
+		case <-l.cfg.Tasks.Stopping():
+			return
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	select {
+	case <-next.lost:
+		return
+	default:
+	}
+	l.cfg.Log.Info("this node leads", "term", next.Term)
+	l.cfg.Raft.BeginLeadership(&next.Leadership)
+	l.cfg.Waits.Serve(true)
+	l.cfg.Batcher.StampFrom(l.cfg.Replica.LogTimeMs())
+	l.cfg.Batcher.SetOpen(true)
+	l.cfg.Raft.NotifyChange()
+}
+
+// prepare applies an entry of the new term, which proves that all earlier entries are applied
+// too. In a new cluster it then initializes the state machine.
+func (l *Role) prepare(next *tenure) error {
+	// Log time will continue from this node's log time. If that lagged, new messages would
+	// expire early.
+	if _, err := l.cfg.Clock.Compare(); err == logtime.ErrClocksUnknown {
+		return err
+	}
+	if err := l.cfg.Clock.Check(); err != nil {
+		return err
+	}
+	a, err := l.cfg.Batcher.CatchUp()
+	if err != nil {
+		return err
+	}
+	next.Term = a.Term
+	if a.AfterLate {
+		l.cfg.Batcher.CommittedLate()
+	}
+	if _, ok := l.cfg.Replica.Sealer(); !ok {
+		first := fsm.Command{Op: fsm.OpInit, ClusterID: l.cfg.Identity.ClusterID()}
+		rand.Read(first.Secret[:])
+		commands := []fsm.Command{first}
+		if v := l.cfg.Versions.LogVersion(); v > fsm.BaseVersion {
+			commands = append(commands, fsm.AdoptRules(v, true))
+		}
+		if l.cfg.Caps != (fsm.Caps{}) {
+			commands = append(commands, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: l.cfg.Caps})
+		}
+		if _, err := l.cfg.Batcher.Apply(commands, 512); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// end closes the node for service.
+func (l *Role) end(current *tenure) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	close(current.lost)
+	if l.cfg.Raft.EndLeadership(&current.Leadership) {
+		l.cfg.Log.Info("this node is no longer the leader", "term", current.Term)
+		l.cfg.Batcher.SetOpen(false)
+		l.cfg.Waits.Serve(false)
+		l.cfg.Raft.NotifyChange()
+	}
+}

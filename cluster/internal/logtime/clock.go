@@ -1,0 +1,186 @@
+package logtime
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Clock is the source of log time. An error in either direction makes things expire
+// early. Time that runs ahead expires what is already stored. Time that lags gives new
+// messages, keys and leases old timestamps, so they expire when it catches up.
+//
+// Log time therefore follows the clocks on which a quorum of the voters agrees. Without such a
+// quorum, it continues from the last agreement by the monotonic clock. If no running node
+// remembers an agreement, or the wall clocks have moved far beyond it, log time is not trusted
+// and the leader proposes no commands.
+type Clock struct {
+	read  func() time.Time
+	limit time.Duration
+
+	comparing sync.Mutex
+	last      atomic.Pointer[comparison]
+}
+
+// comparison is the result of comparing the voters' clocks.
+type comparison struct {
+	at     time.Time     // when it was made, by the monotonic clock
+	own    time.Time     // this node's wall clock at that moment
+	time   time.Time     // log time at that moment
+	offset time.Duration // how far the quorum's clocks are ahead of this node's
+	basis  basis
+
+	behind  bool     // the wall clocks suggest that log time has fallen behind
+	dispute *Dispute // set if a quorum of clocks is known and they disagree
+}
+
+// basis says where log time comes from.
+type basis uint8
+
+const (
+	byNothing     basis = iota // this node knows of no agreement, so log time stands still
+	byElapsedTime              // log time continues from the last agreement
+	byQuorum                   // a quorum of clocks agrees
+	byOwnClock                 // there is no other voter
+)
+
+// clockReading is what is known of one voter's time.
+type clockReading struct {
+	name    string
+	wall    time.Time
+	logTime time.Time // zero if that node does not trust its own, or does not report it
+}
+
+// NewClock returns a clock that is not trusted until a [Monitor] has compared it. read returns the
+// wall clock, and two clocks agree if they differ by no more than limit.
+func NewClock(read func() time.Time, limit time.Duration) *Clock {
+	c := &Clock{read: read, limit: limit}
+	c.last.Store(&comparison{at: time.Now(), time: time.UnixMilli(0)})
+	return c
+}
+
+// timeOfDay returns the wall clock without its monotonic reading, which would hide a clock
+// step.
+func (c *Clock) timeOfDay() time.Time { return c.read().Round(0) }
+
+// Now returns log time, whether or not it is trusted.
+func (c *Clock) Now() time.Time {
+	last := c.last.Load()
+	if last.basis == byOwnClock {
+		return c.timeOfDay()
+	}
+	steady := last.time.Add(time.Since(last.at))
+	if now := c.timeOfDay().Add(last.offset); last.basis == byQuorum && now.Sub(steady).Abs() <= c.limit {
+		return now
+	}
+	return steady
+}
+
+// Trusted reports whether log time may stamp an entry. A forward step of the wall clock
+// suspends trust until the next comparison, because the monotonic clock stands still while
+// a host sleeps.
+func (c *Clock) Trusted() bool {
+	switch last := c.last.Load(); last.basis {
+	case byNothing:
+		return false
+	case byOwnClock:
+		return true
+	default:
+		return !last.behind && c.timeOfDay().Sub(last.own)-time.Since(last.at) <= c.limit
+	}
+}
+
+// TrustedMs returns log time to report to peers, or 0 if it is not trusted.
+func (c *Clock) TrustedMs() int64 {
+	if !c.Trusted() {
+		return 0
+	}
+	return c.Now().UnixMilli()
+}
+
+// Dispute returns the disagreement that the last comparison found, or nil.
+func (c *Clock) Dispute() *Dispute { return c.last.Load().dispute }
+
+// ErrClocksUnknown means that fewer than a quorum of voters have reported their time.
+var ErrClocksUnknown = errors.New("the clocks of a quorum are not known yet")
+
+// compare updates log time from the readings of the reachable voters, taken when this
+// node's clock showed own. It returns how far the quorum's clocks are from this node's.
+func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (time.Duration, error) {
+	if len(readings) < quorum {
+		return 0, ErrClocksUnknown
+	}
+	c.comparing.Lock()
+	defer c.comparing.Unlock()
+	next := &comparison{at: time.Now(), own: own, time: c.Now(), basis: min(c.last.Load().basis, byElapsedTime)}
+	defer c.last.Store(next)
+
+	clocks := new(Dispute)
+	for _, r := range readings {
+		clocks.names, clocks.offsets = append(clocks.names, r.name), append(clocks.offsets, r.wall.Sub(own))
+	}
+	if offset, ok := agreement(clocks.offsets, quorum, c.limit, next.time.Sub(own)); ok {
+		if offset.Abs() > c.limit {
+			next.offset = offset
+		}
+		next.time, next.basis = own.Add(next.offset), byQuorum
+		return offset, nil
+	}
+
+	for _, r := range readings {
+		if r.logTime.Sub(next.time) > c.limit { // That peer remembers a later agreement.
+			next.time, next.basis = r.logTime, byElapsedTime
+		}
+	}
+	confirms := func(r clockReading) bool { return r.wall.Sub(next.time).Abs() <= c.limit }
+	ahead := func(r clockReading) bool { return r.wall.After(next.time) }
+	next.behind = slices.ContainsFunc(readings, ahead) && !slices.ContainsFunc(readings, confirms)
+	next.dispute, clocks.blocking = clocks, next.behind || next.basis == byNothing
+	return 0, clocks
+}
+
+// Dispute is the error for clocks that have no quorum agreeing on the time.
+type Dispute struct {
+	names    []string
+	offsets  []time.Duration // each clock's offset from this node's
+	blocking bool            // log time is not trusted
+}
+
+// Error names the clocks, the effect and the remedy.
+func (d *Dispute) Error() string {
+	clocks := make([]string, len(d.names))
+	for i, name := range d.names {
+		clocks[i] = fmt.Sprintf("%s %+.1f s", name, d.offsets[i].Seconds())
+	}
+	effect := "Log time continues from the last agreement"
+	if d.blocking {
+		effect = "Requests are rejected, because new messages and deduplication keys could expire early"
+	}
+	return fmt.Sprintf("no majority of the voters agrees on the time: the clocks differ by %s. %s. "+
+		"Fix time synchronisation on these machines, or start the voters that are down", strings.Join(clocks, ", "), effect)
+}
+
+// agreement returns the median of the largest group of offsets that are within limit of each
+// other, if that group is a quorum. Among several candidates, it chooses the one closest to the
+// previous offset, before.
+func agreement(offsets []time.Duration, quorum int, limit, before time.Duration) (offset time.Duration, ok bool) {
+	offsets = slices.Sorted(slices.Values(offsets))
+	for size := len(offsets); size >= quorum && !ok; size-- {
+		for i := range len(offsets) - size + 1 {
+			group := offsets[i : i+size]
+			if group[size-1]-group[0] > limit {
+				continue
+			}
+			for _, middle := range group[(size-1)/2 : size/2+1] {
+				if !ok || (middle-before).Abs() < (offset-before).Abs() {
+					offset, ok = middle, true
+				}
+			}
+		}
+	}
+	return offset, ok
+}

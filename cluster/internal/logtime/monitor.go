@@ -1,0 +1,142 @@
+package logtime
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds what a [Monitor] needs from its node.
+type Config struct {
+	Clock  *Clock
+	Raft   *raftview.View
+	Mesh   *mesh.Mesh
+	Offset prometheus.Gauge // receives the quorum's offset from this node's clock
+	Log    *slog.Logger
+
+	PingInterval time.Duration
+	PeerTimeout  time.Duration // an older reading is ignored
+
+	AppliedMs func() int64                                  // returns the time of the last applied entry
+	HandOver  func(context.Context, mesh.Eligibility) error // transfers leadership
+}
+
+// Monitor compares the voters' clocks, and decides whether log time can be trusted.
+type Monitor struct{ cfg Config }
+
+// NewMonitor returns a monitor.
+func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg} }
+
+// Compare reads the clocks of the reachable voters and updates log time. It returns
+// how far the quorum's clocks are from this node's.
+func (c *Monitor) Compare() (offset time.Duration, err error) {
+	voters, now := 0, c.cfg.Clock.timeOfDay()
+	var readings []clockReading
+	for _, s := range c.cfg.Raft.Servers() {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		id := member.ID(s.ID)
+		if id == c.cfg.Raft.Self() {
+			readings = append(readings, clockReading{name: id.Node(), wall: now})
+			continue
+		}
+		v, ok := c.cfg.Mesh.View(id)
+		if !ok || v.RTT+time.Since(v.At) >= c.cfg.PeerTimeout {
+			continue
+		}
+		// Skip a reading taken before this node's clock stepped, because it does not show
+		// whether the peer's clock stepped too.
+		if step := v.Now().Sub(now) - v.Offset; step.Abs() <= c.cfg.Clock.limit {
+			readings = append(readings, clockReading{name: id.Node(), wall: v.Now(), logTime: v.LogTime()})
+		}
+	}
+	if voters == 1 && len(c.cfg.Raft.PeerVoters()) == 0 {
+		c.cfg.Clock.last.Store(&comparison{basis: byOwnClock})
+		return 0, nil
+	}
+	return c.cfg.Clock.compare(now, readings, voters/2+1)
+}
+
+// Check returns why log time may not stamp an entry, or nil if it may. While readings
+// are missing, it returns fsm.ErrNoLeader, so that callers retry as they do during an election.
+func (c *Monitor) Check() error {
+	if c.cfg.Clock.Trusted() {
+		return nil
+	}
+	_, err := c.Compare()
+	if dispute, ok := errors.AsType[*Dispute](err); ok && dispute.blocking {
+		return fmt.Errorf("%w: %w", propose.ErrClocks, dispute)
+	}
+	if !c.cfg.Clock.Trusted() {
+		return fsm.ErrNoLeader
+	}
+	return nil
+}
+
+const clockCheckInterval = 2 * time.Second
+
+// Run compares the clocks periodically. A leader whose clock is far from the quorum's transfers
+// leadership, because log time follows the leader.
+func (c *Monitor) Run(stop <-chan struct{}) {
+	disputed := false
+	for off := 0; ; {
+		select {
+		case <-time.After(min(clockCheckInterval, 4*c.cfg.PingInterval)):
+		case <-stop:
+			return
+		}
+		offset, err := c.Compare()
+		c.cfg.Offset.Set(offset.Seconds())
+		if why := c.cfg.Clock.Dispute(); (why != nil) != disputed {
+			if disputed = why != nil; disputed {
+				c.cfg.Log.Error(why.Error())
+			} else {
+				c.cfg.Log.Info("a majority of the voters agrees on the time again")
+			}
+		}
+		if err != nil || offset.Abs() <= c.cfg.Clock.limit || !c.cfg.Raft.IsLeader() {
+			off = 0
+			continue
+		}
+		if off++; off < 2 {
+			continue
+		}
+		off = 0
+		c.cfg.Log.Error("this leader's clock is far from the other voters' clocks: check time synchronisation", "offset", offset.String())
+		err = c.cfg.HandOver(context.Background(), func(_ member.ID, v mesh.View) bool { return (v.Offset - offset).Abs() <= c.cfg.Clock.limit })
+		if err != nil {
+			c.cfg.Log.Warn("cannot transfer leadership", "error", err)
+		}
+	}
+}
+
+// NowMs returns log time as far as this node knows it. Leases expire by the leader's time, so a
+// follower prefers what the leader last reported to its own estimate.
+func (c *Monitor) NowMs() int64 {
+	trusted := c.Check() == nil
+	now := c.cfg.Clock.Now()
+	leader, known := c.cfg.Mesh.View(c.cfg.Raft.LeaderID())
+	switch {
+	case known && leader.LogTimeMs != 0:
+		return leader.LogTime().UnixMilli()
+	case known && (!trusted || leader.Now().Sub(now).Abs() <= 2*c.cfg.Clock.limit):
+		return leader.Now().UnixMilli() // Released versions report only their wall clock.
+	case trusted:
+		return now.UnixMilli()
+	default:
+		return max(c.cfg.AppliedMs(), c.cfg.Clock.timeOfDay().UnixMilli())
+	}
+}

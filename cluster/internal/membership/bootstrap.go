@@ -1,0 +1,119 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	// MaxInitialMembers is the largest number of nodes that can bootstrap a cluster together.
+	MaxInitialMembers = 9
+	// maxSeen is the largest number of discovered nodes that join searches for the initial
+	// members.
+	maxSeen = 16
+)
+
+// verdict is what a node without state decides to do, given the nodes that it has discovered.
+type verdict struct {
+	initialMembers []member.ID // if set, the initial members of the cluster to bootstrap
+	join           string      // if set, the id of the cluster to join
+	why            string      // why the node must keep waiting
+	warn           bool        // whether an operator must act
+}
+
+// judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see
+// the same peers choose the same initial members, so they need no coordinator.
+//
+// The others may already have bootstrapped a cluster that includes this node. The node
+// recognizes that cluster by its id, which is derived from the initial members.
+func judge(self discovery.Peer, others []discovery.Peer) verdict {
+	others, why := relevantPeers(self, others)
+	if why != "" {
+		return verdict{why: why, warn: true}
+	}
+	ids := []member.ID{self.ID()}
+	clusters := make(map[string]bool)
+	for _, p := range others {
+		switch {
+		case p.Version != self.Version:
+			return verdict{why: "node " + p.NodeID + " uses another version of the peer protocol", warn: true}
+		case p.NodeID == self.NodeID && p.ClusterID != "":
+			clusters[p.ClusterID] = true // The cluster decides whether this node replaces that member.
+			continue
+		case p.NodeID == self.NodeID:
+			return verdict{why: "another node has this node's id: give each its own", warn: true}
+		case p.HasState || p.ClusterID != "":
+			clusters[p.ClusterID] = true
+		case p.Expect != self.Expect:
+			return verdict{why: "node " + p.NodeID + " has a different --expect: give all nodes the same value", warn: true}
+		}
+		ids = append(ids, p.ID())
+	}
+	slices.Sort(ids)
+	if len(clusters) > 0 {
+		return join(self, ids, clusters)
+	}
+	switch {
+	case len(ids) < self.Expect:
+		return verdict{why: "waiting for more nodes"}
+	case len(ids) > self.Expect:
+		why := fmt.Sprintf("%d nodes were found and --expect is %d: stop those that do not belong, or restart all with --expect %[1]d", len(ids), self.Expect)
+		return verdict{why: why, warn: true}
+	}
+	return verdict{initialMembers: ids}
+}
+
+func join(self discovery.Peer, ids []member.ID, clusters map[string]bool) verdict {
+	var found []member.ID
+	if len(ids) <= maxSeen {
+		subsets(ids, self.Expect, func(set []member.ID) bool {
+			if slices.Contains(set, self.ID()) && clusters[member.ClusterOf(set)] {
+				found = slices.Clone(set)
+			}
+			return found == nil
+		})
+	}
+	if found != nil {
+		return verdict{initialMembers: found}
+	}
+	for cluster := range clusters {
+		return verdict{join: cluster}
+	}
+	return verdict{}
+}
+
+// subsets calls yield for every subset of n of ids, until it returns false.
+func subsets(ids []member.ID, n int, yield func([]member.ID) bool) bool {
+	set := make([]member.ID, 0, n)
+	var pick func(from int) bool
+	pick = func(from int) bool {
+		if len(set) == n {
+			return yield(set)
+		}
+		for i := from; i <= len(ids)-(n-len(set)); i++ {
+			set = append(set, ids[i])
+			if !pick(i + 1) {
+				return false
+			}
+			set = set[:len(set)-1]
+		}
+		return true
+	}
+	return pick(0)
+}
+
+// sharedBy returns the last version that all initial members know, or 0 if one of them reported
+// none.
+func sharedBy(initialMembers []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
+	v := self.Knows
+	for _, p := range others {
+		if slices.Contains(initialMembers, p.ID()) {
+			v = min(v, p.Knows)
+		}
+	}
+	return v
+}

@@ -1,0 +1,147 @@
+package membership
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/cluster/member"
+)
+
+// This file holds the rules for changing the membership. They are pure functions.
+
+// memberView is what the leader knows of a member, or of a node that has asked to join.
+type memberView struct {
+	id       member.ID
+	voter    bool
+	joining  bool // it is in no configuration yet
+	alive    bool // it responded recently
+	behind   bool // it is alive, and lags far behind the log or is still fetching payloads
+	gone     bool // it has been unreachable for a while
+	caughtUp bool // it has kept up with the log for a while, and has recorded its membership
+
+	lacksPayloads bool // it lacks payloads that only an unreachable member may have
+}
+
+// healthy reports whether a member can count toward a quorum.
+func (m memberView) healthy() bool { return m.voter && m.alive && !m.behind }
+
+// ChangeKind says what a [Change] does to a server.
+type ChangeKind string
+
+// These are the values of [ChangeKind].
+const (
+	ChangeNone    ChangeKind = ""
+	ChangeAdd     ChangeKind = "add"
+	ChangeRemove  ChangeKind = "remove"
+	ChangePromote ChangeKind = "promote"
+)
+
+// Change is a single-server configuration change.
+type Change struct {
+	Kind ChangeKind
+	ID   member.ID
+}
+
+// nextChange returns the next configuration change. It depends only on the configuration and on
+// which members are reachable, so a new leader continues where the last one stopped.
+//
+// A new node is added as a non-voter. Once it has caught up, any unreachable member with the
+// same name is removed, provided that the remaining healthy voters form a quorum. Then the new
+// node is promoted.
+func nextChange(servers []memberView) Change {
+	for _, s := range servers {
+		if s.voter || !s.alive {
+			continue
+		}
+		step := Change{ChangePromote, s.id}
+		if s.joining {
+			step.Kind = ChangeAdd
+		}
+		ready := s.joining || s.caughtUp
+		for _, old := range servers {
+			if old.id == s.id || old.id.Node() != s.id.Node() || old.joining {
+				continue
+			}
+			switch {
+			case !old.gone:
+				ready = false // Two running nodes have the same name.
+			case !old.voter:
+				return Change{ChangeRemove, old.id}
+			case s.joining: // The old voter stays until its replacement has caught up.
+			case !quorumWithout(servers, old.id):
+				ready = false
+			default:
+				step = Change{ChangeRemove, old.id}
+			}
+		}
+		if ready {
+			return step
+		}
+	}
+	return Change{}
+}
+
+// quorumWithout reports whether the healthy voters would form a quorum without one member.
+func quorumWithout(servers []memberView, without member.ID) bool {
+	voters, healthy := 0, 0
+	for _, s := range servers {
+		if !s.voter || s.id == without {
+			continue
+		}
+		voters++
+		if s.healthy() {
+			healthy++
+		}
+	}
+	return healthy > voters/2
+}
+
+// removalRefusal says why a member cannot be removed now, or returns nil. There is no override:
+// a removal that this rejects would stop the cluster or give up the last copy of a payload.
+func removalRefusal(servers []memberView, id member.ID) *Refusal {
+	i := slices.IndexFunc(servers, func(s memberView) bool { return s.id == id })
+	switch {
+	case i < 0 || !servers[i].voter:
+		return nil
+	case !servers[i].alive && slices.ContainsFunc(servers, func(s memberView) bool { return s.lacksPayloads }):
+		return refusal(RefusedUnreachable, id.Node(), "%s was not removed: it is unreachable, and may have the only good copy of some payloads. "+
+			"Bring it back first. If its data is permanently lost, start a new node with its name, or discard the messages that cluster status names.", id.Node())
+	case quorumWithout(servers, id):
+		return nil
+	}
+	var healthy, unhealthy []string
+	for _, s := range servers {
+		switch {
+		case !s.voter || s.id == id:
+		case s.healthy():
+			healthy = append(healthy, s.id.Node())
+		default:
+			unhealthy = append(unhealthy, s.id.Node())
+		}
+	}
+	if len(healthy)+len(unhealthy) == 0 {
+		return refusal(RefusedLastVoter, id.Node(), "%s was not removed: it is the only voter. To shut the cluster down, stop the node.", id.Node())
+	}
+	return refusal(RefusedNoMajority, id.Node(), "%s was not removed: only %d of the %d remaining voters would be reachable and up to date, "+
+		"which is not a quorum. Bring %s back first, or remove that node instead if it is permanently lost.",
+		id.Node(), len(healthy), len(healthy)+len(unhealthy), strings.Join(unhealthy, " and "))
+}
+
+// transferRefusal says why a member cannot become the leader, or returns nil.
+func transferRefusal(servers []memberView, to member.ID) *Refusal {
+	i := slices.IndexFunc(servers, func(s memberView) bool { return s.id == to })
+	switch {
+	case i < 0:
+		return NotFound(to.Node())
+	case !servers[i].voter:
+		return refusal(RefusedNotAVoter, to.Node(), "%s is not a voter yet, so it cannot lead. Nothing was changed. "+
+			"Wait until it has caught up, or name another node.", to.Node())
+	case !servers[i].alive:
+		return refusal(RefusedUnreachable, to.Node(), "%s is unreachable, so it cannot lead. Nothing was changed. "+
+			"Bring it back first, or name another node.", to.Node())
+	case servers[i].behind:
+		return refusal(RefusedBehind, to.Node(), "%s is still catching up, so it cannot lead yet. Nothing was changed. "+
+			"Wait, or name another node.", to.Node())
+	}
+	return nil
+}

@@ -1,0 +1,17 @@
+// Package membership changes the members of a cluster. The [Joiner] brings a new node into a
+// cluster or bootstraps one. The leader's [Manager] admits, promotes, replaces and removes
+// members.
+//
+// Invariants:
+//
+//   - A new node bootstraps a cluster only with exactly the expected nodes, and joins one only
+//     through its leader.
+//   - The leader makes one change at a time, and each change names the configuration on which it
+//     was decided.
+//   - A node votes only after it has recorded its membership, kept up with the log and fetched its
+//     payloads.
+//   - A member is removed only by an operator or by its replacement, and only if the remaining
+//     healthy voters form a quorum.
+//
+// DESIGN.md gives the reasons.
+package membership

@@ -1,0 +1,266 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	// BootstrapInterval is how often a node without a cluster checks discovery. It must see the
+	// same initial members twice in a row.
+	BootstrapInterval = 200 * time.Millisecond
+	joinRetryInterval = 400 * time.Millisecond
+	joinTimeout       = 2 * time.Second // how long to wait for one response
+)
+
+// JoinRequest asks the leader to add the sender. Its JSON field names are part of the peer
+// protocol.
+type JoinRequest struct {
+	discovery.Peer
+	Running bool        // whether the sender has adopted the cluster's id and runs Raft
+	LastOp  fsm.Version `json:",omitempty"` // the last log version that the sender knows
+}
+
+// JoinResponse is a member's response to a [JoinRequest]. Its JSON field names are part of the
+// peer protocol.
+type JoinResponse struct {
+	Leader  member.ID  // the node to ask, or "" if no leader is known
+	Welcome bool       // the sender may adopt the cluster's id
+	Why     string     // why the sender is not a member yet
+	Warn    bool       // an operator must act
+	Lapse   mesh.Lapse `json:",omitempty"` // what is wrong with the sender's data directory
+}
+
+// JoinerConfig holds what a [Joiner] needs from its node.
+type JoinerConfig struct {
+	Identity  *raftview.Identity
+	Raft      *raftview.View
+	Discovery discovery.Service
+	Dialer    *peer.Dialer
+	Life      *lifecycle.Lifecycle
+	Log       *slog.Logger
+
+	Announcement func() discovery.Peer // returns what this node publishes through discovery
+	StartRaft    func(hasState bool) error
+}
+
+// Joiner brings a node with an empty data directory into a cluster. It bootstraps one with the
+// expected nodes, or joins an existing one.
+//
+// To join, the node asks the leader twice. After the first welcome it adopts the cluster's id
+// and starts Raft with an empty log. After the second, the leader adds it and sends it the log.
+type Joiner struct {
+	cfg     JoinerConfig
+	waiting atomic.Pointer[string] // why the node is not a member yet, or nil
+}
+
+// NewJoiner returns a joiner.
+func NewJoiner(cfg JoinerConfig) *Joiner { return &Joiner{cfg: cfg} }
+
+// Waiting returns why the node is not a member yet, or nil if nothing is in its way.
+func (j *Joiner) Waiting() error {
+	if why := j.waiting.Load(); why != nil {
+		return errors.New(*why)
+	}
+	return nil
+}
+
+const notJoined = "this node has not joined the existing cluster yet: "
+
+// Run waits until the node can bootstrap or join a cluster, and then starts Raft.
+func (j *Joiner) Run() {
+	if err := j.findCluster(); err != nil && err != lifecycle.ErrClosing {
+		j.cfg.Life.Fail(err)
+	}
+}
+
+func (j *Joiner) findCluster() error {
+	var initialMembers []member.ID
+	for {
+		self, peers := j.cfg.Announcement(), j.cfg.Discovery.Peers()
+		v := judge(self, peers)
+		if v.join != "" {
+			response := j.request(v.join, false)
+			if response.Welcome {
+				return j.join(v.join)
+			}
+			j.report(notJoined+response.Why, response.Warn)
+		} else if v.why != "" {
+			j.report("the cluster is not formed yet: "+v.why, v.warn)
+		}
+		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
+			response := j.request(member.ClusterOf(v.initialMembers), false) // The other initial members may have bootstrapped already.
+			if response.Lapse == mesh.LapseNone {
+				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
+			}
+			j.report(notJoined+response.Why, response.Warn)
+		}
+		initialMembers = v.initialMembers
+		select {
+		case <-time.After(BootstrapInterval):
+		case <-j.cfg.Life.Tasks().Stopping():
+			return lifecycle.ErrClosing
+		}
+	}
+}
+
+// bootstrap creates a cluster whose log starts at version v, which all initial members know.
+func (j *Joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
+	cluster := member.ClusterOf(initialMembers)
+	err := j.cfg.Identity.Update(func(id *storage.Identity) {
+		id.ClusterID, id.Founders = cluster, initialMembers
+		if v > fsm.BaseVersion {
+			id.Format, id.LogVersion = storage.LastFormat, v
+		}
+	})
+	if err != nil {
+		return err
+	}
+	j.cfg.Log.Info("bootstrapping the cluster", "cluster", cluster, "founders", initialMembers)
+	j.waiting.Store(nil)
+	j.cfg.Discovery.Update(j.cfg.Announcement())
+	return j.cfg.StartRaft(false)
+}
+
+// join binds the data directory to a cluster permanently, and starts Raft with an empty log.
+func (j *Joiner) join(cluster string) error {
+	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.ClusterID, id.Joining = cluster, true }); err != nil {
+		return err
+	}
+	j.cfg.Log.Info("joining the cluster", "cluster", cluster)
+	j.cfg.Discovery.Update(j.cfg.Announcement())
+	return j.cfg.StartRaft(false)
+}
+
+// AwaitMembership asks to be added until this node has recorded its membership. The leader
+// promotes it only after that.
+func (j *Joiner) AwaitMembership() {
+	for !j.RecordMembership() {
+		if response := j.request(j.cfg.Identity.ClusterID(), true); response.Why != "" {
+			j.report("this node is not part of the cluster yet: "+response.Why, response.Warn)
+		}
+		select {
+		case <-time.After(joinRetryInterval):
+		case <-j.cfg.Life.Tasks().Stopping():
+			return
+		}
+	}
+	j.cfg.Log.Info("this node is part of the cluster", "cluster", j.cfg.Identity.ClusterID())
+}
+
+// RecordMembership saves that this node is a member, and reports whether it has. It does nothing
+// until the entry that adds this node is committed. An uncommitted entry can be lost, which would
+// leave a non-member with a member's directory.
+func (j *Joiner) RecordMembership() bool {
+	if !j.cfg.Raft.Committed().Contains(j.cfg.Raft.Self()) {
+		return false
+	}
+	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.Joining, id.Bootstrapped = false, true }); err != nil {
+		j.cfg.Log.Warn("cannot record this node's membership; retrying", "error", err)
+		return false
+	}
+	j.waiting.Store(nil)
+	return true
+}
+
+// report logs why the node is still waiting, once per reason.
+func (j *Joiner) report(why string, warn bool) {
+	if was := j.waiting.Swap(&why); was != nil && *was == why {
+		return
+	}
+	level := slog.LevelInfo
+	if warn {
+		level = slog.LevelWarn
+	}
+	j.cfg.Log.Log(context.Background(), level, why, "expect", j.cfg.Announcement().Expect, "peers", len(j.cfg.Discovery.Peers()))
+}
+
+// request asks the discovered members in turn, and follows their redirects to the leader.
+// Without a leader, one member that knows this directory to be stale overrides all that welcome
+// it.
+func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
+	self := j.cfg.Announcement()
+	self.ClusterID, self.HasState = cluster, running
+	best.Why = "no node of the cluster responds"
+	var ask []member.ID
+	for _, p := range j.cfg.Discovery.Peers() {
+		if p.ClusterID == cluster && p.ID() != j.cfg.Raft.Self() {
+			ask = append(ask, p.ID())
+		}
+	}
+	asked := make(map[member.ID]bool)
+	for len(ask) > 0 {
+		to := ask[0]
+		ask = ask[1:]
+		if asked[to] {
+			continue
+		}
+		asked[to] = true
+		response, err := j.requestOf(to, JoinRequest{self, running, self.Knows})
+		switch {
+		case err != nil:
+			j.cfg.Log.Debug("a member did not respond", "peer", to, "error", err)
+			continue
+		case response.Leader == to || response.Lapse != mesh.LapseNone:
+			return response
+		case response.Leader != "":
+			ask = append([]member.ID{response.Leader}, ask...)
+		}
+		if !best.Welcome {
+			best = response
+		}
+	}
+	return best
+}
+
+func (j *Joiner) requestOf(to member.ID, r JoinRequest) (JoinResponse, error) {
+	doc, err := json.Marshal(r)
+	if err != nil {
+		return JoinResponse{}, err
+	}
+	conn, err := j.cfg.Dialer.Dial(r.ClusterID, peer.KindLink, to, mesh.DialTimeout)
+	if err != nil {
+		return JoinResponse{}, err
+	}
+	l := peer.NewLink(to, conn)
+	defer l.Close()
+	type reply struct {
+		response JoinResponse
+		err      error
+	}
+	done := make(chan reply, 1)
+	l.Request(peer.FrameJoin, doc, func(f peer.Frame, err error) bool {
+		p := reply{err: err}
+		switch {
+		case err != nil:
+		case f.Type != peer.FrameJoinAnswer:
+			p.err = peer.ErrBadFrame
+		default:
+			p.err = json.Unmarshal(f.Payload, &p.response)
+		}
+		done <- p
+		return true
+	})
+	select {
+	case p := <-done:
+		return p.response, p.err
+	case <-time.After(joinTimeout):
+		return JoinResponse{}, errors.New("the request timed out")
+	case <-j.cfg.Life.Tasks().Stopping():
+		return JoinResponse{}, lifecycle.ErrClosing
+	}
+}

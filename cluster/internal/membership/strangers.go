@@ -1,0 +1,67 @@
+package membership
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/member"
+)
+
+// Gossip contains nodes of several clusters if a node of one cluster was ever configured to join
+// another.
+
+// relevantPeers filters out the nodes that a node without a cluster should ignore. These are
+// the members of clusters other than the one at its --join addresses and, if a cluster exists,
+// new nodes with a different --expect. If it cannot tell which cluster is meant, it returns the
+// reason instead.
+func relevantPeers(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
+	names, seeds := make(map[string][]string), make(map[string]bool)
+	for _, p := range others {
+		if p.ClusterID != "" {
+			names[p.ClusterID] = append(names[p.ClusterID], p.NodeID)
+		}
+		if p.ClusterID != "" && p.Seed {
+			seeds[p.ClusterID] = true
+		}
+	}
+	if len(names) > 1 && len(seeds) != 1 {
+		return nil, "nodes of different clusters were found, " + describeClusters(names) +
+			": stop those that do not belong, and give each cluster its own --join addresses"
+	}
+	return slices.DeleteFunc(slices.Clone(others), func(p discovery.Peer) bool {
+		if p.ClusterID == "" {
+			return len(names) > 0 && p.Expect != self.Expect
+		}
+		return len(names) > 1 && !seeds[p.ClusterID]
+	}), ""
+}
+
+// describeClusters lists clusters and their nodes in a stable order.
+func describeClusters(names map[string][]string) string {
+	var texts []string
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		texts = append(texts, fmt.Sprintf("%s of the cluster %s", strings.Join(slices.Sorted(slices.Values(names[id])), ", "), id))
+	}
+	return strings.Join(texts, " and ")
+}
+
+// SplitBrain returns a warning if peers include nodes of another cluster that are at this node's
+// --join addresses or have the name of one of its members. It returns "" if there are none.
+func SplitBrain(own string, members []member.ID, peers []discovery.Peer) string {
+	names := make(map[string][]string)
+	for _, p := range peers {
+		named := slices.ContainsFunc(members, func(id member.ID) bool { return id.Node() == p.NodeID })
+		if p.Foreign(own) && (p.Seed || named) {
+			names[p.ClusterID] = append(names[p.ClusterID], p.NodeID)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "split brain: this node belongs to the cluster " + own + ", but its --join addresses or members include " + describeClusters(names) +
+		". A retried send can be stored in both. Choose one cluster. Stop the nodes of the other, keep their directories, and start them on new ones. " +
+		"Clusters that are meant to be separate need different node ids and --join addresses"
+}

@@ -1,0 +1,363 @@
+package mesh
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// Checker applies the rule of package stalecopy to pings and Raft connections. It dials through
+// its [Mesh], which in turn links only to the processes that the checker accepts.
+type Checker struct {
+	cfg    *Config
+	mesh   *Mesh
+	copies *copyDetector
+
+	bypassedAt atomic.Uint64 // EverApplied when a stale copy was first seen in a working quorum, or 0
+}
+
+// raftGateTimeout is how long a Raft connection waits for the stale-copy check.
+const (
+	raftGateTimeout  = 2 * time.Second
+	raftGateInterval = 100 * time.Millisecond
+)
+
+// Lapse is the wire encoding of a stale-copy rejection. Its values match those of earlier
+// releases.
+type Lapse uint8
+
+// These are the values of [Lapse].
+const (
+	LapseNone  Lapse = 0
+	LapseOlder Lapse = 1 // stalecopy.Stale
+	LapseTwin  Lapse = 2 // stalecopy.Duplicate
+)
+
+// CopyStatus is the part of a ping that the stale-copy check uses.
+type CopyStatus struct {
+	Starts    []int64            `json:",omitempty"` // See [storage.Identity].
+	Started   int64              `json:",omitempty"` // The last of Starts, unless the disk was full.
+	Base      uint64             `json:",omitempty"` // The last log index when the process started.
+	Standing  stalecopy.Standing `json:",omitempty"`
+	HasLeader bool               `json:",omitempty"`
+
+	Probe     bool  `json:",omitempty"` // In a ping: the sender wants only the status and no verdict.
+	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
+	Undecided bool  `json:",omitempty"` // In a pong: stalecopy.Wait, which earlier releases take for acceptance.
+}
+
+// Status returns this node's part of a ping or pong.
+func (c *Checker) Status() CopyStatus {
+	hasLeader := c.cfg.Raft.LeaderID() != ""
+	if hasLeader {
+		c.copies.Establish()
+	}
+	return CopyStatus{
+		Starts: c.cfg.Identity.Current().Starts, Started: c.cfg.Identity.Current().Started, Base: c.cfg.BaseIndex,
+		Standing: c.copies.Standing(), HasLeader: hasLeader,
+	}
+}
+
+// SetVerdict adds to a pong the verdict on the sender of the ping.
+func (s *CopyStatus) SetVerdict(v stalecopy.Verdict) {
+	switch v {
+	case stalecopy.Stale:
+		s.Lapse = LapseOlder
+	case stalecopy.Duplicate:
+		s.Lapse = LapseTwin
+	case stalecopy.Wait:
+		s.Undecided = true
+	}
+}
+
+func (s *CopyStatus) verdict() stalecopy.Verdict {
+	switch {
+	case s.Lapse == LapseTwin:
+		return stalecopy.Duplicate
+	case s.Lapse != LapseNone:
+		return stalecopy.Stale
+	case s.Undecided:
+		return stalecopy.Wait
+	}
+	return stalecopy.Accept
+}
+
+// start identifies the process. It is 0 for the first release.
+func (s *CopyStatus) start() int64 {
+	if len(s.Starts) == 0 {
+		return 0
+	}
+	return cmp.Or(s.Started, s.Starts[len(s.Starts)-1])
+}
+
+func (v *Status) report(id member.ID) stalecopy.Report {
+	r := stalecopy.Report{
+		Member: id, Start: v.start(), Starts: v.Starts, Standing: v.Standing, HasLeader: v.HasLeader,
+		Base: v.Base, Last: v.Last, Applied: v.Applied, Memory: v.Memory,
+	}
+	if v.Standing == stalecopy.Unreported {
+		r.Base = v.Last
+	}
+	return r
+}
+
+// IsAccepted reports whether v comes from the accepted process of a member. Checking such a
+// process needs no probe and so does not block.
+func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
+	start, _, ok := c.copies.Accepted(id)
+	return ok && start == v.start()
+}
+
+// OnCaller notes the address that a member gave when it connected. Gossip can take long to
+// learn that a member has come back with another address.
+func (c *Checker) OnCaller(p peer.Preamble, from net.Addr) {
+	host, _, err := net.SplitHostPort(from.String())
+	if err != nil || p.Address == "" || !c.cfg.Raft.IsPeer(p.From) {
+		return
+	}
+	address := discovery.WithHost(p.Address, host)
+	c.copies.noteCaller(process{p.From, p.Started}, address)
+	c.cfg.Discovery.Heard(discovery.Peer{NodeID: p.From.Node(), InstanceID: p.From.Instance(), Address: address, Started: p.Started})
+}
+
+// CheckCaller judges a member's process that pinged this node. It may block on a probe.
+func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
+	defer c.dropDisplaced(id)()
+	verdict := c.copies.Request(v.report(id), c.copies.callerAddress(id, v.start()), c.probe(id))
+	c.noteVerdict(id, v, verdict)
+	return verdict
+}
+
+// checkCallee judges the process that responded to a ping at an address, and acts on its verdict
+// on this node. It returns an error if the process is not accepted.
+func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe stalecopy.Probe) error {
+	defer c.dropDisplaced(id)()
+	reply := v.verdict()
+	if c.copies.Bypassed(v.report(id), reply) {
+		c.bypassedAt.CompareAndSwap(0, c.EverApplied())
+	}
+	verdict, retire := c.copies.Response(v.report(id), address, reply, time.Now(), probe)
+	c.noteVerdict(id, v, verdict)
+	switch {
+	case retire && reply == stalecopy.Duplicate:
+		c.cfg.Identity.Retire(storage.RetiredClone, id)
+	case retire:
+		c.cfg.Identity.Retire(storage.RetiredOlder, id)
+	case reply.Objects() && !verdict.Objects() && c.copies.Standing() == stalecopy.Established && c.copies.flag(c.cfg.Raft.Self()):
+		c.cfg.Log.Error(objectionText(c.cfg.Raft.Self().Node()), "by", id)
+	}
+	if verdict != stalecopy.Accept {
+		return fmt.Errorf("the process at %s is not accepted as %s, because it may be a stale copy or a clone", address, id.Node())
+	}
+	return nil
+}
+
+// noteVerdict logs a rejection. For an accepted process it corrects discovery, where a
+// rejected copy may have left its own address.
+func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict) {
+	if verdict.Objects() && c.copies.flag(id) {
+		c.cfg.Log.Error(StaleCopyText(id.Node()), "peer", id)
+	}
+	start, address, _ := c.copies.Accepted(id)
+	if verdict != stalecopy.Accept || start != v.start() || start == 0 || address == "" {
+		return
+	}
+	announced, known := c.cfg.Discovery.Address(id.Node(), id.Instance())
+	c.cfg.Discovery.Confirm(discovery.Peer{NodeID: id.Node(), InstanceID: id.Instance(), Address: address, Started: start})
+	if now, _ := c.cfg.Discovery.Address(id.Node(), id.Instance()); known && now != announced {
+		c.cfg.Tasks.Go(func() { c.checkAnnounced(id, announced) })
+	}
+}
+
+// checkAnnounced pings a second process that announced itself as a member. Copies that have a
+// quorum of their own never call this node, and would otherwise go unreported.
+func (c *Checker) checkAnnounced(id member.ID, address string) {
+	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
+	if err == nil {
+		l.Close()
+		err = c.checkCallee(id, address, &pong.Status, c.probe(id))
+	}
+	if err != nil {
+		c.cfg.Log.Debug("an announced address of a member is not used", "peer", id, "address", address, "error", err)
+	}
+}
+
+// dropDisplaced returns a function that closes the connections to a member's process if
+// another process has been accepted in the meantime.
+func (c *Checker) dropDisplaced(id member.ID) func() {
+	before, _, known := c.copies.Accepted(id)
+	return func() {
+		after, _, _ := c.copies.Accepted(id)
+		if !known || after == before {
+			return
+		}
+		c.cfg.Disconnect(id)
+		if l := c.mesh.Link(id); l != nil && l.Process().Started != after {
+			l.Close()
+		}
+	}
+}
+
+// probe asks for a member's status over a connection of its own.
+func (c *Checker) probe(id member.ID) stalecopy.Probe {
+	return func(address string) (stalecopy.Report, bool) {
+		if address == "" {
+			address, _ = c.cfg.Discovery.Address(id.Node(), id.Instance())
+		}
+		ping := c.mesh.cfg.Status()
+		ping.Probe = true
+		l, pong, err := c.mesh.open(id, address, ping, DialTimeout)
+		if err != nil {
+			return stalecopy.Report{}, false
+		}
+		l.Close()
+		return pong.report(id), true
+	}
+}
+
+// noProbe is the probe for a process that is already accepted, so there is no other process to
+// look for.
+func noProbe(string) (stalecopy.Report, bool) { return stalecopy.Report{}, false }
+
+// AcceptsRaft waits until a process that called this node may use Raft with it.
+func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
+	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
+}
+
+// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires
+// the node if not. Unlike entries, a snapshot does not show whether the leader has what this node
+// applied. That is in doubt once a stale copy has joined a quorum, until this node applies more.
+func (c *Checker) AcceptsSnapshot() bool {
+	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
+		return true
+	}
+	c.cfg.Identity.Retire(storage.RetiredAhead, c.cfg.Raft.LeaderID())
+	return false
+}
+
+// CheckLeader retires this node if, after a stale copy has joined a quorum, the leader's log ends
+// before entries that this node had applied. Raft sees no conflict if this node has compacted
+// them, and the node would count as healthy although it stores nothing.
+func (c *Checker) CheckLeader(id member.ID, v *Status) {
+	if id == c.cfg.Raft.LeaderID() && v.HasLeader && v.Last < c.bypassedAt.Load() {
+		c.cfg.Identity.Retire(storage.RetiredAhead, id)
+	}
+}
+
+var errNotChecked = errors.New("the peer is unreachable, or the stale-copy check between it and this node has not passed yet")
+
+// RaftAddress waits until this node may use Raft with a member, and returns its address.
+func (c *Checker) RaftAddress(id member.ID) (address string, err error) {
+	passed := c.awaitRaftGate(id, func(config stalecopy.Configuration) bool {
+		var start int64
+		if !slices.Contains(config.Members, id) {
+			address, _ = c.cfg.Discovery.Address(id.Node(), id.Instance())
+		} else if start, address, _ = c.copies.Accepted(id); c.mesh.Link(id) == nil {
+			return false // Only a live link shows which process is at the address.
+		}
+		return c.copies.MayUseRaft(id, start, config, time.Now())
+	})
+	if !passed {
+		return "", errNotChecked
+	}
+	return address, nil
+}
+
+func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration) bool) bool {
+	timeout := time.After(raftGateTimeout)
+	for {
+		linked := c.cfg.Raft.Changed()          // It also fires for each new link.
+		running := c.cfg.Raft.Instance() != nil // Before Raft runs, the configuration is empty, so the check would accept any peer.
+		config := stalecopy.Configuration{Members: c.cfg.Raft.Peers(), Voters: c.cfg.Raft.PeerVoters()}
+		if running && open(config) {
+			return true
+		}
+		if slices.Contains(config.Members, id) {
+			c.mesh.Connect(id)
+		}
+		select {
+		case <-linked:
+		case <-time.After(raftGateInterval):
+		case <-timeout:
+			return false
+		case <-c.cfg.Tasks.Stopping():
+			return false
+		}
+	}
+}
+
+// OnLeaderKnown ends this node's provisional standing, and notifies the members at once so that
+// they record this start.
+func (c *Checker) OnLeaderKnown() {
+	if c.copies.Establish() {
+		c.mesh.PingAll()
+	}
+}
+
+// Warnings describes the stale copies and clones that this node has seen recently.
+func (c *Checker) Warnings() (texts []string) {
+	for _, id := range c.cfg.Raft.Peers() {
+		if c.copies.flagged(id) {
+			texts = append(texts, StaleCopyText(id.Node()))
+		}
+	}
+	if c.copies.flagged(c.cfg.Raft.Self()) {
+		texts = append(texts, objectionText(c.cfg.Raft.Self().Node()))
+	}
+	return texts
+}
+
+// StaleCopyText explains to an operator why a process of a node was rejected.
+func StaleCopyText(node string) string {
+	return node + " was started on an older copy of its data directory, or on a clone of one that is in use, and this node rejected that process. " +
+		"Stop it if it still runs, and keep its directory. If no other " + node + " is running, start it on its latest directory"
+}
+
+func objectionText(node string) string {
+	return "another member reports that " + node + " was started on an older copy of its data directory, or that a second " + node + " is running. " +
+		"This process keeps running because it has already taken part in the cluster, but acknowledged changes may be missing. " +
+		"Keep every data directory, and compare them with: spoolraft cluster recover --data DIR"
+}
+
+// Record returns what this node remembers of a member. It reports false if no process of that
+// member has taken part in the cluster.
+func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
+
+// MemoryLimit returns the limit that a member last reported, or 0.
+func (c *Checker) MemoryLimit(id member.ID) int64 {
+	record, _ := c.Record(id)
+	return record.Memory
+}
+
+// Flagged reports whether a process of a member was rejected recently.
+func (c *Checker) Flagged(id member.ID) bool { return c.copies.flagged(id) }
+
+// Forget drops a member that was removed from the cluster.
+func (c *Checker) Forget(id member.ID) { c.copies.forget(id) }
+
+// EverApplied returns the highest index that this node has applied, in this process or an earlier one.
+func (c *Checker) EverApplied() uint64 { return c.copies.noteApplied(c.cfg.Applied()) }
+
+// Run saves the members' progress periodically and when the node stops.
+func (c *Checker) Run(stop <-chan struct{}) {
+	for stopped := false; !stopped; {
+		select {
+		case <-time.After(recordsSaveInterval):
+		case <-stop:
+			stopped = true
+		}
+		if err := c.copies.save(c.EverApplied()); err != nil {
+			c.cfg.Log.Warn("cannot save the members' progress, so this node may miss a stale copy after it restarts", "error", err)
+		}
+	}
+}

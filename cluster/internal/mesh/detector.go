@@ -1,0 +1,130 @@
+package mesh
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/durable"
+)
+
+const (
+	recordsFile         = "members.json"
+	recordsSaveInterval = 5 * time.Second
+
+	// copyWarningTime is how long a rejection is reported, since the rejected process soon exits.
+	copyWarningTime = 10 * time.Minute
+)
+
+// copyDetector wraps the stale-copy guard. It adds the guard's file, the recent rejections and
+// the addresses of connecting processes.
+type copyDetector struct {
+	*stalecopy.Guard
+	path  string
+	self  member.ID
+	saved []byte // The last content written. Only save uses it.
+
+	mu        sync.Mutex
+	applied   uint64                  // The highest index that this node has ever applied.
+	flags     map[member.ID]time.Time // When a process of each member was last rejected.
+	addresses map[process]string      // The addresses that callers gave.
+}
+
+// process is one start of a node.
+type process struct {
+	id    member.ID
+	start int64
+}
+
+// recordsDocument is the content of the file. The node's own record holds only Applied.
+type recordsDocument struct {
+	Members map[member.ID]stalecopy.Record `json:"members"`
+}
+
+// newCopyDetector loads the records in dir. A damaged file counts as a missing one, because a
+// node without records rejects no process.
+func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Duration) *copyDetector {
+	d := &copyDetector{
+		path: filepath.Join(dir, recordsFile), self: self,
+		flags: make(map[member.ID]time.Time), addresses: make(map[process]string),
+	}
+	var doc recordsDocument
+	if data, err := os.ReadFile(d.path); err != nil || storage.UnsealJSON(d.path, data, &doc) != nil {
+		doc.Members = nil
+	}
+	d.applied = doc.Members[self].Applied
+	delete(doc.Members, self)
+	d.Guard = stalecopy.New(doc.Members, restarted, grace, time.Now())
+	return d
+}
+
+// save writes the records if they have changed. applied is this node's own progress.
+func (d *copyDetector) save(applied uint64) error {
+	doc := recordsDocument{d.Records()}
+	doc.Members[d.self] = stalecopy.Record{Applied: applied}
+	data, err := json.Marshal(doc)
+	if err != nil || bytes.Equal(data, d.saved) {
+		return err
+	}
+	if err := durable.WriteFile(d.path, storage.SealJSON(data)); err != nil {
+		return err
+	}
+	d.saved = data
+	return nil
+}
+
+// noteApplied notes this node's applied index and returns the highest one so far.
+func (d *copyDetector) noteApplied(index uint64) uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.applied = max(d.applied, index)
+	return d.applied
+}
+
+// noteCaller keeps the address that a process gave when it connected.
+func (d *copyDetector) noteCaller(p process, address string) {
+	record, _ := d.Record(p.id)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.addresses, func(old process, _ string) bool { return old.id == p.id && old.start < record.Start })
+	d.addresses[p] = address
+}
+
+func (d *copyDetector) callerAddress(id member.ID, start int64) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.addresses[process{id, start}]
+}
+
+// flag notes that a process of a member was rejected. It reports whether this is the first
+// recent rejection.
+func (d *copyDetector) flag(id member.ID) (first bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	first = time.Since(d.flags[id]) > copyWarningTime
+	d.flags[id] = time.Now()
+	return first
+}
+
+// flagged reports whether a process of a member was rejected recently.
+func (d *copyDetector) flagged(id member.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.flags[id]) <= copyWarningTime
+}
+
+// forget drops a member that was removed from the cluster.
+func (d *copyDetector) forget(id member.ID) {
+	d.Forget(id)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.flags, id)
+	maps.DeleteFunc(d.addresses, func(p process, _ string) bool { return p.id == id })
+}

@@ -1,0 +1,409 @@
+package mesh
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds what a [Mesh] and its [Checker] need from their node.
+type Config struct {
+	Raft      *raftview.View
+	Identity  *raftview.Identity
+	Dialer    *peer.Dialer
+	Discovery discovery.Service
+	Tasks     *lifecycle.Tasks
+	Log       *slog.Logger
+
+	DataDir   string // holds the checker's records
+	Restarted bool   // whether the data directory had Raft state when this process started
+	BaseIndex uint64 // the last log index when this process started
+
+	PingInterval time.Duration
+	PeerTimeout  time.Duration // how long a link may be silent before it is closed
+	GoneAfter    time.Duration // how long a member may be silent before it counts as missing
+
+	WallClock    func() time.Time
+	Applied      func() uint64                  // returns this node's applied index
+	Status       func() Status                  // returns this node's status
+	OnStatus     func(member.ID, View)          // receives each status of an accepted process, and must call [Mesh.SetView]
+	CloseStalled func(member.ID, time.Duration) // see [peer.Transport.CloseStalled]
+	Disconnect   func(member.ID)                // closes the Raft connections with a member
+}
+
+// Mesh keeps a link to every other member, and the last status that each reported.
+type Mesh struct {
+	cfg     Config
+	checker *Checker
+
+	mu       sync.Mutex
+	stopped  bool
+	links    map[member.ID]*peer.Link
+	dialing  map[member.ID]bool
+	contacts map[member.ID]Contact
+	wg       sync.WaitGroup
+}
+
+// New returns a mesh without links. It loads the checker's records from the data directory.
+func New(cfg Config) *Mesh {
+	m := &Mesh{cfg: cfg, links: make(map[member.ID]*peer.Link), dialing: make(map[member.ID]bool), contacts: make(map[member.ID]Contact)}
+	m.checker = &Checker{cfg: &m.cfg, mesh: m, copies: newCopyDetector(cfg.DataDir, cfg.Raft.Self(), cfg.Restarted, cfg.PeerTimeout)}
+	return m
+}
+
+// Checker returns the part of the mesh that detects stale copies and clones.
+func (m *Mesh) Checker() *Checker { return m.checker }
+
+// Contact is what this node knows of a member.
+type Contact struct {
+	View    *View       // its last status; nil while there is no link
+	Heard   time.Time   // when it last sent anything
+	since   time.Time   // when this node first saw it as a member
+	Knows   fsm.Version // the last log version that it reported, or 0
+	Partial bool        // it last reported an incomplete payload file
+	Failure error       // the error of the last dial
+}
+
+const (
+	// DialTimeout bounds one attempt to connect to a peer.
+	DialTimeout = time.Second
+	// firstPongTimeout leaves the peer time to probe this node's previous process.
+	firstPongTimeout = 3 * DialTimeout
+)
+
+// Link returns the live link to a peer, or nil.
+func (m *Mesh) Link(id member.ID) *peer.Link {
+	m.mu.Lock()
+	l := m.links[id]
+	m.mu.Unlock()
+	if l == nil || !l.Alive() {
+		return nil
+	}
+	return l
+}
+
+// LeaderLink returns the link to the leader, or nil if this node leads or has no such link.
+func (m *Mesh) LeaderLink() *peer.Link {
+	id := m.cfg.Raft.RemoteLeader()
+	if id == "" {
+		return nil
+	}
+	l := m.Link(id)
+	if l == nil {
+		m.Connect(id)
+	}
+	return l
+}
+
+// Alive reports whether a member has responded recently.
+func (m *Mesh) Alive(id member.ID) bool {
+	return id == m.cfg.Raft.Self() || (m.Link(id) != nil && time.Since(m.Contact(id).Heard) < m.cfg.PeerTimeout)
+}
+
+// Missing returns the members that have been unreachable for a while.
+func (m *Mesh) Missing() []member.ID {
+	return slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool { return m.Alive(id) || m.Silence(id) <= m.cfg.GoneAfter })
+}
+
+// PingAll sends this node's status to every linked member at once.
+func (m *Mesh) PingAll() {
+	for _, id := range m.cfg.Raft.Peers() {
+		if l := m.Link(id); l != nil {
+			m.Ping(l)
+		}
+	}
+}
+
+// Connect starts to dial a member, unless there is a link or a dial already.
+func (m *Mesh) Connect(id member.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := m.links[id]
+	if m.stopped || m.dialing[id] || (l != nil && l.Alive()) {
+		return
+	}
+	m.dialing[id] = true
+	m.wg.Add(1)
+	go m.dial(id, l != nil)
+}
+
+func (m *Mesh) dial(id member.ID, lost bool) {
+	defer m.wg.Done()
+	l, view, err := m.find(id)
+	m.mu.Lock()
+	delete(m.dialing, id)
+	c := m.contacts[id]
+	c.Failure = err
+	if err != nil {
+		c.View = nil
+		delete(m.links, id)
+	}
+	m.contacts[id] = c
+	if err != nil {
+		m.mu.Unlock()
+		m.checker.copies.Unreachable(id)
+		if lost {
+			m.cfg.Log.Warn("a peer is unreachable", "peer", id, "error", err)
+		}
+		return
+	}
+	if m.stopped {
+		m.mu.Unlock()
+		l.Close()
+		return
+	}
+	m.links[id] = l
+	m.mu.Unlock()
+	m.cfg.Log.Info("linked to a peer", "peer", id)
+	m.cfg.OnStatus(id, view)
+	m.Ping(l) // The first response may have waited for a probe, which distorts its clock offset.
+	m.cfg.Raft.NotifyChange()
+	m.wg.Add(1)
+	go func() {
+		defer m.wg.Done()
+		<-l.Done()
+		if m.cfg.Raft.IsPeer(id) {
+			m.Connect(id)
+		}
+	}()
+}
+
+// find tries the addresses of a member until it reaches a process that this node accepts.
+func (m *Mesh) find(id member.ID) (l *peer.Link, v View, failure error) {
+	discovered, _ := m.cfg.Discovery.Address(id.Node(), id.Instance())
+	for _, address := range m.checker.copies.Addresses(id, discovered) {
+		l, v, err := m.open(id, address, m.cfg.Status(), firstPongTimeout)
+		if err == nil {
+			if err = m.checker.checkCallee(id, address, &v.Status, m.checker.probe(id)); err == nil {
+				l.SetProcess(v.process())
+				return l, v, nil
+			}
+			l.Close()
+		}
+		failure = err
+	}
+	return nil, View{}, cmp.Or(failure, fmt.Errorf("%s: its address is not known", id))
+}
+
+// open opens a link to the process at an address and waits for its response to a ping.
+func (m *Mesh) open(id member.ID, address string, ping Status, timeout time.Duration) (*peer.Link, View, error) {
+	conn, err := m.cfg.Dialer.DialAddress(address, peer.KindLink, id, DialTimeout)
+	if err != nil {
+		return nil, View{}, err
+	}
+	type response struct {
+		view View
+		err  error
+	}
+	l, responses := peer.NewLink(id, conn), make(chan response, 2) // A response can race with the end of the link.
+	m.ask(l, ping, func(v View, err error) { responses <- response{v, err} })
+	var a response
+	select {
+	case a = <-responses:
+	case <-time.After(timeout):
+		a.err = errors.New("it did not respond to a ping in time")
+	case <-m.cfg.Tasks.Stopping():
+		a.err = lifecycle.ErrClosing
+	}
+	if a.err != nil {
+		l.Close()
+		return nil, View{}, fmt.Errorf("%s: %w", id, a.err)
+	}
+	return l, a.view, nil
+}
+
+// SetView records the last status of a member.
+func (m *Mesh) SetView(id member.ID, v View) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.contacts[id]
+	c.View, c.Heard, c.Knows, c.Partial = &v, v.At, VersionOf(v.Knows), v.PartialPayloads
+	m.contacts[id] = c
+}
+
+// OnPing notes that a member has pinged this node, and updates its resources.
+func (m *Mesh) OnPing(id member.ID, v *Status) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.contacts[id]
+	c.Heard, c.Knows = time.Now(), VersionOf(v.Knows)
+	if c.View != nil {
+		now := *c.View
+		now.Resources = v.Resources
+		c.View = &now
+	}
+	m.contacts[id] = c
+}
+
+// Contact returns what this node knows of a member, whether or not it is linked.
+func (m *Mesh) Contact(id member.ID) Contact {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.contacts[id]
+}
+
+// View returns the last status of a linked member.
+func (m *Mesh) View(id member.ID) (View, bool) {
+	if v := m.Contact(id).View; v != nil {
+		return *v, true
+	}
+	return View{}, false
+}
+
+// Run dials and pings the members until stop is closed.
+func (m *Mesh) Run(stop <-chan struct{}) {
+	tick := time.NewTicker(m.cfg.PingInterval)
+	defer tick.Stop()
+	for {
+		members := m.cfg.Raft.Peers()
+		m.keep(members)
+		for _, id := range members {
+			if m.Silence(id) > m.cfg.PeerTimeout {
+				m.cfg.CloseStalled(id, m.cfg.PeerTimeout)
+			}
+			l := m.Link(id)
+			switch {
+			case l == nil:
+				m.Connect(id)
+			case l.Silence() > m.cfg.PeerTimeout:
+				l.Close()
+			default:
+				m.Ping(l)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-stop:
+			return
+		}
+	}
+}
+
+// keep starts to watch new members, and forgets removed ones.
+func (m *Mesh) keep(members []member.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range members {
+		if c := m.contacts[id]; c.since.IsZero() {
+			c.since = time.Now()
+			m.contacts[id] = c
+		}
+	}
+	maps.DeleteFunc(m.contacts, func(id member.ID, _ Contact) bool { return !slices.Contains(members, id) })
+}
+
+// Silence returns how long a member has sent nothing.
+func (m *Mesh) Silence(id member.ID) time.Duration {
+	switch c := m.Contact(id); {
+	case !c.Heard.IsZero():
+		return time.Since(c.Heard)
+	case !c.since.IsZero():
+		return time.Since(c.since)
+	}
+	return 0
+}
+
+// Close closes all links and waits for the dials in progress.
+func (m *Mesh) Close() {
+	m.mu.Lock()
+	m.stopped = true
+	var all []*peer.Link
+	for _, l := range m.links {
+		all = append(all, l)
+	}
+	m.mu.Unlock()
+	for _, l := range all {
+		l.Close()
+	}
+	m.wg.Wait()
+}
+
+// ask sends a ping. done must not block.
+func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
+	doc, err := json.Marshal(ping)
+	if err != nil {
+		done(View{}, err)
+		return
+	}
+	start, startMs := time.Now(), m.cfg.WallClock().UnixMilli()
+	l.Request(peer.FramePing, doc, func(f peer.Frame, err error) bool {
+		var v Status
+		if err == nil && (f.Type != peer.FramePong || json.Unmarshal(f.Payload, &v) != nil) {
+			err = peer.ErrBadFrame
+		}
+		rtt := time.Since(start)
+		middle := startMs + rtt.Milliseconds()/2
+		done(View{
+			Status: v, At: time.Now(), RTT: rtt, Lag: ping.Applied - min(ping.Applied, v.Applied),
+			Offset: time.Duration(v.ClockMs-middle) * time.Millisecond,
+		}, err)
+		return true
+	})
+}
+
+// Ping asks a linked peer for its Status. It closes the link if the process at the other end
+// is no longer the accepted one.
+func (m *Mesh) Ping(l *peer.Link) { m.pingThen(l, func() {}) }
+
+// RefreshLagging waits briefly for a new status of the members that were lagging. One that has just
+// restarted would otherwise still count as behind when it already reports that it is ready.
+func (m *Mesh) RefreshLagging(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.PingInterval)
+	defer cancel()
+	var pongs []chan struct{}
+	for _, id := range m.cfg.Raft.Peers() {
+		if v, _ := m.View(id); v.Lags() {
+			if l := m.Link(id); l != nil {
+				pong := make(chan struct{})
+				pongs = append(pongs, pong)
+				m.pingThen(l, sync.OnceFunc(func() { close(pong) }))
+			}
+		}
+	}
+	for _, pong := range pongs {
+		select {
+		case <-pong:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *Mesh) pingThen(l *peer.Link, done func()) {
+	m.ask(l, m.cfg.Status(), func(v View, err error) {
+		defer done()
+		if err != nil {
+			return
+		}
+		_, address, _ := m.checker.copies.Accepted(l.Peer)
+		if !m.checker.IsAccepted(l.Peer, &v.Status) || m.checker.checkCallee(l.Peer, address, &v.Status, noProbe) != nil {
+			l.Close()
+			return
+		}
+		m.cfg.OnStatus(l.Peer, v)
+	})
+}
+
+// DialExtra opens another link to the process that the mesh has accepted as a member. The caller
+// must close it.
+func (m *Mesh) DialExtra(id member.ID) (*peer.Link, error) {
+	_, address, _ := m.checker.copies.Accepted(id)
+	conn, err := m.cfg.Dialer.DialAddress(address, peer.KindLink, id, DialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return peer.NewLink(id, conn), nil
+}

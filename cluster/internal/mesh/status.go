@@ -1,0 +1,111 @@
+package mesh
+
+import (
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Status is what nodes report to each other in pings and pongs, twice a second. It travels as
+// JSON, so the names of its fields, including nested ones, are part of the peer protocol.
+type Status struct {
+	Applied uint64 // index of the last entry applied
+	Commit  uint64 // index of the last entry that it knows to be committed
+	Last    uint64 // index of the last entry in the log
+	ClockMs int64
+	Full    bool                 `json:",omitempty"` // its disk is too full for any write
+	Saving  bool                 `json:",omitempty"` // it is taking a snapshot
+	Settled bool                 `json:",omitempty"` // it has recorded its membership
+	Removed bool                 `json:",omitempty"` // from the leader: the receiver is no longer a member
+	Hashes  []replica.HashSample `json:",omitempty"`
+
+	Obstacle Obstacle `json:",omitzero"` // a known reason why it cannot keep up with the log
+
+	Resources
+	CopyStatus
+	PayloadStatus
+
+	Knows     fsm.Version    `json:"LastOp,omitempty"` // the last version of the log that it knows
+	Noted     fsm.Version    `json:",omitempty"`       // the log version that its data directory records
+	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, as far as it has applied the log
+	LastFrame peer.FrameType `json:",omitempty"`       // the last type of frame that it knows
+	LogTimeMs int64          `json:",omitempty"`       // its log time, if it trusts it
+	Version   string         `json:",omitempty"`
+	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
+	Gossip    string         `json:",omitempty"`
+	Note      string         `json:",omitempty"` // see [Config.Note]
+}
+
+func (v *Status) process() peer.Process {
+	return peer.Process{Started: v.start(), LastFrame: v.LastFrame, LogVersion: v.Knows}
+}
+
+// Resources is a node's memory and disk use, as it reports them to its peers.
+type Resources struct {
+	Lacks      string `json:",omitempty"` // the exhausted resource, if any; see [fsm.FullNode]
+	Memory     int64  `json:",omitempty"` // the limit, in bytes
+	MemoryUsed int64  `json:",omitempty"`
+	Disk       uint64 `json:",omitempty"` // the size of the data disk, in bytes
+	DiskFree   uint64 `json:",omitempty"`
+}
+
+// PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].
+type PayloadStatus struct {
+	MissingBytes        int64 `json:",omitempty"`
+	PartialPayloads     bool  `json:",omitempty"`
+	UnavailablePayloads int   `json:",omitempty"`
+
+	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
+}
+
+// StrandedVoter is an old voter that needs the whole state, while the leader lacks a payload of it.
+type StrandedVoter struct {
+	Name        string
+	StopsWrites bool `json:",omitempty"` // whether the other voters are too few for a quorum
+}
+
+// String describes the problem and its remedy to an operator.
+func (v StrandedVoter) String() string {
+	return v.Name + " runs an earlier release and needs a snapshot, but the leader lacks a payload, and a snapshot without it could make " +
+		v.Name + " discard the last good copy. Upgrade " + v.Name + ", or bring back a node that has the payload"
+}
+
+// View is a peer's last status, with what this node derives from it.
+type View struct {
+	Status
+	At      time.Time     // when it arrived
+	RTT     time.Duration // the ping's round-trip time
+	Lag     uint64        // how many entries the peer is behind this node
+	Behind  Obstacle      // why it does not keep up with the log
+	Offset  time.Duration // how far the peer's clock is ahead of this node's
+	Differs bool          // whether its state differs from this node's at the same index
+}
+
+// MaxLag is how many entries a healthy member may be behind the leader.
+const MaxLag = 4096
+
+// Lags reports whether a member is too far behind to count as healthy, in entries or in time.
+func (v View) Lags() bool { return v.Lag > MaxLag || v.Behind.Reason != "" }
+
+// Now estimates the current time on the peer's wall clock.
+func (v *View) Now() time.Time { return time.UnixMilli(v.ClockMs).Add(v.RTT/2 + time.Since(v.At)) }
+
+// LogTime estimates the peer's current log time. It returns zero if the peer reported none.
+func (v *View) LogTime() time.Time {
+	if v.LogTimeMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(v.LogTimeMs).Add(v.RTT/2 + time.Since(v.At))
+}
+
+// FirstVersion is the version of the oldest nodes, which report none.
+const FirstVersion = fsm.Version(fsm.OpReceiveMany)
+
+// VersionOf returns the last version that a node supports, given the one that it reported.
+func VersionOf(reported fsm.Version) fsm.Version { return max(reported, FirstVersion) }
+
+// SupportsVersion reports whether the process at the other end of a link knows a version, and
+// with it the queries and administrative requests of that version.
+func SupportsVersion(l *peer.Link, v fsm.Version) bool { return v <= VersionOf(l.Process().LogVersion) }

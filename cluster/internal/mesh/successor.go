@@ -1,0 +1,22 @@
+package mesh
+
+import (
+	"errors"
+
+	"github.com/spoolraft/spoolraft/cluster/member"
+)
+
+// ErrNoSuccessor is the error of a leadership transfer for which no voter is eligible.
+var ErrNoSuccessor = errors.New("no other voter can take over")
+
+// Eligibility says whether a reachable voter may become the next leader.
+type Eligibility func(member.ID, View) bool
+
+// AnyVoter accepts every voter.
+func AnyVoter(member.ID, View) bool { return true }
+
+// UpToDate accepts a voter that keeps up with the log and lacks no payloads.
+func UpToDate(_ member.ID, v View) bool { return !v.Lags() && v.MissingBytes == 0 }
+
+// HasDiskSpace accepts a voter whose disk is not full.
+func HasDiskSpace(_ member.ID, v View) bool { return !v.Full }

@@ -1,0 +1,436 @@
+package propose
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// MaxBatchBytes bounds the commands of one entry or frame. Only a single command may exceed it.
+const MaxBatchBytes = 512 << 10
+
+const (
+	maxBatchCommands = 4096
+	maxQueueBytes    = 64 << 20
+	queuePart        = 8 // The queue may also use at most 1/queuePart of the process's memory.
+	maxQueueCommands = 16 << 10
+	enqueueTimeout   = 5 * time.Second
+)
+
+// BatcherConfig holds what a [Batcher] needs from its node.
+type BatcherConfig struct {
+	Memory  *budget.Memory // nil means no limit
+	Noticed *Noticed
+
+	Raft       func() *raft.Raft    // returns nil until Raft runs
+	NowMs      func() int64         // returns log time
+	MayOverlap func() bool          // reports whether the cluster's version allows several entries in flight
+	RoundTrip  func() time.Duration // returns the round-trip time to a quorum
+
+	CheckDisk    func() error             // returns an error if the disk is full
+	CheckClock   func() error             // returns an error if NowMs cannot be trusted
+	CheckVersion func(*fsm.Command) error // returns an error if a member may not know the command
+
+	Observe func(commands int, took time.Duration) // is called when an entry has ended
+}
+
+// Batcher turns the commands that reach the leader into log entries. The commands that arrive
+// while an entry is in flight form the next entry, and overlap.go decides when to propose it.
+//
+// The batcher has no permanent goroutine, because waking one would cost more than the work. The
+// goroutine that submits a command or ends an entry proposes the next entry.
+type Batcher struct {
+	cfg            BatcherConfig
+	maxQueuedBytes int // the queue's size in bytes, which only a single command may exceed
+
+	mu        sync.Mutex
+	running   bool // whether the batcher proposes entries
+	open      bool // whether the batcher accepts commands
+	queue     commandQueue
+	keys      *keySet
+	tick      bool        // whether to propose an entry even without commands
+	inFlight  []*proposal // the entries that have no outcome yet, in log order
+	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one may
+	storing   bool        // whether the newest entry may still need its fsync
+	overtook  bool        // whether the newest entry's commands overtook others
+	lastMs    int64       // the timestamp of the newest entry
+	lateMs    int64       // the commit time of the last entry if it was committed late, or 0
+
+	wanted       int // the number of commands that the next entry waits for
+	timer        *time.Timer
+	timerSet     bool
+	networkDelay time.Duration // the last value of BatcherConfig.RoundTrip
+
+	buffer []fsm.Command // a buffer for the next entry's commands, owned by the proposing goroutine
+
+	stop     chan struct{}
+	awaiting sync.WaitGroup
+}
+
+// proposal is an entry in flight.
+type proposal struct {
+	batch
+	overtakes bool // whether its commands overtook others in the queue
+	stampMs   int64
+	entry     atomic.Pointer[byte] // the address of its first byte, which identifies the entry
+	begun     time.Time
+	ended     atomic.Bool
+
+	future  raft.ApplyFuture // nil until Raft has accepted the entry
+	awaited bool
+}
+
+// NewBatcher returns a batcher that is neither started nor open.
+func NewBatcher(cfg BatcherConfig) *Batcher {
+	b := &Batcher{cfg: cfg, maxQueuedBytes: max(int(cfg.Memory.Share(queuePart, maxQueueBytes)), MaxBatchBytes), keys: newKeySet(), stop: make(chan struct{})}
+	b.timer = time.AfterFunc(time.Hour, b.onTimer)
+	b.timer.Stop()
+	return b
+}
+
+// Start allows the batcher to propose entries.
+func (b *Batcher) Start() {
+	b.mu.Lock()
+	b.running = true
+	b.mu.Unlock()
+	b.step()
+}
+
+// SetOpen opens the batcher when this node gains leadership, and closes it when the node loses
+// leadership. It rejects the queued commands, which are in no log.
+func (b *Batcher) SetOpen(open bool) {
+	b.mu.Lock()
+	b.open = open
+	b.keys = newKeySet()
+	b.tick = false
+	queue := b.queue.drain()
+	b.awaitFuturesLocked()
+	b.mu.Unlock()
+	RefuseAll(queue, fsm.ErrNoLeader)
+}
+
+// Submit queues commands, and immediately settles those that it rejects. While a follower may
+// have responded to entries before the leader, a key may only seem to be in flight, so the
+// state machine decides instead.
+func (b *Batcher) Submit(items ...*Item) {
+	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
+	type refusal struct {
+		item   *Item
+		result fsm.Result
+		err    error
+	}
+	var refused []refusal
+	b.mu.Lock()
+	for _, i := range items {
+		switch {
+		case !b.open:
+			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})
+		case diskErr != nil:
+			refused = append(refused, refusal{item: i, err: diskErr})
+		case !b.queue.fits(i, b.maxQueuedBytes):
+			refused = append(refused, refusal{item: i, err: ErrBusy})
+		case b.keys.enter(i, respondedAhead):
+			b.queue.push(i)
+		default:
+			refused = append(refused, refusal{item: i, result: fsm.Result{Code: fsm.CodeDedupInFlight}})
+		}
+	}
+	b.mu.Unlock()
+	b.step()
+	for _, r := range refused {
+		if r.item.take() {
+			r.item.settle(r.result, r.err)
+		}
+	}
+}
+
+// HasKeyInFlight reports whether a send with the same key is queued or proposed.
+func (b *Batcher) HasKeyInFlight(c *fsm.Command) bool {
+	b.mu.Lock()
+	keys := b.keys
+	b.mu.Unlock()
+	return keys.has(c)
+}
+
+// Advance requests an entry that advances log time, even if no command is queued.
+func (b *Batcher) Advance() {
+	b.mu.Lock()
+	b.tick = b.open
+	b.mu.Unlock()
+	b.step()
+}
+
+// step proposes the entries that are due. An entry behind others may have to wait for the disk,
+// so the calling goroutine proposes an entry only if no other is in flight.
+func (b *Batcher) step() {
+	b.mu.Lock()
+	p := b.next()
+	alone := len(b.inFlight) == 1
+	b.mu.Unlock()
+	if p != nil && alone {
+		p = b.proposeAndNext(p)
+	}
+	if p != nil {
+		go b.proposeAll(p)
+	}
+}
+
+func (b *Batcher) proposeAll(p *proposal) {
+	for p != nil {
+		p = b.proposeAndNext(p)
+	}
+}
+
+// proposeAndNext proposes an entry and returns the next one that is due, if any.
+func (b *Batcher) proposeAndNext(p *proposal) *proposal {
+	b.propose(p)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.proposing = false
+	return b.next()
+}
+
+// propose encodes a proposal and passes it to Raft.
+func (b *Batcher) propose(p *proposal) {
+	if err := b.cfg.CheckClock(); err != nil {
+		b.end(p, nil, err)
+		return
+	}
+	size := 16
+	cmds := b.buffer[:0]
+	for _, i := range p.items {
+		cmds = append(cmds, *i.cmd)
+		size += i.encodedBytes() + 64
+	}
+	r := b.cfg.Raft()
+	if r == nil {
+		b.end(p, nil, fsm.ErrNoLeader)
+		return
+	}
+	b.mu.Lock()
+	p.stampMs = b.stamp()
+	ticketed := b.worthTickets(p)
+	b.mu.Unlock()
+	var tickets []byte
+	if ticketed {
+		tickets = encodeTickets(ticketsOf(p.items))
+	}
+	data := encode(p.stampMs, cmds, size)
+	clear(cmds)
+	b.buffer = cmds
+	p.entry.Store(&data[0])
+	f := b.enter(r, raft.Log{Data: data, Extensions: tickets})
+	b.mu.Lock()
+	p.future = f
+	running := b.running
+	b.mu.Unlock()
+	if !running {
+		b.end(p, nil, Unknown("this node is shutting down"))
+	}
+}
+
+// lateCommit is longer than any commit takes in a healthy cluster.
+const lateCommit = time.Second
+
+// CommittedLate notes that the last entries were committed late, so that the windows of their
+// deduplication keys restart now.
+func (b *Batcher) CommittedLate() {
+	b.mu.Lock()
+	b.lateMs = b.cfg.NowMs()
+	b.mu.Unlock()
+}
+
+// enter passes an entry to Raft. If the previous entry was committed late, it first proposes
+// [fsm.OpResume], which restarts the windows of that entry's keys before log time advances.
+func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
+	b.mu.Lock()
+	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
+	b.lateMs = 0
+	b.mu.Unlock()
+	if resume.AtMs != 0 && b.cfg.CheckVersion(&resume) == nil {
+		r.Apply(fsm.AppendBatch(nil, fsm.Batch{Commands: []fsm.Command{resume}}), enqueueTimeout)
+	}
+	return r.ApplyLog(entry, enqueueTimeout)
+}
+
+// AwaitFutures starts a goroutine for each entry in flight that waits for its future. Only
+// failed or slow entries need this, because the state machine reports the entries that it
+// applies.
+func (b *Batcher) AwaitFutures() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.awaitFuturesLocked()
+}
+
+func (b *Batcher) awaitFuturesLocked() {
+	for _, p := range b.inFlight {
+		if !b.running || p.future == nil || p.awaited {
+			continue
+		}
+		p.awaited = true
+		b.awaiting.Go(func() {
+			a, err := b.outcome(p.future)
+			if err == nil && len(a.Results) != len(p.items) {
+				err = Unknown("the state machine returned the wrong number of results")
+			}
+			b.end(p, a, err)
+		})
+	}
+}
+
+// stamp returns the time of a new entry. It stays near the time of the oldest entry in flight, even
+// if this process was paused after it decided on the new one. The caller holds the lock.
+func (b *Batcher) stamp() int64 {
+	now := b.cfg.NowMs()
+	if len(b.inFlight) > 0 && b.inFlight[0].stampMs != 0 {
+		now = min(now, b.inFlight[0].stampMs+fsm.MaxOverlapMs)
+	}
+	b.lastMs = max(b.lastMs, now)
+	return b.lastMs
+}
+
+// StampFrom sets a lower bound for the timestamps of later entries, so that the log can be
+// searched by time. Log time would ignore an earlier timestamp anyway.
+func (b *Batcher) StampFrom(ms int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lastMs = max(b.lastMs, ms)
+}
+
+// encode returns an entry. Raft and the state machine keep its bytes, so they are never reused.
+func encode(stampMs int64, cmds []fsm.Command, size int) []byte {
+	return fsm.AppendBatch(make([]byte, 0, size), fsm.Batch{NowMs: stampMs, Commands: cmds})
+}
+
+// OnApplied ends an entry in flight after the state machine has applied it.
+func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
+	var found *proposal
+	b.mu.Lock()
+	for _, p := range b.inFlight {
+		// On the proposing node, Raft passes the state machine the same slice that was
+		// proposed.
+		if len(a.Results) == len(p.items) && len(data) > 0 && &data[0] == p.entry.Load() {
+			found = p
+			break
+		}
+	}
+	b.mu.Unlock()
+	if found != nil {
+		b.end(found, a, nil)
+	}
+}
+
+// end settles the commands of an entry and proposes the next entry. Only the first call for an
+// entry has an effect.
+func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
+	if !p.ended.CompareAndSwap(false, true) {
+		return
+	}
+	took := time.Since(p.begun)
+	b.cfg.Observe(len(p.items), took)
+	for n, i := range p.items {
+		i.leave()
+		p.describe(i, a)
+		if err != nil {
+			i.settle(fsm.Result{}, err)
+		} else {
+			i.settle(a.Results[n], nil)
+		}
+	}
+	b.mu.Lock()
+	if err == nil && b.cfg.NowMs()-p.stampMs > lateCommit.Milliseconds() {
+		b.lateMs = b.cfg.NowMs()
+	}
+	b.inFlight = slices.DeleteFunc(b.inFlight, func(other *proposal) bool { return other == p })
+	b.onEntryEnded(len(p.items))
+	b.mu.Unlock()
+	b.step()
+}
+
+// Apply proposes an entry without queueing it, and waits for its outcome. It returns an
+// [fsm.BehindError] if a member may not know one of the commands.
+func (b *Batcher) Apply(cmds []fsm.Command, size int) (*replica.Applied, error) {
+	for i := range cmds {
+		if err := b.cfg.CheckVersion(&cmds[i]); err != nil {
+			return nil, err
+		}
+	}
+	b.mu.Lock()
+	stampMs := b.stamp()
+	b.mu.Unlock()
+	return b.commit(encode(stampMs, cmds, size))
+}
+
+// CatchUp proposes an empty entry and waits until it and all earlier entries are applied. The
+// entry does not change log time.
+func (b *Batcher) CatchUp() (*replica.Applied, error) {
+	return b.commit(fsm.AppendBatch(nil, fsm.Batch{}))
+}
+
+func (b *Batcher) commit(entry []byte) (*replica.Applied, error) {
+	r := b.cfg.Raft()
+	if r == nil {
+		return nil, fsm.ErrNoLeader
+	}
+	return b.outcome(b.enter(r, raft.Log{Data: entry}))
+}
+
+func (b *Batcher) outcome(f raft.ApplyFuture) (*replica.Applied, error) {
+	if err := b.await(f); err != nil {
+		return nil, Translate(err)
+	}
+	switch a := f.Response().(type) {
+	case *replica.Applied:
+		return a, nil
+	case error:
+		return nil, fmt.Errorf("%w: %w", fsm.ErrUnknown, a)
+	default:
+		return nil, Unknown("the state machine returned no result")
+	}
+}
+
+// await waits for a future until the batcher stops, because Raft may never complete a future
+// after it has shut down.
+func (b *Batcher) await(f raft.Future) error {
+	ch := make(chan error, 1)
+	go func() { ch <- f.Error() }()
+	select {
+	case err := <-ch:
+		return err
+	case <-b.stop:
+	}
+	select {
+	case err := <-ch:
+		return err
+	case <-time.After(100 * time.Millisecond):
+		return raft.ErrRaftShutdown
+	}
+}
+
+// Idle reports whether nothing is queued or in flight.
+func (b *Batcher) Idle() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.queue.items) == 0 && len(b.inFlight) == 0
+}
+
+// Close rejects the queued commands and waits until every entry in flight has an outcome. Call it
+// before Raft shuts down.
+func (b *Batcher) Close() {
+	b.SetOpen(false)
+	b.mu.Lock()
+	b.awaitFuturesLocked()
+	b.running = false
+	b.stopTimer()
+	b.mu.Unlock()
+	close(b.stop)
+	b.awaiting.Wait()
+}

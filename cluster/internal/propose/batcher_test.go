@@ -1,0 +1,244 @@
+package propose
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// outcomes is a sink that records the outcomes it receives.
+type outcomes struct {
+	mu  sync.Mutex
+	got map[int]fsm.Outcome
+}
+
+func (o *outcomes) settle(slot int, r fsm.Result, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.got == nil {
+		o.got = make(map[int]fsm.Outcome)
+	}
+	if _, twice := o.got[slot]; twice {
+		panic("settled twice")
+	}
+	o.got[slot] = fsm.Outcome{Result: r, Err: err}
+}
+
+func (o *outcomes) item(slot int, cmd fsm.Command) *Item { return &Item{cmd: &cmd, to: o, slot: slot} }
+
+// testBatcher returns a batcher that accepts commands but does not propose them.
+func testBatcher() *Batcher {
+	b := NewBatcher(BatcherConfig{
+		CheckClock: func() error { return nil }, CheckDisk: func() error { return nil },
+		RoundTrip: func() time.Duration { return 0 }, Noticed: NewNoticed(func() uint64 { return 0 }, 0),
+	})
+	b.SetOpen(true)
+	return b
+}
+
+func TestBatcherKeysInFlight(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	first := o.item(0, keyed("q", "k", ""))
+	b.Submit(first, o.item(1, keyed("q", "k", "")), o.item(2, keyed("other", "k", "")), o.item(3, fsm.Command{Op: fsm.OpSend, Queue: "q"}))
+	b.Submit(o.item(4, fsm.Command{Op: fsm.OpAckAndSend, Spool: fsm.DefaultSpool, Queue: "q", Keyed: true, Key: fsm.FingerprintOf("k")}))
+	for _, slot := range []int{1, 4} {
+		if got := o.got[slot]; got.Err != nil || got.Result.Code != fsm.CodeDedupInFlight {
+			t.Errorf("the same key again, slot %d: %+v", slot, got)
+		}
+	}
+	if len(o.got) != 2 {
+		t.Fatalf("settled: %+v", o.got)
+	}
+	items := b.queue.take().items
+	if len(items) != 3 || items[0] != first {
+		t.Fatalf("took %d items", len(items))
+	}
+	b.Submit(o.item(5, keyed("q", "k", "")))
+	if o.got[5].Result.Code != fsm.CodeDedupInFlight {
+		t.Errorf("while it is proposed: %+v", o.got[5])
+	}
+	// The node loses and regains leadership before the outcome is known.
+	b.SetOpen(false)
+	b.SetOpen(true)
+	b.Submit(o.item(6, keyed("q", "k", "")))
+	if _, settled := o.got[6]; settled {
+		t.Error("a key outlived the leadership")
+	}
+	first.leave()
+	b.Submit(o.item(7, keyed("q", "k", "")))
+	if o.got[7].Result.Code != fsm.CodeDedupInFlight {
+		t.Error("the end of an old proposal freed the key of a new one")
+	}
+	// The new leadership's own proposal fails.
+	b.cfg.Observe = func(int, time.Duration) {}
+	items = b.queue.take().items
+	b.end(&proposal{batch: batch{items: items}}, nil, fsm.ErrNoLeader)
+	b.Submit(o.item(8, keyed("q", "k", "")))
+	if _, settled := o.got[8]; settled {
+		t.Error("a key outlived the proposal that failed")
+	}
+}
+
+// A key is in flight, and a follower may already have responded to its send. If that send fails
+// instead, the retry is stored, and it must still precede the rest of its call.
+func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	b.cfg.Noticed.last = func() uint64 { return 7 }
+	first, retry, next := o.item(0, keyed("q", "k", "")), o.item(1, keyed("q", "k", "")), o.item(2, keyed("q", "l", ""))
+	retry.call.number, next.call.number = 1, 1
+	b.Submit(first)
+	b.Submit(retry, next)
+	if got := b.queue.take().items; !slices.Equal(got, []*Item{first, retry, next}) {
+		t.Errorf("%d of 3 commands are queued in their order, and these are settled: %+v", len(got), o.got)
+	}
+	first.leave()
+	if !b.HasKeyInFlight(retry.cmd) {
+		t.Error("the end of the first send freed the key of its retry")
+	}
+}
+
+// A send that times out in the leader's queue gets 503, which promises that it will never be applied.
+// Its retry must not be told that it is still in progress.
+func TestAWithdrawnSendFreesItsKey(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	first, retry := o.item(0, keyed("q", "k", "")), o.item(1, keyed("q", "k", ""))
+	b.Submit(first)
+	first.withdraw()
+	b.Submit(retry)
+	if got := b.queue.take().items; !slices.Equal(got, []*Item{retry}) {
+		t.Errorf("%d commands are proposed instead of the retry, and these are settled: %+v", len(got), o.got)
+	}
+	b.Submit(o.item(2, keyed("q", "k", "")))
+	if got := o.got[2]; got.Result.Code != fsm.CodeDedupInFlight {
+		t.Errorf("a send beside the retry got %+v", got)
+	}
+}
+
+func TestBatcherRefuses(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	b.SetOpen(false)
+	b.Submit(o.item(0, keyed("q", "k", "")))
+	if o.got[0].Err != fsm.ErrNoLeader {
+		t.Errorf("without the lead: %+v", o.got[0])
+	}
+	b.SetOpen(true)
+	queued := o.item(1, keyed("q", "k", ""))
+	b.Submit(queued)
+	b.SetOpen(false)
+	if o.got[1].Err != fsm.ErrNoLeader {
+		t.Errorf("queued when the lead was lost: %+v", o.got[1])
+	}
+	b.SetOpen(true)
+	b.cfg.CheckDisk = func() error { return ErrDiskFull }
+	b.Submit(o.item(2, keyed("q", "k", "")))
+	if !errors.Is(o.got[2].Err, fsm.ErrNotApplied) {
+		t.Errorf("on a full disk: %+v", o.got[2])
+	}
+	b.cfg.CheckDisk = func() error { return nil }
+	for i := range maxQueueCommands {
+		b.Submit(o.item(10+i, fsm.Command{Op: fsm.OpSend}))
+	}
+	b.Submit(o.item(3, fsm.Command{Op: fsm.OpSend}))
+	if o.got[3].Err != ErrBusy {
+		t.Errorf("beyond the queue: %+v", o.got[3])
+	}
+	b.SetOpen(true)
+	big := strings.Repeat("x", maxQueueBytes)
+	b.Submit(o.item(4, fsm.Command{Op: fsm.OpSend, Payload: big}), o.item(5, fsm.Command{Op: fsm.OpSend, Payload: "x"}))
+	if _, settled := o.got[4]; settled || o.got[5].Err != ErrBusy {
+		t.Errorf("beyond the bytes: %+v", o.got[5].Err)
+	}
+}
+
+func TestBatcherBoundsAnEntry(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	half := strings.Repeat("x", MaxBatchBytes/2)
+	for i := range 4 {
+		b.Submit(o.item(i, fsm.Command{Op: fsm.OpSend, Payload: half}))
+	}
+	b.Submit(o.item(4, fsm.Command{Op: fsm.OpSend, Payload: half + half + half}))
+	for i := range maxBatchCommands + 1 {
+		b.Submit(o.item(5+i, fsm.Command{Op: fsm.OpSend}))
+	}
+	var sizes []int
+	for {
+		items := b.queue.take().items
+		if len(items) == 0 {
+			break
+		}
+		sizes = append(sizes, len(items))
+	}
+	// Two half-size commands exceed an entry because of their overhead, so each gets its own
+	// entry. So does the large command. The small ones then fill an entry up to its limit.
+	want := []int{1, 1, 1, 1, 1, maxBatchCommands, 1}
+	if len(sizes) != len(want) {
+		t.Fatalf("entries of %v commands, want %v", sizes, want)
+	}
+	for i := range want {
+		if sizes[i] != want[i] {
+			t.Errorf("entries of %v commands, want %v", sizes, want)
+		}
+	}
+	if b.queue.bytes != 0 || !b.idleAfter(t) {
+		t.Errorf("%d bytes are left", b.queue.bytes)
+	}
+}
+
+func (b *Batcher) idleAfter(t *testing.T) bool {
+	t.Helper()
+	b.queue.take()
+	return b.Idle()
+}
+
+func TestWellFormed(t *testing.T) {
+	good := keyed("q", "k", "x")
+	if !wellFormed(&good) {
+		t.Error("a good command was refused")
+	}
+	for what, spoil := range map[string]func(*fsm.Command){
+		"op 0":       func(c *fsm.Command) { c.Op = 0 },
+		"unknown op": func(c *fsm.Command) { c.Op = 200 },
+		"spool":      func(c *fsm.Command) { c.Spool = "a b" },
+		"queue":      func(c *fsm.Command) { c.Queue = strings.Repeat("q", 200) },
+		"payload":    func(c *fsm.Command) { c.Payload = strings.Repeat("x", fsm.MaxPayloadBytes+1) },
+		"uid":        func(c *fsm.Command) { c.UID = strings.Repeat("u", 65) },
+		"no spool":   func(c *fsm.Command) { c.Spool = "" },
+	} {
+		c := good
+		if spoil(&c); wellFormed(&c) {
+			t.Errorf("%s was taken", what)
+		}
+	}
+}
+
+// Every well-formed command must decode from the log exactly as it was encoded. One that did
+// not would stop every node.
+func TestWellFormedCommandsRoundTrip(t *testing.T) {
+	for op := fsm.OpInit; op <= fsm.LastOp; op++ {
+		for _, name := range []string{"", "in", "a b", strings.Repeat("n", fsm.MaxNameBytes), strings.Repeat("n", fsm.MaxNameBytes+1)} {
+			c := fsm.Command{Op: op, Spool: fsm.DefaultSpool, Queue: "q", Name: name, Kind: fsm.ChannelDocument, Payload: "x", JobOrder: &fsm.JobOrder{}}
+			if !wellFormed(&c) {
+				continue
+			}
+			b := fsm.Batch{NowMs: 1, Commands: []fsm.Command{c}}
+			if _, err := fsm.DecodeBatch(fsm.AppendBatch(nil, b)); err != nil {
+				t.Errorf("command %d with a name of %d bytes was taken, and does not come out of the log: %v", op, len(name), err)
+			}
+		}
+	}
+	if wellFormed(&fsm.Command{Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: "q", Name: "in"}) {
+		t.Error("a job that asks for nothing was taken")
+	}
+	claim := fsm.Command{Op: fsm.OpClaim, Name: "in"}
+	if !wellFormed(&claim) {
+		t.Error("a claim was refused")
+	}
+	if claim.Name = ""; wellFormed(&claim) {
+		t.Error("a claim without a channel was taken")
+	}
+}

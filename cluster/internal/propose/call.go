@@ -1,0 +1,125 @@
+package propose
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// call collects the outcomes of the commands of one Do or DoAll. It implements sink.
+type call struct {
+	items []Item
+	outs  []fsm.Outcome // indexed by slot
+	late  func(fsm.Result)
+
+	mu        sync.Mutex
+	left      int           // the number of offered items that are not settled yet
+	done      chan struct{} // closed when left reaches 0
+	abandoned bool          // whether the caller has given up, so that results go to late
+
+	single [1]Item
+	out    [1]fsm.Outcome
+	open   [1]*Item
+}
+
+// errPending is the placeholder for a command that has no outcome yet.
+var errPending = errors.New("no outcome yet")
+
+// newCall returns a call with n items, whose commands the caller must set. late receives any
+// result that arrives after the caller has given up.
+func newCall(n int, late func(fsm.Result)) *call {
+	c := &call{late: late}
+	c.items, c.outs = c.single[:], c.out[:]
+	if n != 1 {
+		c.items, c.outs = make([]Item, n), make([]fsm.Outcome, n)
+	}
+	return c
+}
+
+// begin returns the items to offer. It rejects malformed commands instead of returning them.
+func (c *call) begin(id callID) []*Item {
+	open := c.open[:0]
+	if len(c.items) > 1 {
+		open = make([]*Item, 0, len(c.items))
+	}
+	for slot := range c.items {
+		i := &c.items[slot]
+		i.to, i.slot, i.call = c, slot, id
+		if wellFormed(i.cmd) {
+			open = append(open, i)
+		} else {
+			c.outs[slot].Result = fsm.Result{Code: fsm.CodeInvalidCommand}
+		}
+	}
+	return open
+}
+
+// expect prepares for the outcomes of items, which are about to be offered.
+func (c *call) expect(items []*Item) {
+	c.left, c.done = len(items), make(chan struct{})
+	for _, i := range items {
+		i.state.Store(itemQueued)
+		c.outs[i.slot] = fsm.Outcome{Err: errPending}
+	}
+}
+
+func (c *call) settle(slot int, r fsm.Result, err error) {
+	c.mu.Lock()
+	if c.abandoned {
+		c.mu.Unlock()
+		if c.late != nil && err == nil {
+			c.late(r)
+		}
+		return
+	}
+	c.outs[slot] = fsm.Outcome{Result: r, Err: err}
+	c.left--
+	done := c.left == 0
+	c.mu.Unlock()
+	if done {
+		close(c.done)
+	}
+}
+
+// wait returns when every item has an outcome. If ctx ends first, it withdraws the items that
+// are still queued, and the outcome of the others is unknown.
+func (c *call) wait(ctx context.Context) {
+	select {
+	case <-c.done:
+		return
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.abandoned = true
+	for slot := range c.items {
+		switch {
+		case c.outs[slot].Err != errPending:
+		case c.items[slot].withdraw():
+			c.outs[slot].Err = Cancelled(ctx)
+		default:
+			c.outs[slot].Err = unknownOutcome(ctx)
+		}
+		c.items[slot].endSpan(c.outs[slot].Err)
+	}
+}
+
+// again returns the items that are safe to retry. It overwrites the given slice.
+func (c *call) again(items []*Item) []*Item {
+	open := items[:0]
+	for slot := range c.items {
+		if err := c.outs[slot].Err; err == fsm.ErrNoLeader || isUndecided(err) {
+			open = append(open, &c.items[slot])
+		}
+	}
+	return open
+}
+
+// end sets the outcome of the items to err.
+func (c *call) end(items []*Item, err error) {
+	for _, i := range items {
+		c.outs[i.slot] = fsm.Outcome{Err: err}
+	}
+}

@@ -1,0 +1,101 @@
+package propose
+
+import "slices"
+
+// smallCommandBytes is the size up to which a command may overtake larger ones.
+const smallCommandBytes = 8 << 10
+
+// commandQueue holds the commands that wait for a log entry or a frame. Its owner must
+// synchronize access.
+type commandQueue struct {
+	items []*Item
+	bytes int
+	small int // the number of items of at most smallCommandBytes
+}
+
+// fits reports whether the queue can take an item. An empty queue takes any item.
+func (q *commandQueue) fits(i *Item, maxBytes int) bool {
+	return len(q.items) == 0 || len(q.items) < maxQueueCommands && q.bytes+i.bytes() <= maxBytes
+}
+
+func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
+
+func (q *commandQueue) push(i *Item) {
+	q.items = append(q.items, i)
+	q.count(i.bytes(), 1)
+}
+
+func (q *commandQueue) count(size, sign int) {
+	q.bytes += sign * size
+	if size <= smallCommandBytes {
+		q.small += sign
+	}
+}
+
+// drain empties the queue without claiming its items.
+func (q *commandQueue) drain() []*Item {
+	items := q.items
+	*q = commandQueue{}
+	return items
+}
+
+// batch is the commands of one log entry or frame.
+type batch struct {
+	items []*Item
+	bytes int
+}
+
+// add moves an item into the batch, or drops it if its caller has withdrawn it. It reports false
+// if the batch is too full for it.
+func (b *batch) add(from *commandQueue, i *Item) bool {
+	size := i.bytes()
+	if len(b.items) == maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
+		return false
+	}
+	from.count(size, -1)
+	if !i.take() {
+		i.leave()
+		return true
+	}
+	b.items = append(b.items, i)
+	b.bytes += size
+	return true
+}
+
+// take claims the oldest commands.
+func (q *commandQueue) take() (b batch) {
+	b.items = make([]*Item, 0, min(len(q.items), maxBatchCommands))
+	n := 0
+	for n < len(q.items) && b.add(q, q.items[n]) {
+		n++
+	}
+	clear(q.items[:n])
+	if n == len(q.items) {
+		q.items = q.items[:0]
+	} else {
+		q.items = q.items[n:]
+	}
+	return b
+}
+
+// takeSmall claims small commands ahead of the large ones. The commands of one call keep their
+// order. Commands of different calls may be reordered, because neither caller has had a
+// response.
+func (q *commandQueue) takeSmall() (b batch) {
+	if q.small == 0 {
+		return b
+	}
+	passed, full := make(map[callID]bool), false
+	q.items = slices.DeleteFunc(q.items, func(i *Item) bool {
+		switch {
+		case full || i.call != (callID{}) && passed[i.call]:
+			return false
+		case i.bytes() > smallCommandBytes:
+			passed[i.call] = true
+			return false
+		}
+		full = !b.add(q, i)
+		return !full
+	})
+	return b
+}

@@ -1,0 +1,115 @@
+package propose
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// DispatcherConfig holds what a [Dispatcher] needs from its node.
+type DispatcherConfig struct {
+	Raft       *raftview.View
+	Requests   *lifecycle.Requests
+	LeaderWait time.Duration // how long a command waits for a leader before it is refused
+
+	// Offer passes items to the leader's admission or to the [Forwarder], or refuses them. It may
+	// reorder the slice.
+	Offer func(context.Context, []*Item)
+	// Explain adds the cause to the error of a command's last attempt.
+	Explain func(error) error
+}
+
+// Dispatcher takes the commands of this node's own callers, and waits for their outcomes.
+type Dispatcher struct {
+	cfg   DispatcherConfig
+	calls atomic.Uint64 // numbers the calls of DoAll
+}
+
+// NewDispatcher returns a dispatcher.
+func NewDispatcher(cfg DispatcherConfig) *Dispatcher { return &Dispatcher{cfg: cfg} }
+
+// Do returns the outcome of one command. If late is not nil, it receives a result that arrives
+// after ctx has ended.
+func (d *Dispatcher) Do(ctx context.Context, cmd *fsm.Command, late func(fsm.Result)) *fsm.Outcome {
+	c := newCall(1, late)
+	c.items[0].cmd = cmd
+	d.dispatch(ctx, c, callID{})
+	return &c.outs[0]
+}
+
+// DoAll returns the outcomes of several commands, which keep their order and may share a
+// deduplication key.
+func (d *Dispatcher) DoAll(ctx context.Context, cmds []fsm.Command) []fsm.Outcome {
+	c := newCall(len(cmds), nil)
+	for i := range cmds {
+		c.items[i].cmd = &cmds[i]
+	}
+	d.dispatch(ctx, c, callID{number: d.calls.Add(1)})
+	return c.outs
+}
+
+// dispatch offers the commands of a call until each has an outcome.
+//
+// It retries a command as long as the command is provably in no log, so that a leader change
+// causes a delay instead of errors.
+func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
+	items := c.begin(id)
+	again := raftview.NewBackoff()
+	for begun := time.Now(); len(items) > 0; {
+		if !d.cfg.Requests.Enter() {
+			c.end(items, fsm.ErrClosed)
+			return
+		}
+		changed := d.cfg.Raft.Changed()
+		c.expect(items)
+		d.cfg.Offer(ctx, items)
+		c.wait(ctx)
+		d.cfg.Requests.Exit()
+		if items = c.again(items); len(items) == 0 || time.Since(begun) > d.cfg.LeaderWait {
+			for _, i := range items {
+				c.outs[i.slot].Err = d.cfg.Explain(c.outs[i.slot].Err)
+			}
+			return
+		}
+		if !again.Wait(ctx, changed) {
+			c.end(items, Cancelled(ctx))
+			return
+		}
+	}
+}
+
+// wellFormed reports whether a command would decode from the log exactly as it was encoded. An
+// entry that cannot be decoded would stop every node.
+func wellFormed(c *fsm.Command) bool {
+	spooled, named := true, false // whether the command needs a valid Spool and Name
+	switch c.Op {
+	case fsm.OpAdoptRules, fsm.OpResume:
+		return false // Only the leader itself proposes these.
+	case fsm.OpSendInOrder:
+		sends := c.Sends()
+		if len(sends) > fsm.MaxOrderedSends || slices.ContainsFunc(sends, func(s fsm.Command) bool { return s.Op != fsm.OpSend || !wellFormed(&s) }) {
+			return false
+		}
+	case fsm.OpInit:
+		spooled = false
+	case fsm.OpPutDocument, fsm.OpDeleteDocument, fsm.OpClaim, fsm.OpSettleClaim, fsm.OpReleaseClaim, fsm.OpMoveMark:
+		spooled, named = false, true
+	case fsm.OpClaimAndSend, fsm.OpMarkAndSend, fsm.OpOpenJob, fsm.OpStopJob:
+		named = true
+	}
+	switch {
+	case c.Op < fsm.OpInit || c.Needs() > fsm.LastVersion,
+		spooled && !fsm.ValidName(c.Spool),
+		named && !fsm.ValidName(c.Name),
+		c.Queue != "" && !fsm.ValidName(c.Queue), c.Op == fsm.OpOpenJob && (c.JobOrder == nil || c.To != "" && !fsm.ValidName(c.To)),
+		c.Topic != "" && !fsm.ValidTopicName(c.Topic), !c.Route.Valid(),
+		!c.Patch.Valid(), c.DataBytes() > fsm.MaxPayloadBytes, len(c.Reason) > fsm.MaxReasonBytes, len(c.UID) > 64, len(c.ClusterID) > 64:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,126 @@
+package propose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// These errors reject a command before it enters any log. They are final, whereas a command that
+// got [fsm.ErrNoLeader] or a [VersionUndecided] is retried.
+var (
+	ErrBusy        error = fsm.NotAppliedError("too many commands are waiting")
+	ErrDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")
+	errCancelled   error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
+	ErrClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")
+	ErrCritical    error = fsm.NotAppliedError("a node has almost no memory left. Plain receives and settlements still work, and free memory")
+	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
+)
+
+// VersionUndecided is an [fsm.BehindError] for which no member is known to run an older version.
+// It may end in a moment, when a member reports its version or the cluster adopts one.
+type VersionUndecided struct{ *fsm.BehindError }
+
+// Unwrap returns the [fsm.BehindError].
+func (e VersionUndecided) Unwrap() error { return e.BehindError }
+
+func isUndecided(err error) bool {
+	_, ok := errors.AsType[VersionUndecided](err)
+	return ok
+}
+
+func isBehind(err error) bool {
+	_, ok := errors.AsType[*fsm.BehindError](err)
+	return ok
+}
+
+// Translate converts the error of a Raft proposal into one of this package's errors. No other
+// function interprets Raft's errors.
+//
+// In Raft v1.8.0, a future returns three errors only before its entry is appended. ErrNotLeader
+// comes from followers, candidates and a leader that is stepping down.
+// ErrLeadershipTransferInProgress comes from a leader during a transfer. ErrEnqueueTimeout
+// means that Raft never accepted the proposal. Any other error may occur after the entry has
+// reached the disk or a follower.
+func Translate(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return fsm.ErrNoLeader
+	case errors.Is(err, raft.ErrEnqueueTimeout):
+		return ErrBusy
+	default:
+		return fmt.Errorf("%w: %w", fsm.ErrUnknown, err)
+	}
+}
+
+// Unknown returns an [fsm.ErrUnknown] with a reason.
+func Unknown(why string) error { return fmt.Errorf("%w: %s", fsm.ErrUnknown, why) }
+
+// outcomeCode is the wire encoding of a command's outcome.
+type outcomeCode uint8
+
+const (
+	outcomeResult    outcomeCode = 0
+	outcomeNotLeader outcomeCode = 1 // The command is in no log, and may be retried.
+	outcomeRefused   outcomeCode = 2 // The command is in no log.
+	outcomeUnknown   outcomeCode = 3
+	// outcomeFirstCause and the codes after it are outcomeRefused with one of refusalCauses.
+	outcomeFirstCause outcomeCode = 4
+)
+
+// refusalCauses lists the errors that a leader reports to followers that know
+// [ExplainedRefusals]. Their order is part of the peer protocol.
+var refusalCauses = [...]error{ErrBusy, ErrDiskFull, ErrClocks, ErrCritical}
+
+// ExplainedRefusals is the first log version whose nodes understand the cause of a refusal.
+const ExplainedRefusals fsm.Version = 28
+
+func codeOf(err error) outcomeCode {
+	switch {
+	case err == nil:
+		return outcomeResult
+	case err == fsm.ErrNoLeader, errors.Is(err, fsm.ErrClosed), isBehind(err):
+		return outcomeNotLeader
+	case errors.Is(err, fsm.ErrNotApplied):
+		if i := slices.IndexFunc(refusalCauses[:], func(cause error) bool { return errors.Is(err, cause) }); i >= 0 {
+			return outcomeFirstCause + outcomeCode(i)
+		}
+		return outcomeRefused
+	default:
+		return outcomeUnknown
+	}
+}
+
+func (c outcomeCode) err() error {
+	switch c {
+	case outcomeResult:
+		return nil
+	case outcomeNotLeader:
+		return fsm.ErrNoLeader
+	case outcomeRefused:
+		return ErrUnexplained
+	}
+	if i := int(c) - int(outcomeFirstCause); i >= 0 && i < len(refusalCauses) {
+		return refusalCauses[i]
+	}
+	return Unknown("the leader does not know the outcome")
+}
+
+// Cancelled returns the error for a request whose context ended before it could change
+// anything.
+func Cancelled(ctx context.Context) error {
+	return fmt.Errorf("%w: %w", errCancelled, context.Cause(ctx))
+}
+
+// unknownOutcome returns the error for a request whose context ended while it could still take
+// effect.
+func unknownOutcome(ctx context.Context) error {
+	return fmt.Errorf("%w: %w", fsm.ErrUnknown, context.Cause(ctx))
+}

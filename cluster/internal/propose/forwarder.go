@@ -1,0 +1,175 @@
+package propose
+
+import (
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	// maxForwards bounds a follower's frames that have no response yet.
+	maxForwards = 64
+	// maxForwardedBytes bounds the size of those frames. Beyond it, only small commands are
+	// sent. They do not count toward the limit, or a steady load of them would keep a large
+	// command waiting forever.
+	maxForwardedBytes = 4 << 20
+	// A follower divides its commands in flight into about minShares frames, plus one for each
+	// shareTime of the round trip. A few callers therefore never wait for each other, and many
+	// callers share frames.
+	minShares = 4
+	shareTime = 500 * time.Microsecond
+)
+
+// Forwarder sends a follower's commands to the leader, many in each frame. It sends a frame
+// only once. If the connection breaks after the frame may have left, the outcome of its
+// commands is unknown.
+type Forwarder struct {
+	leader      func() *peer.Link
+	sent        func(commands int)
+	mu          sync.Mutex
+	queue       commandQueue
+	out         int // the number of frames with unsettled commands
+	outBytes    int // the size of those frames, except the ones that overtook
+	outCommands int
+	roundTrip   time.Duration // the round-trip time to the leader
+	pumping     bool
+	yielding    bool // whether a caller is about to call pump
+
+	leaders int                   // counts the changes of leader; out counts only the frames since the last
+	frames  map[uint64]*sentFrame // the unsettled frames, by request id
+}
+
+// NewForwarder returns a forwarder. leader returns the link to the leader, or nil if that is
+// unknown or unreachable. sent is called for each frame.
+func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder {
+	return &Forwarder{leader: leader, sent: sent, frames: make(map[uint64]*sentFrame)}
+}
+
+// Submit queues commands for the leader, and refuses those that do not fit in the queue.
+func (f *Forwarder) Submit(items ...*Item) {
+	var refused []*Item
+	f.mu.Lock()
+	for _, i := range items {
+		if f.queue.fits(i, maxQueueBytes) {
+			f.queue.push(i)
+		} else {
+			refused = append(refused, i)
+		}
+	}
+	first := !f.yielding && f.due()
+	f.yielding = f.yielding || first
+	f.mu.Unlock()
+	RefuseAll(refused, ErrBusy)
+	if first {
+		runtime.Gosched() // The goroutines that can run now may have commands too, which then share a frame.
+		f.mu.Lock()
+		f.yielding = false
+		f.mu.Unlock()
+		f.pump()
+	}
+}
+
+// pump sends frames for as long as one is due. Only one goroutine does so at a time, and the
+// others leave their commands to it.
+func (f *Forwarder) pump() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.pumping {
+		return
+	}
+	f.pumping = true
+	for f.due() {
+		l := f.leader()
+		if l == nil {
+			items := f.queue.drain()
+			f.mu.Unlock()
+			RefuseAll(items, fsm.ErrNoLeader)
+			f.mu.Lock()
+			continue
+		}
+		f.roundTrip = l.RoundTrip()
+		var b batch
+		if f.outBytes < maxForwardedBytes {
+			b = f.queue.take()
+		} else {
+			b = f.queue.takeSmall()
+			b.bytes = 0
+		}
+		if len(b.items) == 0 {
+			break
+		}
+		f.out++
+		f.outBytes += b.bytes
+		f.outCommands += len(b.items)
+		fr := &sentFrame{batch: b, left: len(b.items), leaders: f.leaders}
+		f.mu.Unlock()
+		f.send(l, fr)
+		f.mu.Lock()
+	}
+	f.pumping = false
+}
+
+// due reports whether enough commands are queued to send a frame. If not, the next command or
+// response triggers another check.
+func (f *Forwarder) due() bool {
+	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= MaxBatchBytes)
+}
+
+// OnLeaderChanged stops counting the frames in flight. If the old leader hangs, they stay there until
+// its link times out, and must not hold back commands for the new one.
+func (f *Forwarder) OnLeaderChanged() {
+	f.mu.Lock()
+	f.leaders++
+	f.out, f.outBytes, f.outCommands = 0, 0, 0
+	f.mu.Unlock()
+	f.pump()
+}
+
+func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
+	f.sent(len(fr.items))
+	typ := peer.FramePropose
+	if ts := tracesOf(fr.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
+		typ, fr.payload = peer.FrameTracedPropose, appendTraces(nil, ts)
+	}
+	fr.payload = appendProposal(fr.payload, fr.items)
+	id := l.Request(typ, fr.payload, func(response peer.Frame, err error) (last bool) {
+		if fr.onResponse(response, err) {
+			f.release(fr)
+		}
+		return fr.complete()
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !fr.complete() {
+		fr.id, f.frames[id] = id, fr
+	}
+}
+
+// OnApplied settles the commands that an applied entry has tickets for, unless the leader's
+// response came first.
+func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
+	eachTicket(tickets, func(t ticket) {
+		f.mu.Lock()
+		fr := f.frames[t.request]
+		f.mu.Unlock()
+		if fr != nil && t.position+t.count <= len(results) && fr.onApplied(t.slot, results[t.position:][:t.count]) {
+			f.release(fr)
+		}
+	})
+}
+
+// release allows the next frame after all commands of one are settled.
+func (f *Forwarder) release(fr *sentFrame) {
+	f.mu.Lock()
+	delete(f.frames, fr.id)
+	if fr.leaders == f.leaders {
+		f.out--
+		f.outBytes -= fr.bytes
+		f.outCommands -= len(fr.items)
+	}
+	f.mu.Unlock()
+	f.pump()
+}

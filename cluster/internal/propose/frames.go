@@ -1,0 +1,141 @@
+package propose
+
+import (
+	"encoding/binary"
+	"fmt"
+	"unsafe"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file encodes forwarded commands and their results.
+
+// appendProposal encodes the commands that a follower forwards. A list of runs precedes the
+// commands. Each run is a count of consecutive commands and the number of their call.
+func appendProposal(dst []byte, items []*Item) []byte {
+	cmds := make([]fsm.Command, len(items))
+	size := 0
+	for n, i := range items {
+		cmds[n] = *i.cmd
+		size += i.bytes() + itemOverheadBytes
+	}
+	if dst == nil {
+		dst = peer.Buffer(size)
+	}
+	for first := 0; first < len(items); {
+		end := first + 1
+		for end < len(items) && items[end].call.number == items[first].call.number {
+			end++
+		}
+		dst = binary.AppendUvarint(dst, uint64(end-first))
+		dst = binary.AppendUvarint(dst, items[first].call.number)
+		first = end
+	}
+	dst = append(dst, 0)
+	return fsm.AppendCommands(dst, cmds)
+}
+
+// callRun is a run of consecutive commands that belong to one call.
+type callRun struct{ commands, call uint64 }
+
+// decodeProposal returns commands whose large payloads point into data.
+func decodeProposal(data []byte) (runs []callRun, cmds []fsm.Command, err error) {
+	total := uint64(0)
+	for {
+		commands, n := binary.Uvarint(data)
+		if n <= 0 || commands > fsm.MaxBatchCommands {
+			return nil, nil, peer.ErrBadFrame
+		}
+		if data = data[n:]; commands == 0 {
+			break
+		}
+		call, n := binary.Uvarint(data)
+		if n <= 0 {
+			return nil, nil, peer.ErrBadFrame
+		}
+		data = data[n:]
+		total += commands
+		runs = append(runs, callRun{commands, call})
+	}
+	cmds, err = fsm.DecodeSharedCommands(data, unsafe.String(unsafe.SliceData(data), len(data)))
+	if err == nil && (uint64(len(cmds)) != total || total == 0) {
+		err = peer.ErrBadFrame
+	}
+	return runs, cmds, err
+}
+
+// appendResults encodes the outcomes of consecutive commands, starting at slot first. It writes
+// all outcome codes, and then the results of the commands without an error.
+func appendResults(dst []byte, first int, outs []fsm.Outcome) []byte {
+	dst = binary.AppendUvarint(dst, uint64(first))
+	dst = binary.AppendUvarint(dst, uint64(len(outs)))
+	for i := range outs {
+		dst = append(dst, byte(codeOf(outs[i].Err)))
+	}
+	for i := range outs {
+		if outs[i].Err == nil {
+			dst = fsm.AppendResult(dst, &outs[i].Result)
+		}
+	}
+	return dst
+}
+
+func decodeResults(data []byte) (first int, outs []fsm.Outcome, err error) {
+	start, n := binary.Uvarint(data)
+	if n <= 0 || start > fsm.MaxBatchCommands {
+		return 0, nil, peer.ErrBadFrame
+	}
+	data = data[n:]
+	count, n := binary.Uvarint(data)
+	if n <= 0 || count > uint64(len(data)-n) {
+		return 0, nil, peer.ErrBadFrame
+	}
+	codes, data := data[n:n+int(count)], data[n+int(count):]
+	outs = make([]fsm.Outcome, count)
+	with := 0
+	for i, c := range codes {
+		if outs[i].Err = outcomeCode(c).err(); outs[i].Err == nil {
+			with++
+		}
+	}
+	results, err := fsm.DecodeResults(data, with)
+	if err != nil {
+		return 0, nil, fmt.Errorf("%w: %w", peer.ErrBadFrame, err)
+	}
+	for i := range outs {
+		if outs[i].Err == nil {
+			outs[i].Result, results = results[0], results[1:]
+		}
+	}
+	return int(start), outs, nil
+}
+
+// splitResults divides outcomes into frames of about [peer.ChunkBytes], because the response to
+// a receive can be far larger than its request.
+func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome)) {
+	first, size := 0, 0
+	for i := range outs {
+		size += resultBytes(&outs[i].Result)
+		if size >= peer.ChunkBytes || i == len(outs)-1 {
+			yield(first, outs[first:i+1])
+			first, size = i+1, 0
+		}
+	}
+}
+
+// resultBytes estimates the size of a result in a frame.
+func resultBytes(r *fsm.Result) int {
+	size := 64 + len(r.Payload)
+	for i := range r.Deliveries {
+		size += 64 + len(r.Deliveries[i].Payload)
+	}
+	return size
+}
+
+func decodeUint64(data []byte) (uint64, error) {
+	if len(data) != 8 {
+		return 0, peer.ErrBadFrame
+	}
+	return binary.BigEndian.Uint64(data), nil
+}

@@ -1,0 +1,123 @@
+package propose
+
+import (
+	"sync/atomic"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Item is one command on its way to a log. The part that holds an item must submit it, resolve it
+// or refuse it.
+type Item struct {
+	cmd   *fsm.Command
+	to    sink
+	slot  int // the item's position in its sink
+	call  callID
+	keys  *keySet
+	span  trace.Span // nil if the command is not traced
+	state atomic.Int32
+
+	copyBytes int // see [Item.Charge]
+}
+
+const (
+	itemQueued int32 = iota
+	itemTaken        // The command may be in a log from now on.
+	itemWithdrawn
+)
+
+// Command returns the item's command.
+func (i *Item) Command() *fsm.Command { return i.cmd }
+
+// Replace proposes another command in place of the item's. Call it only before the item is
+// submitted.
+func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
+
+// Charge adds the work of storing the further copies of a publish to the item's size, in bytes.
+// Call it only before the item is submitted.
+func (i *Item) Charge(copyBytes int) { i.copyBytes = copyBytes }
+
+// Resolve gives the caller a result that needs no log entry, unless the caller has withdrawn the
+// item. Call it only before the item is submitted.
+func (i *Item) Resolve(r fsm.Result) {
+	if i.take() {
+		i.settle(r, nil)
+	}
+}
+
+// Refuse fails an item that was never proposed or forwarded.
+func (i *Item) Refuse(err error) {
+	i.leave()
+	if i.take() {
+		i.settle(fsm.Result{}, err)
+	}
+}
+
+// take claims the item for a proposal or a frame. It reports false if the caller has withdrawn
+// the item.
+func (i *Item) take() bool { return i.state.CompareAndSwap(itemQueued, itemTaken) }
+
+// withdraw cancels a queued item. It reports false if the item is no longer queued.
+func (i *Item) withdraw() bool { return i.state.CompareAndSwap(itemQueued, itemWithdrawn) }
+
+func (i *Item) settle(r fsm.Result, err error) {
+	i.endSpan(err)
+	i.to.settle(i.slot, r, err)
+}
+
+// bytes returns the item's share of a log entry or a frame. It includes the copies of a publish,
+// which bounds the work of applying one entry.
+func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
+
+// encodedBytes estimates the length of the item's encoding.
+func (i *Item) encodedBytes() int {
+	return itemOverheadBytes*(1+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)
+}
+
+const itemOverheadBytes = 64
+
+// callID identifies a DoAll call, so that its commands can share a deduplication key without
+// rejecting each other. A single command has the zero value.
+type callID struct {
+	from   *Receiver // nil if the call was made on this node
+	number uint64
+}
+
+// sink receives the outcome of each command exactly once.
+type sink interface {
+	settle(slot int, r fsm.Result, err error)
+}
+
+// RefuseAll calls [Item.Refuse] for each item.
+func RefuseAll(items []*Item, err error) {
+	for _, i := range items {
+		i.Refuse(err)
+	}
+}
+
+// Truncate makes the item propose only the first n messages of its ordered send. If those
+// succeed, the caller gets their results together with the refusal for a full node.
+func (i *Item) Truncate(n int, full *fsm.FullNode) {
+	prefix := fsm.SendInOrder(i.cmd.Sends()[:n])
+	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}
+}
+
+// truncatedSend is the sink of an ordered send of which only a prefix is proposed.
+type truncatedSend struct {
+	item  *Item
+	whole *fsm.Command
+	to    sink
+	full  *fsm.FullNode
+}
+
+func (t *truncatedSend) settle(slot int, r fsm.Result, err error) {
+	t.item.cmd, t.item.to = t.whole, t.to // The item may be retried at another leader.
+	if err == nil && r.Code == fsm.CodeOK {
+		sent := r.Sent
+		r = t.full.Refusal()
+		r.Sent = sent
+	}
+	t.to.settle(slot, r, err)
+}

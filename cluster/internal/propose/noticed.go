@@ -1,0 +1,64 @@
+package propose
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+)
+
+// Noticed lets the leader wait for the entries that followers may have applied and responded to
+// before it. Until then its state may lack a change that a client knows of.
+type Noticed struct {
+	last    func() uint64
+	timeout time.Duration
+
+	ended atomic.Uint64 // the last entry that is applied and whose keys are no longer in flight
+	moved lifecycle.Broadcast
+}
+
+// NewNoticed returns a tracker whose waits end after the timeout. last returns the index of the
+// last entry that a follower may have applied first, or 0.
+func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
+	return &Noticed{last: last, timeout: timeout}
+}
+
+// OnEnded notes that the entry at index is applied and that its keys are no longer in flight.
+func (e *Noticed) OnEnded(index uint64) {
+	e.ended.Store(index)
+	e.moved.Fire()
+}
+
+// Pending returns the index to wait for, or 0 if the leader has caught up.
+func (e *Noticed) Pending() uint64 {
+	if index := e.last(); index > e.ended.Load() {
+		return index
+	}
+	return 0
+}
+
+// after runs the callback once the entry at index has ended or the timeout has passed. It never
+// blocks.
+func (e *Noticed) after(index uint64, then func(ended bool)) {
+	if e.ended.Load() >= index {
+		then(true)
+		return
+	}
+	go func() { then(e.await(index)) }()
+}
+
+func (e *Noticed) await(index uint64) bool {
+	timeout := time.NewTimer(e.timeout)
+	defer timeout.Stop()
+	for {
+		moved := e.moved.Wait()
+		if e.ended.Load() >= index {
+			return true
+		}
+		select {
+		case <-moved:
+		case <-timeout.C:
+			return false
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package propose
+
+import (
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file decides when the batcher proposes an entry. DESIGN.md gives the reasons.
+
+const (
+	// holdTime is how long the next entry may wait for new commands from the previous entry's
+	// callers.
+	holdTime = time.Millisecond
+	// maxEntriesInFlight is below the 128 batches that Raft queues for the state machine.
+	maxEntriesInFlight = 32
+	// maxOvertaking is how many entries of small commands may be in flight beyond the window.
+	maxOvertaking    = 3
+	maxBytesInFlight = 16 << 20
+
+	// slowRoundTrip is the network delay from which waiting for an entry costs more than another entry.
+	slowRoundTrip = 700 * time.Microsecond
+	// overlapBytes is the queue size from which waiting costs more than another entry, even on
+	// a fast network.
+	overlapBytes = 128 << 10
+	// The commands in flight are divided into about minEntryShares entries, plus one for each
+	// entryShareTime of the round trip.
+	minEntryShares = 2
+	entryShareTime = 4 * time.Millisecond
+	// The window of bytes in flight keeps the network, the disks and the state machine busy. It is no
+	// larger, because every later command waits behind it.
+	baseWindowBytes  = 2 * MaxBatchBytes
+	windowBytesPerMs = 512 << 10
+)
+
+// next returns the entry to propose now, or nil. The caller holds the lock and must propose it.
+// Small commands take turns with a backlog of large ones, and do not count toward the window.
+func (b *Batcher) next() *proposal {
+	if !b.running || b.proposing {
+		return nil
+	}
+	idle, full := len(b.inFlight) == 0, b.queue.bytes >= MaxBatchBytes
+	if !idle && (len(b.queue.items) == 0 || !b.mayAddEntry()) {
+		return nil
+	}
+	blocked := b.windowFull()
+	if !blocked && b.yields() {
+		return nil
+	}
+	var commands batch
+	if (blocked || full && b.queue.hasLarge() && !b.overtook) && b.overtaking() < maxOvertaking {
+		commands = b.queue.takeSmall()
+	}
+	overtakes := len(commands.items) > 0
+	if !overtakes {
+		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry()); !due {
+			return nil
+		}
+		commands = b.queue.take()
+	}
+	b.stopTimer()
+	if len(commands.items) == 0 && (!b.tick || !idle) {
+		return nil
+	}
+	p := &proposal{batch: commands, overtakes: overtakes, begun: time.Now()}
+	b.inFlight = append(b.inFlight, p)
+	b.proposing, b.storing, b.overtook, b.tick = true, true, overtakes, false
+	return p
+}
+
+// mayAddEntry reports whether an entry may follow those in flight. During an fsync it would block
+// Raft's main goroutine, which also commits. If the entries are old, the cluster may be in an
+// outage, and [fsm.OpResume] would not cover them all.
+func (b *Batcher) mayAddEntry() bool {
+	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
+}
+
+// yields reports whether the next command is oversized and should wait for the small commands
+// that overtook it. Proposing it now would delay them on every disk and processor. On a slow
+// network it does not wait, because that would leave the window empty.
+func (b *Batcher) yields() bool {
+	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
+		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
+}
+
+// worthTickets reports whether followers should settle an entry's commands themselves. For a lone
+// command on a fast network, the commit notices would take longer than the leader's response.
+func (b *Batcher) worthTickets(p *proposal) bool {
+	return b.cfg.MayOverlap() && (len(p.items) > 1 || b.networkDelay >= slowRoundTrip)
+}
+
+// overlapsSmallEntries reports whether the network is slow and the cluster's version allows
+// several entries in flight.
+func (b *Batcher) overlapsSmallEntries() bool {
+	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
+}
+
+func (b *Batcher) overtaking() (entries int) {
+	for _, p := range b.inFlight {
+		if p.overtakes {
+			entries++
+		}
+	}
+	return entries
+}
+
+// windowFull reports whether the bytes in flight have reached the window's size.
+func (b *Batcher) windowFull() bool {
+	bytes := 0
+	for _, p := range b.inFlight {
+		if !p.overtakes {
+			bytes += p.bytes
+		}
+	}
+	window := baseWindowBytes + int(b.networkDelay.Microseconds())*(windowBytesPerMs/1000)
+	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes)
+}
+
+// worthAnEntry reports whether to propose the queued commands without waiting for the entries
+// in flight. They must be a fair share of the commands in flight, so that a busy cluster makes
+// larger entries instead of more of them. If they are too few, the next command or the end of
+// an entry triggers another check.
+func (b *Batcher) worthAnEntry() bool {
+	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
+		return false
+	}
+	commands := 0
+	for _, p := range b.inFlight {
+		commands += len(p.items)
+	}
+	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
+}
+
+// onEntryEnded notes that an entry with the given number of commands has ended. On a fast
+// network, it holds the next entry until about as many commands have arrived, so that the same
+// callers share an entry again. A lone caller never waits.
+func (b *Batcher) onEntryEnded(commands int) {
+	b.networkDelay = b.cfg.RoundTrip()
+	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
+		b.wanted = commands - commands/8
+		b.setTimer(holdTime)
+	}
+}
+
+// OnStored is called after each write to the log. It may run in Raft's main goroutine, so it
+// must leave proposing to another goroutine.
+func (b *Batcher) OnStored() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.storing = false
+	if p := b.next(); p != nil {
+		go b.proposeAll(p)
+	}
+}
+
+func (b *Batcher) setTimer(d time.Duration) {
+	if !b.timerSet {
+		b.timerSet = true
+		b.timer.Reset(d)
+	}
+}
+
+func (b *Batcher) stopTimer() {
+	if b.timerSet {
+		b.timer.Stop()
+	}
+	b.wanted, b.timerSet = 0, false
+}
+
+func (b *Batcher) onTimer() {
+	b.mu.Lock()
+	b.stopTimer()
+	b.mu.Unlock()
+	b.step()
+}

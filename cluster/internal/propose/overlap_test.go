@@ -1,0 +1,151 @@
+package propose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// planner is a batcher without Raft, whose decisions the test triggers one at a time.
+type planner struct {
+	*Batcher
+	outcomes
+	now   int64
+	slots int
+}
+
+func newPlanner(t *testing.T, networkDelay time.Duration) *planner {
+	p := &planner{Batcher: testBatcher(), now: 1_000_000}
+	p.cfg.NowMs, p.cfg.MayOverlap = func() int64 { return p.now }, func() bool { return true }
+	p.networkDelay, p.running = networkDelay, true
+	p.timer = time.AfterFunc(time.Hour, func() {})
+	t.Cleanup(p.stopTimer)
+	return p
+}
+
+// add queues sends of the given sizes. Their slots count from 0.
+func (p *planner) add(call uint64, sizes ...int) {
+	for _, size := range sizes {
+		i := p.item(p.slots, fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", size)})
+		i.call.number = call
+		p.queue.push(i)
+		p.slots++
+	}
+}
+
+// expect checks which slots the next entry has, or that there is none.
+func (p *planner) expect(t *testing.T, why string, want ...int) {
+	t.Helper()
+	var got []int
+	if next := p.next(); next != nil {
+		next.stampMs, p.proposing, p.storing = p.stamp(), false, false
+		for _, i := range next.items {
+			got = append(got, i.slot)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("%s: the next entry has %v, want %v", why, got, want)
+	}
+}
+
+func TestOnlyLargeEntriesOverlapOnAFastNetwork(t *testing.T) {
+	p := newPlanner(t, 0)
+	p.add(0, 10)
+	p.expect(t, "nothing is in flight", 0)
+	p.add(0, 10)
+	p.expect(t, "a small entry waits")
+	p.queue.drain()
+	p.add(0, MaxBatchBytes/3, MaxBatchBytes/3, MaxBatchBytes/3)
+	p.expect(t, "a full entry does not wait", 2, 3)
+	p.expect(t, "the rest waits")
+	p.add(0, 10)
+	p.expect(t, "a fair share does not wait if it is large enough", 4, 5)
+}
+
+func TestAnEntryBehindOthersHasAFairShare(t *testing.T) {
+	p := newPlanner(t, 2*time.Millisecond)
+	p.add(0, 10, 10, 10, 10)
+	p.expect(t, "nothing is in flight", 0, 1, 2, 3)
+	p.add(0, 10, 10)
+	p.expect(t, "two commands wait behind four")
+	p.add(0, 10)
+	p.expect(t, "three do not", 4, 5, 6)
+	p.add(0, 10, 10)
+	p.expect(t, "two commands wait behind seven")
+	p.inFlight = p.inFlight[1:]
+	p.expect(t, "the end of an entry makes room", 7, 8)
+	p.add(0, 10, 10)
+	p.networkDelay = 10 * time.Millisecond
+	p.expect(t, "a slower network has more shares", 9, 10)
+}
+
+func TestALargeCommandWaitsForThoseThatOvertookIt(t *testing.T) {
+	const large = baseWindowBytes
+	p := newPlanner(t, 0)
+	p.add(0, large, large, 10)
+	p.expect(t, "small commands go first", 2)
+	p.expect(t, "the large command waits")
+	p.add(0, 10)
+	p.expect(t, "further small commands do not prolong its wait")
+	p.inFlight = nil
+	p.expect(t, "it is the turn of the large command", 0)
+	p.expect(t, "small commands need no room in the window", 3)
+	p.inFlight = p.inFlight[1:]
+	p.expect(t, "the next large command waits although the window is empty")
+	p.networkDelay = slowRoundTrip
+	p.expect(t, "on a slow network it does not", 1)
+}
+
+func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
+	p := newPlanner(t, maxEntriesInFlight*entryShareTime)
+	p.add(0, 10)
+	p.expect(t, "nothing is in flight", 0)
+	p.add(0, 10)
+	p.storing = true
+	p.expect(t, "the leader's fsync is in progress")
+	p.storing = false
+	p.cfg.MayOverlap = func() bool { return false }
+	p.expect(t, "the cluster has an older version")
+	p.cfg.MayOverlap = func() bool { return true }
+	p.now += fsm.MaxOverlapMs + 1
+	p.expect(t, "OpResume would not cover the oldest entry")
+	if got, want := p.stamp(), p.inFlight[0].stampMs+fsm.MaxOverlapMs; got != want {
+		t.Errorf("an entry that was decided on before a pause has the time %d, want %d", got, want)
+	}
+	p.now--
+	for slot := 1; slot < maxEntriesInFlight; slot++ {
+		p.expect(t, "the network is slow", slot)
+		p.add(0, 10)
+	}
+	p.expect(t, "too many entries are in flight")
+}
+
+func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
+	const large = baseWindowBytes * 3 / 4
+	p := newPlanner(t, slowRoundTrip)
+	p.add(0, large, large, large)
+	p.expect(t, "nothing is in flight", 0)
+	p.add(7, 10, large, 10)
+	p.add(0, 10)
+	p.expect(t, "small commands go first, but a call keeps its order", 3, 6)
+	p.add(0, 10)
+	p.expect(t, "small commands do not starve large ones", 1)
+	p.expect(t, "small commands need no room in the window", 7)
+	p.add(0, 10)
+	p.expect(t, "a few entries overtake at a time", 8)
+	p.add(0, 10)
+	p.expect(t, "no more entries overtake")
+	p.inFlight = nil
+	p.expect(t, "it is the turn of a large command", 2)
+	p.inFlight = nil
+	p.expect(t, "small commands go first also when nothing is in flight", 9)
+	p.expect(t, "the call keeps its order", 4)
+	p.inFlight = nil
+	p.expect(t, "the call keeps its order", 5)
+	if q := p.queue; q.bytes != 0 || q.small != 0 {
+		t.Errorf("the empty queue counts %d bytes and %d small commands", q.bytes, q.small)
+	}
+}

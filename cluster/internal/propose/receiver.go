@@ -1,0 +1,117 @@
+package propose
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// ReceiverConfig holds what a [Receiver] needs from its node.
+type ReceiverConfig struct {
+	Tracer trace.Tracer // nil disables tracing
+
+	Respond     func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
+	PeerVersion func() fsm.Version                                  // returns the last log version that the follower knows
+	Received    func(commands int)                                  // is called for each frame
+	Accept      func(...*Item)                                      // passes items to the leader's admission
+	Complete    func(*fsm.Outcome)                                  // loads the payloads of an outcome; it may block
+}
+
+// Receiver is the leader's end of one follower's [Forwarder].
+type Receiver struct {
+	cfg  ReceiverConfig
+	open atomic.Int64 // the frames that have no response yet
+}
+
+// NewReceiver returns the receiver for one incoming link.
+func NewReceiver(cfg ReceiverConfig) *Receiver { return &Receiver{cfg: cfg} }
+
+// Idle reports whether every frame has had its response.
+func (r *Receiver) Idle() bool { return r.open.Load() == 0 }
+
+// forwarded is the sink of a batch that a follower forwarded.
+type forwarded struct {
+	from  *Receiver
+	id    uint64
+	frame []byte // holds the commands' payloads until all are settled
+	mu    sync.Mutex
+	left  int
+	outs  []fsm.Outcome
+}
+
+// Handle accepts the commands of a frame, and responds when all are settled. It returns an error
+// if the frame is malformed.
+func (r *Receiver) Handle(f peer.Frame) error {
+	var ts Traces
+	var err error
+	frame := f.Payload
+	if f.Type == peer.FrameTracedPropose {
+		if ts, f.Payload, err = decodeTraces(f.Payload); err != nil {
+			return err
+		}
+	}
+	runs, cmds, err := decodeProposal(f.Payload)
+	if err != nil {
+		return err
+	}
+	fw := &forwarded{from: r, id: f.ID, frame: frame, left: len(cmds), outs: make([]fsm.Outcome, len(cmds))}
+	all, items := make([]Item, len(cmds)), make([]*Item, len(cmds))
+	slot := 0
+	for _, run := range runs {
+		var call callID
+		if run.call != 0 {
+			call = callID{r, run.call}
+		}
+		for range run.commands {
+			i := &all[slot]
+			i.cmd, i.to, i.slot, i.call = &cmds[slot], fw, slot, call
+			items[slot] = i
+			i.resume(r.cfg.Tracer, ts)
+			slot++
+		}
+	}
+	r.open.Add(1)
+	r.cfg.Received(len(cmds))
+	r.cfg.Accept(items...)
+	return nil
+}
+
+func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
+	fw.mu.Lock()
+	fw.outs[slot] = fsm.Outcome{Result: r, Err: err}
+	fw.left--
+	done := fw.left == 0
+	fw.mu.Unlock()
+	switch {
+	case !done:
+	case slices.ContainsFunc(fw.outs, func(o fsm.Outcome) bool { return !o.Result.Loaded() }):
+		go func() { // The goroutine that settles commands must not wait for the disk.
+			for i := range fw.outs {
+				fw.from.cfg.Complete(&fw.outs[i])
+			}
+			fw.respond()
+		}()
+	default:
+		fw.respond()
+	}
+}
+
+func (fw *forwarded) respond() {
+	peer.Recycle(fw.frame)
+	if fw.from.cfg.PeerVersion() < ExplainedRefusals {
+		for i := range fw.outs {
+			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
+				o.Err = ErrUnexplained // An older peer would treat the more specific code as an unknown outcome.
+			}
+		}
+	}
+	splitResults(fw.outs, func(first int, part []fsm.Outcome) {
+		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(nil, first, part))
+	})
+	fw.from.open.Add(-1)
+}

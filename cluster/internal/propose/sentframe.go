@@ -1,0 +1,94 @@
+package propose
+
+import (
+	"sync"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// sentFrame holds the commands that a follower has forwarded in one frame. Each is settled
+// once, by the leader's response or by the follower's own state machine, whichever has the
+// result first.
+//
+// onResponse and OnApplied return true only from the call that settles the last command.
+type sentFrame struct {
+	batch          // A settled item is nil.
+	id      uint64 // The forwarder's lock guards it.
+	leaders int    // what Forwarder.leaders was when the frame was sent
+	payload []byte
+
+	mu   sync.Mutex
+	left int
+}
+
+func (f *sentFrame) complete() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.left == 0
+}
+
+func (f *sentFrame) onApplied(slot int, results []fsm.Result) (last bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.left == 0 || slot+len(results) > len(f.items) {
+		return false
+	}
+	for n := range results {
+		f.settle(slot+n, results[n], nil)
+	}
+	return f.recycleIfComplete()
+}
+
+func (f *sentFrame) onResponse(response peer.Frame, err error) (last bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.left == 0 {
+		return false
+	}
+	if err == nil {
+		err = f.settleFrom(response)
+	}
+	if err == nil {
+		return f.recycleIfComplete()
+	}
+	outcome := Unknown("the connection to the leader broke")
+	if err == peer.ErrNotSent {
+		outcome = fsm.ErrNoLeader
+	}
+	for slot := range f.items {
+		f.settle(slot, fsm.Result{}, outcome)
+	}
+	return true
+}
+
+func (f *sentFrame) settleFrom(response peer.Frame) error {
+	if response.Type != peer.FrameResults {
+		return peer.ErrBadFrame
+	}
+	first, outs, err := decodeResults(response.Payload)
+	if err != nil || first+len(outs) > len(f.items) {
+		return peer.ErrBadFrame
+	}
+	for n := range outs {
+		f.settle(first+n, outs[n].Result, outs[n].Err)
+	}
+	return nil
+}
+
+func (f *sentFrame) settle(slot int, r fsm.Result, err error) {
+	if i := f.items[slot]; i != nil {
+		f.items[slot] = nil
+		f.left--
+		i.settle(r, err)
+	}
+}
+
+// recycleIfComplete reuses the frame's buffer once all commands are settled. Call it only after
+// a result, which proves that the link no longer needs the buffer.
+func (f *sentFrame) recycleIfComplete() bool {
+	if f.left == 0 {
+		peer.Recycle(f.payload)
+	}
+	return f.left == 0
+}

@@ -1,0 +1,23 @@
+package propose
+
+// The methods in this file let tests of whole nodes wait for a state that requests do not reveal.
+
+// Load is the work that a [Batcher] has at one moment.
+type Load struct {
+	Queued    int  // the commands that wait for an entry
+	Entries   int  // the entries in flight
+	Keys      int  // the keys in flight
+	Proposing bool // whether Raft has yet to accept the newest entry
+}
+
+// Load returns the batcher's current work.
+func (b *Batcher) Load() Load {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.keys.mu.Lock()
+	defer b.keys.mu.Unlock()
+	return Load{Queued: len(b.queue.items), Entries: len(b.inFlight), Keys: len(b.keys.keys), Proposing: b.proposing}
+}
+
+// Awaited reports whether a request has begun to wait since the last entry ended.
+func (e *Noticed) Awaited() bool { return e.moved.Awaited() }

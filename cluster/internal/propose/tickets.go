@@ -1,0 +1,66 @@
+package propose
+
+import (
+	"encoding/binary"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// ticket shows a follower where an entry has commands that it forwarded, so that it can take their
+// results from its own state machine. Tickets travel in the entry's extensions and are not stored.
+type ticket struct {
+	request  uint64 // the id of the frame
+	slot     int    // the first command's position in the frame
+	position int    // the first command's position in the entry
+	count    int
+}
+
+// followerMaySettle reports whether a command's result is the same on every node. That of a
+// receive is not, because it depends on which payloads the node can read.
+func followerMaySettle(c *fsm.Command) bool {
+	return c.Op == fsm.OpSend || c.Op == fsm.OpSendInOrder || c.Op == fsm.OpAck || c.Op == fsm.OpAckAndSend
+}
+
+// ticketsOf returns the tickets for the items of an entry.
+func ticketsOf(items []*Item) (tickets []ticket) {
+	for position, i := range items {
+		from, ok := i.to.(*forwarded)
+		if !ok || !followerMaySettle(i.cmd) {
+			continue
+		}
+		t := ticket{from.id, i.slot, position, 1}
+		if n := len(tickets) - 1; n >= 0 && tickets[n].continuesWith(t) {
+			tickets[n].count++
+		} else {
+			tickets = append(tickets, t)
+		}
+	}
+	return tickets
+}
+
+func (t ticket) continuesWith(next ticket) bool {
+	return next.request == t.request && next.slot == t.slot+t.count && next.position == t.position+t.count
+}
+
+const ticketBytes = 8 + 3*2
+
+// encodeTickets encodes tickets. All fields except the request id fit in 16 bits, because of
+// maxBatchCommands.
+func encodeTickets(tickets []ticket) []byte {
+	b := make([]byte, 0, len(tickets)*ticketBytes)
+	for _, t := range tickets {
+		b = binary.BigEndian.AppendUint64(b, t.request)
+		for _, n := range [...]int{t.slot, t.position, t.count} {
+			b = binary.BigEndian.AppendUint16(b, uint16(n))
+		}
+	}
+	return b
+}
+
+// eachTicket decodes tickets. It ignores an incomplete one, whose commands the leader settles anyway.
+func eachTicket(b []byte, f func(ticket)) {
+	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
+		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }
+		f(ticket{binary.BigEndian.Uint64(b), number(8), number(10), number(12)})
+	}
+}

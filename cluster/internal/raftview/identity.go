@@ -1,0 +1,87 @@
+package raftview
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// Identity is what the data directory records about this node. All changes go through it.
+type Identity struct {
+	dir  string
+	life *lifecycle.Lifecycle
+	log  *slog.Logger
+
+	writing sync.Mutex
+	saved   atomic.Pointer[storage.Identity] // never changed in place
+	retired atomic.Pointer[error]            // why the node has left the cluster permanently
+}
+
+// NewIdentity returns the identity that was loaded from the data directory dir.
+func NewIdentity(dir string, loaded storage.Identity, life *lifecycle.Lifecycle, log *slog.Logger) *Identity {
+	i := &Identity{dir: dir, life: life, log: log}
+	i.saved.Store(&loaded)
+	return i
+}
+
+// Current returns the identity as it was last saved. The caller must not change it.
+func (i *Identity) Current() *storage.Identity { return i.saved.Load() }
+
+// Update saves a change. If that fails, the identity stays as it was.
+func (i *Identity) Update(change func(*storage.Identity)) error {
+	i.writing.Lock()
+	defer i.writing.Unlock()
+	next := *i.Current()
+	change(&next)
+	if err := next.Save(i.dir); err != nil {
+		return err
+	}
+	i.saved.Store(&next)
+	return nil
+}
+
+// ClusterID is "" until the node has bootstrapped or joined a cluster.
+func (i *Identity) ClusterID() string { return i.Current().ClusterID }
+
+// Joining reports whether the node has asked to join and has not recorded its membership yet.
+func (i *Identity) Joining() bool { return i.Current().Joining }
+
+// Retired returns why the node has left the cluster permanently, or nil if it has not.
+func (i *Identity) Retired() error {
+	if why := i.retired.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// OnRemoved retires the node after the leader has confirmed that it is no longer a member.
+// A joining node has not been one yet, and keeps asking.
+func (i *Identity) OnRemoved(by member.ID) {
+	if !i.Joining() {
+		i.leave(storage.ErrRemoved, by, func(id *storage.Identity) { id.Removed = true })
+	}
+}
+
+// Retire stops the node to protect the cluster's data.
+func (i *Identity) Retire(why storage.Retirement, by member.ID) {
+	i.leave(why, by, func(id *storage.Identity) { id.Retired = why })
+}
+
+// leave halts the node and marks its data directory, so that it does not start there again.
+func (i *Identity) leave(why error, by member.ID, mark func(*storage.Identity)) {
+	if !i.retired.CompareAndSwap(nil, &why) {
+		return
+	}
+	i.life.Tasks().Go(func() {
+		i.log.Warn(why.Error(), "by", by)
+		if err := i.Update(mark); err != nil {
+			i.log.Warn("cannot mark the data directory as retired; if the node starts again, its peers will check it again", "error", err)
+		}
+		i.life.Halt(fmt.Errorf("node %s: %w", i.Current().NodeID, why))
+	})
+}

@@ -1,0 +1,31 @@
+package raftview
+
+import "time"
+
+// Leadership is one term in which this node is the serving leader. Callers compare leaderships by
+// their address.
+type Leadership struct {
+	Term  uint64
+	Since time.Time // when the node was elected
+}
+
+// BeginLeadership makes this node the serving leader. The caller must not change l afterwards.
+func (v *View) BeginLeadership(l *Leadership) { v.leadership.Store(l) }
+
+// EndLeadership ends l, and reports whether this node was serving under it.
+func (v *View) EndLeadership(l *Leadership) bool { return v.leadership.CompareAndSwap(l, nil) }
+
+// Leadership returns the leadership under which this node serves, or nil.
+func (v *View) Leadership() *Leadership { return v.leadership.Load() }
+
+// Serving reports whether this node is the leader and has applied an entry of its own term.
+func (v *View) Serving() bool { return v.leadership.Load() != nil }
+
+// CurrentLeadership is like [View.Leadership], but also returns nil if Raft has seen a later term
+// and the leadership is about to end.
+func (v *View) CurrentLeadership() *Leadership {
+	if l := v.leadership.Load(); l != nil && l.Term == v.Term() {
+		return l
+	}
+	return nil
+}

@@ -1,0 +1,26 @@
+package raftview
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"net/netip"
+	"testing"
+)
+
+// Raft's log attributes must be readable, and must not hide the node's own.
+func TestRaftLogger(t *testing.T) {
+	var out bytes.Buffer
+	l := Logger(slog.New(slog.NewJSONHandler(&out, nil)).With("node", "a"))
+	l.Info("entering candidate state", "node", netip.MustParseAddr("10.0.0.1"), "term", 2)
+	var line struct {
+		Node, From string
+		Details    struct {
+			Node string
+			Term int
+		}
+	}
+	if err := json.Unmarshal(out.Bytes(), &line); err != nil || line.Node != "a" || line.From != "raft" || line.Details.Node != "10.0.0.1" || line.Details.Term != 2 {
+		t.Errorf("%v: %s", err, out.Bytes())
+	}
+}

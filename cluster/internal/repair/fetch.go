@@ -1,0 +1,373 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file implements the client and the server side of a request for payloads.
+
+// The response has one of these bytes for each payload.
+const (
+	copyFollows = 0 // the payload follows
+	copyBad     = 1 // the member has the message, but its payload is damaged or missing
+	copyGone    = 2 // the member is not behind the requester, and the message no longer exists
+	copyUnknown = 3 // the member is behind the requester, and may not have reached the message yet
+	copyFailed  = 4 // the member has met an I/O error
+	copyGuessed = 5 // a guess follows (see [backlog.Reread]); only for a requester that knows [fsm.PayloadIdentity]
+)
+
+const (
+	fetchTimeout     = 10 * time.Second
+	slowestFetchRate = 128 << 10 // bytes per second, by which the timeout is extended
+)
+
+func appendFetch(dst []byte, applied uint64, want []fsm.Stored) []byte {
+	dst = binary.AppendUvarint(dst, applied)
+	for i := range want {
+		s := &want[i]
+		for _, n := range [...]uint64{s.ID.Queue, s.ID.Message, uint64(s.Bytes), uint64(s.Sum)} {
+			dst = binary.AppendUvarint(dst, n)
+		}
+	}
+	return dst
+}
+
+// decodeFetch rejects a request whose response would not fit into a frame.
+func decodeFetch(data []byte) (applied uint64, want []fsm.Stored, err error) {
+	next := func(limit uint64) uint64 {
+		v, n := binary.Uvarint(data)
+		if n <= 0 || v > limit {
+			data, err = nil, peer.ErrBadFrame
+			return 0
+		}
+		data = data[n:]
+		return v
+	}
+	applied = next(math.MaxUint64)
+	for len(data) > 0 && len(want) <= backlog.BatchPayloads {
+		s := fsm.Stored{ID: fsm.MessageID{Queue: next(math.MaxUint64), Message: next(math.MaxUint64)}}
+		s.Bytes, s.Sum = uint32(next(fsm.MaxTextBytes)), uint32(next(math.MaxUint32))
+		want = append(want, s)
+	}
+	if batchOf(want) < len(want) {
+		err = peer.ErrBadFrame
+	}
+	return applied, want, err
+}
+
+// batchOf returns how many of the payloads go into one request.
+func batchOf(want []fsm.Stored) (n int) {
+	for bytes := 0; n < min(len(want), backlog.BatchPayloads) && bytes < backlog.BatchBytes; n++ {
+		bytes += int(want[n].Bytes)
+	}
+	return n
+}
+
+func storedBytes(all []fsm.Stored) (bytes int) {
+	for i := range all {
+		bytes += int(all[i].Bytes)
+	}
+	return bytes
+}
+
+// Serve handles a member's request for payloads in the background, and passes the response to
+// respond. Any member serves them, from its own state. It returns an error if the request is malformed.
+func (r *Repairer) Serve(from member.ID, request []byte, respond func([]byte)) error {
+	applied, want, err := decodeFetch(request)
+	if err == nil {
+		takesGuesses := r.cfg.Mesh.Contact(from).Knows >= fsm.PayloadIdentity
+		r.cfg.Tasks.Go(func() { respond(encodeCopies(r.copies(applied, want), takesGuesses)) })
+	}
+	return err
+}
+
+// copies looks up the payloads that a peer has requested. A bad copy that it finds is also
+// scheduled for repair.
+func (r *Repairer) copies(applied uint64, want []fsm.Stored) []copyResponse {
+	responses, places := r.held(applied, want)
+	var from fsm.PlaceReader
+	var unread []fsm.Stored
+	var at []int
+	for i, p := range places {
+		if p == nil {
+			continue
+		}
+		b, err := from.Check(p)
+		if responses[i].bytes = slices.Clone(b); err == nil {
+			continue
+		}
+		if place, ok := p.In.(fsm.RepairablePlace); ok {
+			place.ReadFailed()
+		}
+		if responses[i].code = copyFailed; errors.Is(err, fsm.ErrBadCopy) {
+			responses[i].code = copyBad
+		}
+		unread, at = append(unread, fsm.Stored{ID: want[i].ID, Placed: *p}), append(at, i)
+	}
+	if len(unread) > 0 {
+		for j, spare := range r.spares(unread) {
+			if spare.code != copyBad {
+				responses[at[j]] = spare
+			}
+		}
+	}
+	return responses
+}
+
+func encodeCopies(responses []copyResponse, takesGuesses bool) []byte {
+	size := len(responses)
+	for _, a := range responses {
+		size += len(a.bytes)
+	}
+	out := make([]byte, 0, size)
+	for _, a := range responses {
+		if a.code == copyGuessed && !takesGuesses {
+			a = copyResponse{code: copyUnknown}
+		}
+		out = append(append(out, a.code), a.bytes...)
+	}
+	return out
+}
+
+// copyResponse is one member's response for one payload.
+type copyResponse struct {
+	code  byte
+	bytes []byte
+}
+
+// decodeCopies decodes a response and verifies each payload, so that one damaged in transit is
+// never stored or delivered.
+func decodeCopies(data []byte, want []fsm.Stored) ([]copyResponse, error) {
+	responses := make([]copyResponse, len(want))
+	for i := range want {
+		if len(data) == 0 || data[0] > copyGuessed {
+			return nil, peer.ErrBadFrame
+		}
+		if responses[i].code, data = data[0], data[1:]; responses[i].code != copyFollows && responses[i].code != copyGuessed {
+			continue
+		}
+		n := min(len(data), int(want[i].Bytes))
+		if responses[i].bytes, data = data[:n], data[n:]; !want[i].Matches(responses[i].bytes) {
+			return nil, peer.ErrBadFrame
+		}
+	}
+	if len(data) > 0 {
+		return nil, peer.ErrBadFrame
+	}
+	return responses, nil
+}
+
+// fetcher asks the other members for payloads. It implements [backlog.Peers]. It has links of its
+// own, so that large responses never delay pings or forwarded commands.
+type fetcher struct {
+	raft    *raftview.View
+	mesh    *mesh.Mesh
+	applied func() uint64
+	spares  func([]fsm.Stored) []copyResponse // looks for copies in this node's log, and for its guesses
+
+	mu    sync.Mutex
+	links map[member.ID]*peer.Link // nil once closed
+}
+
+// Reachable implements backlog.Peers.
+func (f *fetcher) Reachable() string {
+	return fmt.Sprint(slices.DeleteFunc(f.raft.Peers(), func(id member.ID) bool { return !f.mesh.Alive(id) }))
+}
+
+// Fetch implements backlog.Peers.
+func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
+	copies := make([]backlog.Copy, 0, len(want))
+	for len(want) > 0 {
+		n := batchOf(want)
+		copies, want = append(copies, f.fetchBatch(ctx, want[:n])...), want[n:]
+	}
+	return copies
+}
+
+// fetchBatch asks one member after another for the payloads that are still missing, and then
+// looks in this node's log. A payload is lost only if every member has a bad copy and none has
+// a guess.
+func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
+	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
+	guesses, gone := make(map[int][]byte), make(map[int]bool)
+	leader := f.raft.LeaderID()
+	// A snapshot can name members that have all been replaced since. This node's configuration is
+	// outdated at least as long as it lacks the leader.
+	knowsMembers := slices.Contains(f.raft.Members(), leader)
+	for i := range want {
+		open[i] = i
+		if knowsMembers {
+			copies[i].Outcome = backlog.Lost
+		}
+	}
+	consult := func(id member.ID, source func([]fsm.Stored) ([]copyResponse, error)) {
+		if len(open) == 0 {
+			return
+		}
+		ask := make([]fsm.Stored, len(open))
+		for j, i := range open {
+			ask[j] = want[i]
+		}
+		responses, err := source(ask)
+		for j, i := range open {
+			switch c := &copies[i]; {
+			case err == nil && responses[j].code == copyFollows:
+				*c = backlog.Copy{Outcome: backlog.Found, Bytes: responses[j].bytes}
+			case err == nil && responses[j].code == copyGuessed:
+				guesses[i] = responses[j].bytes
+			case err == nil && responses[j].code == copyGone:
+				c.Outcome, gone[i] = backlog.Pending, true
+			case err == nil && responses[j].code == copyBad, c.Outcome == backlog.Pending:
+			case err == nil && responses[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
+				c.Outcome = backlog.Unavailable
+			default: // If even the leader is unreachable, it is this node that is cut off.
+				c.Outcome = backlog.Pending
+			}
+		}
+		open = slices.DeleteFunc(open, func(i int) bool { return copies[i].Outcome == backlog.Found })
+	}
+	for _, id := range f.sources(leader) {
+		consult(id, func(ask []fsm.Stored) ([]copyResponse, error) { return f.ask(ctx, id, ask) })
+	}
+	// Do not restore the payload of a message that no longer exists, because a node with a full
+	// disk may have freed it on purpose.
+	open = slices.DeleteFunc(open, func(i int) bool { return gone[i] })
+	consult(f.raft.Self(), func(ask []fsm.Stored) ([]copyResponse, error) { return f.spares(ask), nil })
+	for i, guess := range guesses {
+		if copies[i].Outcome == backlog.Lost {
+			copies[i] = backlog.Copy{Outcome: backlog.Found, Bytes: guess}
+		}
+	}
+	return copies
+}
+
+// sources returns all other members in the order in which to ask them: followers that have
+// everything, then the leader, which has other work, then the rest.
+func (f *fetcher) sources(leader member.ID) []member.ID {
+	rank := func(id member.ID) int {
+		switch v, ok := f.mesh.View(id); {
+		case !ok || v.PartialPayloads || v.Lag > mesh.MaxLag:
+			return 2
+		case id == leader:
+			return 1
+		}
+		return 0
+	}
+	ids := f.raft.Peers()
+	slices.SortStableFunc(ids, func(a, b member.ID) int { return cmp.Compare(rank(a), rank(b)) })
+	return ids
+}
+
+var (
+	errUnreachable = errors.New("the member is unreachable")
+	errCannotFetch = errors.New("the member's version cannot send payloads")
+)
+
+// ask sends one request to a member and waits for its response.
+func (f *fetcher) ask(ctx context.Context, id member.ID, want []fsm.Stored) ([]copyResponse, error) {
+	status := f.mesh.Link(id)
+	switch {
+	case status == nil:
+		return nil, errUnreachable
+	case !status.Supports(peer.FrameFetch):
+		return nil, errCannotFetch
+	}
+	l, err := f.link(id)
+	if err != nil {
+		return nil, err
+	}
+	type response struct {
+		frame peer.Frame
+		err   error
+	}
+	done := make(chan response, 2) // A response can race with the end of the link.
+	request := l.Request(peer.FrameFetch, appendFetch(nil, f.applied(), want), func(frame peer.Frame, err error) bool {
+		done <- response{frame, err}
+		return true
+	})
+	timeout := time.NewTimer(fetchTimeout + time.Duration(storedBytes(want)/slowestFetchRate)*time.Second)
+	defer timeout.Stop()
+	select {
+	case r := <-done:
+		if r.err != nil {
+			return nil, r.err
+		}
+		return decodeCopies(r.frame.Payload, want)
+	case <-ctx.Done():
+		l.Abandon(request)
+		return nil, ctx.Err()
+	case <-status.Done():
+	case <-timeout.C:
+	}
+	l.Close()
+	return nil, peer.ErrBroken
+}
+
+// link returns the link for payloads to a member, which it dials if there is none.
+func (f *fetcher) link(id member.ID) (*peer.Link, error) {
+	f.mu.Lock()
+	l := f.links[id]
+	f.mu.Unlock()
+	if l != nil && l.Alive() {
+		return l, nil
+	}
+	l, err := f.mesh.DialExtra(id)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch other := f.links[id]; {
+	case f.links == nil:
+		l.Close()
+		return nil, lifecycle.ErrClosing
+	case other != nil && other.Alive():
+		l.Close()
+		return other, nil
+	}
+	f.links[id] = l
+	return l, nil
+}
+
+func (f *fetcher) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, l := range f.links {
+		l.Close()
+	}
+	f.links = nil
+}
+
+// held returns the responses for payloads that are absent or in memory, and the disk locations
+// of the others.
+func (r *Repairer) held(applied uint64, want []fsm.Stored) ([]copyResponse, []*fsm.Placed) {
+	responses, places := make([]copyResponse, len(want)), make([]*fsm.Placed, len(want))
+	payloads, index := r.cfg.Replica.FindPayloads(want)
+	for i, p := range payloads {
+		switch {
+		case p.Found:
+			responses[i], places[i] = copyResponse{copyFollows, []byte(p.Text)}, p.Placed
+		case index < applied:
+			responses[i].code = copyUnknown
+		default:
+			responses[i].code = copyGone
+		}
+	}
+	return responses, places
+}

@@ -1,0 +1,50 @@
+package repair
+
+import (
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file looks for other local copies of a payload that the node cannot read from its file.
+
+// NeedsEntries reports whether old entries must stay in the log, because they may have the last
+// good copy of a payload.
+func (r *Repairer) NeedsEntries(first, last uint64) bool {
+	if r.cfg.Replica.Shared().PayloadSizes().Placed == 0 {
+		return false
+	}
+	needed := replica.BatchesBetween(r.cfg.Store.Log, first, last).Needed(r.cfg.Replica.Shared().Image())
+	if needed && r.keptLog.Allow() {
+		r.cfg.Log.Warn("keeping old log entries until a damaged payload file has been repaired from them")
+	}
+	return needed
+}
+
+// spares returns this node's fallback for each payload that it could not read: a copy in the
+// log, or a guess.
+func (r *Repairer) spares(want []fsm.Stored) []copyResponse {
+	state, identities := r.cfg.Replica.Shared().Image(), make([]backlog.Identity, len(want))
+	responses := make([]copyResponse, len(want))
+	for i, s := range want {
+		birth, exists := state.BirthOf(s.ID)
+		if responses[i].code = copyBad; !exists {
+			responses[i].code = copyGone
+		}
+		identities[i] = backlog.Identity{BornMs: birth.AtMs, Bytes: s.Bytes, Sum: s.Sum}
+	}
+	log, errRange := replica.BatchesOf(r.cfg.Store.Log)
+	found, errFind := log.Find(identities)
+	for i := range want {
+		if found[i] != nil {
+			responses[i] = copyResponse{copyFollows, found[i]}
+		} else if errRange != nil || errFind != nil {
+			responses[i].code = copyFailed
+		} else if b, guessed := backlog.Reread(&want[i].Placed); guessed {
+			responses[i] = copyResponse{copyGuessed, b}
+		} else if b != nil {
+			responses[i] = copyResponse{copyFollows, b}
+		}
+	}
+	return responses
+}

@@ -1,0 +1,106 @@
+package repair
+
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file decides whether the leader sends a member an outline or the whole state.
+
+// quorumSurvey counts the voters other than one that needs a snapshot. It includes the leader.
+type quorumSurvey struct {
+	quorum        int
+	working       int  // voters that are reachable and keep up with the log
+	complete      int  // voters that have not reported an incomplete payload file
+	allReachable  bool // if set, the leader can fetch its missing payloads from the others
+	leaderPartial bool
+}
+
+func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
+	voters := r.cfg.Raft.PeerVoters()
+	s := quorumSurvey{quorum: (len(voters)+1)/2 + 1, working: 1, allReachable: true, leaderPartial: r.cfg.Replica.Payloads().Health().Partial}
+	if !s.leaderPartial {
+		s.complete++
+	}
+	for _, id := range voters {
+		if id == absent {
+			continue
+		}
+		c, alive := r.cfg.Mesh.Contact(id), r.cfg.Mesh.Alive(id)
+		if alive && c.View != nil && !c.View.Lags() {
+			s.working++
+		}
+		if !c.Partial {
+			s.complete++
+		}
+		s.allReachable = s.allReachable && alive
+	}
+	return s
+}
+
+// outlinesOldVoter reports whether a voter from before [fsm.PayloadIdentity] gets an outline, which
+// makes it discard the copies in its log. It does only if nothing can be committed without it, and
+// if a leader of its own release would send one too.
+func (s quorumSurvey) outlinesOldVoter() bool {
+	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
+}
+
+// isOldVoter reports whether a member is a voter that may be from before [fsm.PayloadIdentity].
+// Once the cluster has adopted that version, no such release can take part, so a voter without a
+// link is merely unreachable.
+func (r *Repairer) isOldVoter(id member.ID) bool {
+	if r.cfg.Replica.Rules() >= fsm.PayloadIdentity {
+		return false
+	}
+	l := r.cfg.Mesh.Link(id)
+	return (l == nil || l.Process().LogVersion < fsm.PayloadIdentity) && slices.Contains(r.cfg.Raft.PeerVoters(), id)
+}
+
+// MayOutline reports whether a member may be sent a snapshot without its payloads.
+func (r *Repairer) MayOutline(to member.ID) bool {
+	return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()
+}
+
+// findStranded returns a voter that this node cannot bring up to date as the leader, or nil.
+func (r *Repairer) findStranded() *mesh.StrandedVoter {
+	if h := r.cfg.Replica.Payloads().Health(); h.Unavailable.Count+h.Lost.Count == 0 || !r.cfg.Raft.IsLeader() {
+		return nil
+	}
+	first, err := r.cfg.Store.Log.FirstIndex()
+	if err != nil {
+		return nil
+	}
+	if first == 0 { // The log is empty.
+		first = r.cfg.Store.Log.Snapshot().Index + 1
+	}
+	for _, id := range r.cfg.Raft.PeerVoters() {
+		// The voter's snapshot may be ahead of its log.
+		if v, ok := r.cfg.Mesh.View(id); ok && max(v.Last, v.Applied)+1 < first && !r.MayOutline(id) {
+			s := r.surveyWithout(id)
+			return &mesh.StrandedVoter{Name: id.Node(), StopsWrites: s.working < s.quorum}
+		}
+	}
+	return nil
+}
+
+// watchStranded finds out whether a voter is stranded, from the leader's status if this node follows.
+func (r *Repairer) watchStranded() {
+	now := r.findStranded()
+	if leader, ok := r.cfg.Mesh.View(r.cfg.Raft.RemoteLeader()); ok {
+		now = leader.Stranded
+	}
+	if was := r.stranded.Swap(now); now != nil && was == nil {
+		r.cfg.Log.Warn(now.String())
+	}
+}
+
+// StrandedError says why nothing can be committed, if a stranded voter is the reason.
+func (r *Repairer) StrandedError() error {
+	if v := r.stranded.Load(); v != nil && v.StopsWrites {
+		return fsm.NotAppliedError(v.String())
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// scrubIntervals is the shortest time between two passes of the scrubber, in ping intervals.
+const scrubIntervals = 60
+
+// Config holds what a [Repairer] needs from its node.
+type Config struct {
+	Replica   *replica.Replica
+	Store     *storage.Directory
+	Raft      *raftview.View
+	Mesh      *mesh.Mesh
+	Disk      *capacity.Disk
+	Tasks     *lifecycle.Tasks
+	ScrubRate int64         // in bytes per second; a negative rate disables scrubbing
+	Interval  time.Duration // how often the state of the payload files is checked
+	Log       *slog.Logger
+
+	HandOver func(context.Context, mesh.Eligibility) error // transfers leadership
+	Propose  func(context.Context, []fsm.Command) []fsm.Outcome
+	Ready    func() error // returns nil once the node has applied the log
+}
+
+// Repairer keeps this node's payload files complete. It scrubs them, fetches what is missing or
+// damaged, and reports the payloads that no node can supply. It also scrubs the snapshot and the log.
+type Repairer struct {
+	cfg     Config
+	fetcher *fetcher
+
+	counters backlog.Counters
+	urgent   chan struct{} // a semaphore for the fetches that a client waits for
+	stranded atomic.Pointer[mesh.StrandedVoter]
+	noSpace  lifecycle.LogLimiter
+	keptLog  lifecycle.LogLimiter
+}
+
+// New returns a repairer.
+func New(cfg Config) *Repairer {
+	r := &Repairer{cfg: cfg, urgent: make(chan struct{}, maxUrgentFetches)}
+	r.fetcher = &fetcher{
+		raft: cfg.Raft, mesh: cfg.Mesh, applied: cfg.Replica.AppliedIndex, spares: r.spares,
+		links: make(map[member.ID]*peer.Link),
+	}
+	return r
+}
+
+// Counters returns the totals of scrubbing and repair, for the metrics.
+func (r *Repairer) Counters() *backlog.Counters { return &r.counters }
+
+// Run scrubs and repairs until stop is closed. A leader that lacks payloads transfers leadership
+// if it can.
+func (r *Repairer) Run(stop <-chan struct{}) {
+	ctx, cancel := context.WithCancel(context.Background())
+	image := func() *fsm.Image { return r.cfg.Replica.Shared().Image() }
+	var loops sync.WaitGroup
+	loops.Go(func() {
+		(&backlog.Repairer{
+			Store: r.cfg.Replica.Payloads(), Image: image, Peers: r.fetcher, HasRoom: r.hasSpace, Interval: r.cfg.Interval, Counters: &r.counters, Log: r.cfg.Log,
+		}).Run(ctx)
+	})
+	scrub := sync.OnceFunc(func() {
+		loops.Go(func() {
+			(&backlog.Scrubber{
+				Image: image, Next: r.cfg.Replica.NextStored, Rate: r.cfg.ScrubRate, Interval: scrubIntervals * r.cfg.Interval, Counters: &r.counters,
+			}).Run(ctx)
+		})
+		loops.Go(func() { r.scrubRaftFiles(stop) })
+	})
+	var reported backlog.Health
+	lifecycle.Every(r.cfg.Interval, stop, func() {
+		// Scrub only after the log is applied. Until then, the state may have messages that
+		// were removed before their payloads were fetched.
+		if r.cfg.ScrubRate > 0 && r.cfg.Ready() == nil {
+			scrub()
+		}
+		health := r.cfg.Replica.Payloads().Health()
+		r.report(reported, health)
+		r.watchStranded()
+		if reported = health; health.MissingBytes > 0 && r.cfg.Raft.Serving() {
+			if err := r.cfg.HandOver(ctx, mesh.UpToDate); err != nil && err != mesh.ErrNoSuccessor {
+				r.cfg.Log.Warn("cannot transfer leadership", "error", err)
+			}
+		}
+	})
+	cancel()
+	r.fetcher.close()
+	loops.Wait()
+}
+
+// scrubRaftFiles checks the snapshot and the log again and again, at the rate of the scrubber.
+func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
+	pause := func(d time.Duration) bool {
+		select {
+		case <-time.After(d):
+			return true
+		case <-stop:
+			return false
+		}
+	}
+	for pause(scrubIntervals * r.cfg.Interval) {
+		r.cfg.Store.Scrub(r.cfg.Replica.AppliedIndex(), func(bytes int64) bool {
+			return pause(time.Duration(bytes) * time.Second / time.Duration(r.cfg.ScrubRate))
+		})
+	}
+}
+
+// hasSpace leaves half of the disk's reserve to the log, snapshots and compaction. A backlog that
+// other members hold on equal disks never needs any of it.
+func (r *Repairer) hasSpace() bool {
+	free, err := r.cfg.Disk.MeasureFree()
+	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {
+		if r.cfg.Replica.Payloads().Health().MissingBytes > 0 && r.noSpace.Allow() {
+			r.cfg.Log.Warn("the disk is too full to fetch the missing payloads; waiting for space. If this lasts, free space on the disk or enlarge it", "freeBytes", free, "neededBytes", needed)
+		}
+		return false
+	}
+	return true
+}
+
+// report logs the changes of the store's health.
+func (r *Repairer) report(was, now backlog.Health) {
+	switch {
+	case was.MissingBytes == 0 && now.MissingBytes > 0:
+		r.cfg.Log.Info("fetching payloads from other nodes", "bytes", now.MissingBytes)
+	case was.Partial && !now.Partial:
+		r.cfg.Log.Info("finished fetching payloads from other nodes")
+	}
+	if now.Unavailable.Count > was.Unavailable.Count && now.MissingBytes == 0 {
+		r.cfg.Log.Warn(r.describeUnavailable(now.Unavailable))
+	}
+	if now.Lost.Count > was.Lost.Count {
+		r.cfg.Log.Error(r.describeLost(now.Lost))
+	}
+}
+
+// Warnings names the messages that cannot be delivered and a voter that they strand, for the cluster's status.
+func (r *Repairer) Warnings() (texts []string) {
+	health := r.cfg.Replica.Payloads().Health()
+	if health.Unavailable.Count > 0 {
+		texts = append(texts, r.describeUnavailable(health.Unavailable))
+	}
+	if health.Lost.Count > 0 {
+		texts = append(texts, r.describeLost(health.Lost))
+	}
+	if v := r.stranded.Load(); v != nil {
+		texts = append(texts, v.String())
+	}
+	return texts
+}
+
+func (r *Repairer) describeUnavailable(t backlog.Tally) string {
+	return "no reachable node has a good copy of the payload of " + r.name(t) + ". Delivery waits for a copy: bring back the nodes that are down, and upgrade any that run an older version"
+}
+
+func (r *Repairer) describeLost(t backlog.Tally) string {
+	return "no node has a good copy of the payload of " + r.name(t) + ". Such a message is never delivered: send it again and discard it"
+}
+
+func (r *Repairer) name(t backlog.Tally) string {
+	names := make([]string, len(t.Named))
+	for i, id := range t.Named {
+		spool, queue := r.cfg.Replica.QueueOf(id)
+		names[i] = fmt.Sprintf("%s in %s/%s", id, spool, queue)
+	}
+	text := "message " + strings.Join(names, ", message ")
+	if more := t.Count - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// Status returns which payloads this node lacks, for its peers.
+func (r *Repairer) Status() mesh.PayloadStatus {
+	h := r.cfg.Replica.Payloads().Health()
+	return mesh.PayloadStatus{MissingBytes: h.MissingBytes, PartialPayloads: h.Partial, UnavailablePayloads: h.Unavailable.Count, Stranded: r.stranded.Load()}
+}
+
+// Read fetches a payload that this node cannot read.
+func (r *Repairer) Read(ctx context.Context, s fsm.Stored) (string, backlog.Outcome) {
+	copies, outcomes := r.fetchNow(ctx, []fsm.Stored{s})
+	if b, ok := copies[s.ID]; ok {
+		return string(b), backlog.Found
+	}
+	return "", outcomes[s.ID]
+}
+
+// fetchNow fetches payloads that a request is waiting for. The repair of their files runs
+// separately. It returns an outcome for each payload without a copy.
+func (r *Repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[fsm.MessageID][]byte, outcomes map[fsm.MessageID]backlog.Outcome) {
+	select {
+	case r.urgent <- struct{}{}:
+		defer func() { <-r.urgent }()
+	case <-ctx.Done():
+		return nil, nil
+	}
+	copies, outcomes = make(map[fsm.MessageID][]byte), make(map[fsm.MessageID]backlog.Outcome)
+	var own fsm.PlaceReader
+	for i, c := range r.fetcher.Fetch(ctx, want) {
+		id := want[i].ID
+		if c.Outcome == backlog.Found {
+			copies[id] = c.Bytes
+			continue
+		}
+		// An I/O error may be temporary, and never proves that this node's copy is bad.
+		if b, err := own.Check(&want[i].Placed); err == nil {
+			copies[id] = slices.Clone(b)
+		} else if errors.Is(err, fsm.ErrBadCopy) {
+			outcomes[id] = c.Outcome
+		} else {
+			outcomes[id] = backlog.Pending
+		}
+	}
+	return copies, outcomes
+}

@@ -1,0 +1,97 @@
+package repair
+
+import (
+	"context"
+	"time"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Load reads the payload of a query's result from disk or, if that fails, from another node.
+func (r *Repairer) Load(a *fsm.Answer) error {
+	if a.Load() == nil {
+		return nil
+	}
+	return r.completeAnswer(a)
+}
+
+// Complete reads the payloads of an outcome from disk or, if that fails, from another node.
+func (r *Repairer) Complete(o *fsm.Outcome) {
+	if o.Err == nil && o.Result.Load() != nil {
+		r.completeReceive(&o.Result)
+	}
+}
+
+const (
+	maxUrgentFetches = 4
+	// urgentTimeout bounds the wait for another node's copy, well within the timeout of a request.
+	urgentTimeout = 3 * time.Second
+	// MaxSkipTime bounds how long one receive steps over messages without a payload.
+	MaxSkipTime = 2 * time.Second
+	// unavailableDelaySeconds is how long a message waits while only an unreachable node may have it.
+	unavailableDelaySeconds = 5
+	lostReason              = "the payload is lost: no node has a good copy"
+)
+
+// completeReceive supplies the payloads that a receive could not read, from other nodes. A
+// message without any copy is taken out of the result. If it may still turn up, it is released
+// with a delay, which counts as no retry. If it is lost, it is failed with a reason. That
+// destroys nothing: it can be recovered if a copy of its file is found.
+func (r *Repairer) completeReceive(result *fsm.Result) {
+	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
+	defer cancel()
+	want := result.Unread()
+	copies, outcomes := r.fetchNow(ctx, want)
+	result.Supply(copies)
+	unread, behind := result.Withhold()
+	if len(unread) == 0 {
+		return
+	}
+	if result.Code == fsm.CodeEmpty {
+		result.RetryAfterMs = 1 // see [Skipped]
+	}
+	spool, _ := r.cfg.Replica.QueueOf(want[0].ID)
+	var cmds []fsm.Command
+	for _, lease := range unread {
+		c := fsm.Command{Op: fsm.OpRelease, Spool: spool, Token: lease, DelaySeconds: unavailableDelaySeconds}
+		if outcomes[fsm.MessageID{Queue: lease.Queue, Message: lease.Message}] == backlog.Lost {
+			c.Op, c.DelaySeconds = fsm.OpFail, 0
+			if r.cfg.Replica.Rules() >= fsm.DeliveryOptions {
+				c.Reason = lostReason
+			}
+		}
+		cmds = append(cmds, c)
+	}
+	for _, lease := range behind {
+		cmds = append(cmds, fsm.Command{Op: fsm.OpRelease, Spool: spool, Token: lease})
+	}
+	r.cfg.Tasks.Go(func() {
+		for _, o := range r.cfg.Propose(context.Background(), cmds) {
+			if o.Err != nil {
+				r.cfg.Log.Warn("cannot end the lease of a message whose payload could not be read; it ends when it expires", "error", o.Err)
+				return
+			}
+		}
+	})
+}
+
+// Skipped reports whether a receive is empty only because its messages had no readable payload.
+// Repeating it at once finds the messages behind them.
+func Skipped(r *fsm.Result) bool { return r.Code == fsm.CodeEmpty && r.RetryAfterMs > 0 }
+
+// ErrUnread is the error of a query whose payload no reachable node can supply.
+var ErrUnread error = fsm.NotAppliedError("no reachable node has a good copy of the message's payload")
+
+// completeAnswer is completeReceive for a query. Without a copy it returns an error.
+func (r *Repairer) completeAnswer(a *fsm.Answer) error {
+	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
+	defer cancel()
+	s := a.Unread()[0]
+	text, outcome := r.Read(ctx, s)
+	if outcome != backlog.Found {
+		return ErrUnread
+	}
+	a.Supply(map[fsm.MessageID][]byte{s.ID: []byte(text)})
+	return nil
+}

@@ -1,0 +1,190 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// AppliedIndex returns the index of the last applied batch or restored snapshot.
+func (r *Replica) AppliedIndex() uint64 { return r.index.Load() }
+
+// Rules returns the version that the cluster has adopted, as far as this node has applied the log.
+func (r *Replica) Rules() fsm.Version { return fsm.Version(r.rules.Load()) }
+
+// Restores returns how many snapshots this process has restored.
+func (r *Replica) Restores() uint64 { return r.restored.Load() }
+
+// NextBatch returns a channel that is closed after the next batch has been applied.
+func (r *Replica) NextBatch() <-chan struct{} { return r.moved.Wait() }
+
+// DocumentsChanged returns a channel that is closed at the next change of a document or of the
+// membership.
+func (r *Replica) DocumentsChanged() <-chan struct{} { return r.documents.Wait() }
+
+// NowMs returns the clock's time in milliseconds, clamped to the range that the log can hold.
+func (r *Replica) NowMs() int64 {
+	const maxMs = 1 << 49
+	return min(max(r.cfg.Clock().UnixMilli(), 0), maxMs)
+}
+
+// Grows calls [fsm.Machine.Grows] with the current time.
+func (r *Replica) Grows(c *fsm.Command) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Grows(r.NowMs(), c)
+}
+
+// LogTimeMs returns the time of the last applied entry.
+func (r *Replica) LogTimeMs() int64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.NowMs()
+}
+
+// Sealer calls [fsm.Machine.Sealer].
+func (r *Replica) Sealer() (fsm.Sealer, bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Sealer()
+}
+
+// SpoolState calls [fsm.Machine.SpoolState].
+func (r *Replica) SpoolState(spool string) fsm.Code {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.SpoolState(spool)
+}
+
+// Receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.
+func (r *Replica) Receivable(spool, queue string) (p fsm.Prospect, nowMs int64) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	nowMs = max(r.NowMs(), r.m.NowMs())
+	return r.m.Receivable(spool, queue, nowMs), nowMs
+}
+
+// KnowsReceiveKey reports whether a receive with this key has been granted messages.
+func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool {
+	if key == (fsm.Fingerprint{}) {
+		return false
+	}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.KnowsReceiveKey(spool, queue, key, r.NowMs())
+}
+
+// Due reports whether a deadline has been waiting for at least the given duration for log time
+// to advance.
+func (r *Replica) Due(since time.Duration) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	at, ok := r.m.NextDueMs()
+	return ok && at+since.Milliseconds() <= max(r.NowMs(), r.m.NowMs())
+}
+
+// NextTasks calls [fsm.Machine.NextTasks] with the current time.
+func (r *Replica) NextTasks(after uint64) (tasks []fsm.Command, queue uint64) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.NextTasks(after, r.NowMs())
+}
+
+// Hash returns the digest of the state and the index that it belongs to.
+func (r *Replica) Hash() (index, hash uint64) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.AppliedIndex(), r.m.Hash()
+}
+
+// Read runs a query on this node's state. An expensive query runs on an image, so that it does
+// not block Apply.
+func (r *Replica) Read(q fsm.Query) fsm.Answer {
+	if q.Light() {
+		r.mu.RLock()
+		defer r.mu.RUnlock()
+		return r.m.Read(r.NowMs(), q)
+	}
+	return r.ImageNow().Read(q)
+}
+
+// ImageNow returns an image of the state in which all deadlines up to now have taken effect.
+func (r *Replica) ImageNow() *fsm.Image {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.m.ImageAt(r.NowMs())
+}
+
+// NextStored calls [fsm.Machine.NextStored].
+func (r *Replica) NextStored(dst []fsm.Stored, from fsm.MessageID) []fsm.Stored {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.NextStored(dst, from)
+}
+
+// QueueOf calls [fsm.Machine.QueueOf].
+func (r *Replica) QueueOf(id fsm.MessageID) (spool, queue string) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.QueueOf(id)
+}
+
+// Fanout returns the version of a topic's filters and the number of its subscriptions.
+func (r *Replica) Fanout(spool, topic string) (filters fsm.FilterVersion, subscriptions int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Fanout(spool, topic)
+}
+
+// Position returns the applied index, and the digest and the log time that belong to it.
+func (r *Replica) Position() (index, hash uint64, nowMs int64) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.AppliedIndex(), r.m.Hash(), r.m.NowMs()
+}
+
+// Upgraded calls [fsm.Machine.Upgraded].
+func (r *Replica) Upgraded() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Upgraded()
+}
+
+// Ration returns how many messages a command may handle while memory is critical, and how many a
+// dead-letter move in its queue may. Receipts are rationed only if memory is exhausted.
+func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	ration := r.m.RationExceptReceipts
+	if exhausted {
+		ration = r.m.Ration
+	}
+	return ration(r.NowMs(), c), r.m.Ration(r.NowMs(), &fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue})
+}
+
+// WithReserve passes [fsm.Machine.Reserve] to f. The state does not change until f returns, so an
+// older value never overwrites a newer one.
+func (r *Replica) WithReserve(f func(bytes int64)) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	f(r.m.Reserve())
+}
+
+// Payload is the result of looking up the payload of one message.
+type Payload struct {
+	Found  bool
+	Text   string      // the payload, if it is in memory
+	Placed *fsm.Placed // its location, if it is on disk
+}
+
+// FindPayloads looks up payloads in one state, and returns that state's applied index.
+func (r *Replica) FindPayloads(want []fsm.Stored) (payloads []Payload, index uint64) {
+	payloads = make([]Payload, len(want))
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for i := range want {
+		p := &payloads[i]
+		p.Text, p.Placed, p.Found = r.m.Payload(&want[i])
+	}
+	return payloads, r.m.AppliedIndex()
+}

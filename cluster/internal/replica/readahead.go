@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// Raft reads up to a thousand committed entries ahead of the state machine, whatever their
+// size. That could exhaust the memory of a node that starts on a long log or catches up.
+const (
+	largeEntryBytes   = 64 << 10
+	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
+	largeEntryTimeout = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
+)
+
+// readAhead is the log store that Raft reads. It delays the read of a large entry until the
+// state machine is close to it.
+type readAhead struct {
+	*storage.Cache
+	committed, applied func() uint64
+	moved              *lifecycle.Broadcast // fired after each entry that is applied
+	stop               <-chan struct{}
+}
+
+// ThrottleLog returns the log store for Raft to read, which keeps Raft from reading many large
+// entries ahead of the replica. committed returns Raft's commit index.
+func (r *Replica) ThrottleLog(log *storage.Cache, committed func() uint64) raft.LogStore {
+	return &readAhead{log, committed, r.AppliedIndex, &r.moved, r.cfg.Stop}
+}
+
+// GetLog implements raft.LogStore. It never delays an uncommitted entry, because followers must
+// receive that entry before anything more can be applied.
+func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
+	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < largeEntryBytes || !r.early(index) {
+		return err
+	}
+	late := time.NewTimer(largeEntryTimeout)
+	defer late.Stop()
+	for {
+		moved := r.moved.Wait()
+		if !r.early(index) {
+			return nil
+		}
+		select {
+		case <-moved:
+		case <-late.C:
+			return nil
+		case <-r.stop: // Otherwise a shutdown would wait out the timeout for each of thousands of entries.
+			return nil
+		}
+	}
+}
+
+func (r *readAhead) early(index uint64) bool {
+	return index > r.applied()+largeEntriesRead && index <= r.committed()
+}

@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+// Config holds what a [Replica] needs from its node. The callbacks run in the goroutine that
+// applies the log or writes a snapshot, without the replica's lock unless a comment says otherwise.
+type Config struct {
+	DataDir  string
+	Payloads *backlog.Store // see [OpenPayloads]
+	Memory   *budget.Memory // nil means no limit
+	Log      *slog.Logger
+	Stop     <-chan struct{} // ends the writing of a snapshot
+
+	ClusterID  func() string          // may be called under the lock
+	Clock      func() time.Time       // returns log time; may be called under the lock
+	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
+	Elected    func(term uint64) bool // reports whether this node leads in a term after the given one
+	Crowded    func() bool            // reports whether two states would not fit in memory together
+
+	Fatal      func(error)                           // receives the error after which nothing more is applied
+	OnVersion  func(fsm.Version)                     // is called before each batch with the version that it needs
+	OnApplied  func(*fsm.Batch, *Applied)            // is called after each batch
+	OnResults  func(*raft.Log, *Applied)             // is called after OnApplied, to settle the batch's commands
+	OnSnapshot func(bytes int64, took time.Duration) // is called after each snapshot that was written
+}
+
+// Replica is this node's state machine. Raft applies entries to it, and queries read from it.
+type Replica struct {
+	cfg Config
+
+	mu     sync.RWMutex
+	m      *fsm.Machine
+	failed error // once this is set, no more entries are applied
+
+	index      atomic.Uint64 // the index of the last applied batch or restored snapshot
+	rules      atomic.Uint32 // see [fsm.Machine.Rules]
+	restored   atomic.Uint64 // the number of snapshots restored so far
+	largeBytes atomic.Int64  // the total size of the large payloads that this process has applied
+	hashes     hashRing
+
+	toDisk    chan struct{}       // signals that payloads should spill to disk
+	moved     lifecycle.Broadcast // fired after each batch
+	documents lifecycle.Broadcast // fired when a document or the membership changes
+
+	// Only Apply uses these fields.
+	batch   fsm.Batch // a buffer for the decoded commands
+	entries sharedEntries
+	late    bool // whether Config.Elected was true for the last batch
+}
+
+// New returns a replica with an empty state.
+func New(cfg Config) *Replica {
+	return &Replica{
+		cfg: cfg, m: fsm.New(), toDisk: make(chan struct{}, 1),
+		entries: sharedEntries{limit: cfg.Memory.Share(sharedPart, maxSharedBytes)},
+	}
+}
+
+// Applied describes a batch that has been applied. Apply returns it to the proposer.
+type Applied struct {
+	Index, Term uint64
+	Committed   time.Time // when this node knew of the commit and had fsynced the entry
+	Results     []fsm.Result
+	AfterLate   bool // whether the previous batch is from an earlier term, and may have been committed only now
+}
+
+// Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
+// skipping it would make the state diverge.
+func (r *Replica) Apply(l *raft.Log) any {
+	r.cfg.AwaitFsync(l.Index)
+	committed := time.Now()
+	b := &r.batch
+	err := r.entries.decode(b, l.Data)
+	if err != nil {
+		err = fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)
+		r.fail(err)
+		return err
+	}
+	if err := r.Err(); err != nil {
+		return err
+	}
+	r.cfg.OnVersion(needs(b))
+	r.largeBytes.Add(largePayloadBytes(b))
+	r.mu.Lock()
+	revision := r.m.Revision()
+	results := r.m.Apply(l.Index, *b)
+	r.index.Store(l.Index)
+	r.rules.Store(uint32(r.m.Rules()))
+	if l.Index%HashEvery == 0 {
+		r.hashes.add(l.Index, r.m.Hash())
+	}
+	changed, overLimit := r.m.Revision() != revision, r.cfg.Payloads.Swamped(r.m)
+	if r.cfg.Payloads.Full(r.m) {
+		select {
+		case r.toDisk <- struct{}{}:
+		default:
+		}
+	}
+	err = r.checkCluster(r.m)
+	r.mu.Unlock()
+	if err != nil {
+		r.fail(err)
+		return err
+	}
+	if overLimit {
+		r.spillOnce(r.Shared())
+	}
+	if changed {
+		r.documents.Fire()
+	}
+	a := &Applied{l.Index, l.Term, committed, results, r.late}
+	r.late = r.cfg.Elected(l.Term)
+	r.cfg.OnApplied(b, a)
+	r.cfg.OnResults(l, a)
+	r.moved.Fire()
+	clear(b.Commands) // The reused buffer must not keep payloads alive.
+	return a
+}
+
+func (r *Replica) fail(err error) {
+	r.mu.Lock()
+	first := r.failed == nil
+	if first {
+		r.failed = err
+	}
+	r.mu.Unlock()
+	if first {
+		r.cfg.Fatal(err)
+	}
+}
+
+// checkCluster returns an error if a state belongs to another cluster.
+func (r *Replica) checkCluster(m *fsm.Machine) error {
+	if got, want := m.ClusterID(), r.cfg.ClusterID(); got != "" && got != want {
+		return fmt.Errorf("the state belongs to cluster %s, but this node is in cluster %s: the data directory has files of another node", got, want)
+	}
+	return nil
+}
+
+// Snapshot implements raft.FSM.
+func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
+	image, err := r.Image()
+	if err != nil {
+		return nil, err
+	}
+	restored := r.restored.Load()
+	return &imageSnapshot{image, pace{r.cfg.DataDir, r.cfg.Stop}, r.cfg.OnSnapshot, func() bool { return r.restored.Load() != restored }}, nil
+}
+
+// Image returns a copy-on-write image of the state for a snapshot. It copies only the roots, so
+// it is fast.
+func (r *Replica) Image() (*fsm.Image, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failed != nil {
+		return nil, r.failed
+	}
+	return r.m.Image(), nil
+}
+
+// Restore implements raft.FSM. It keeps the old state until the whole snapshot has been read,
+// unless both would not fit in memory. Dropping it early is safe, because a failed restore
+// stops the node anyway.
+func (r *Replica) Restore(from io.ReadCloser) error {
+	defer from.Close()
+	if r.cfg.Crowded() {
+		r.mu.Lock()
+		r.m = fsm.New()
+		r.mu.Unlock()
+		runtime.GC() // The memory in use is measured at a collection, and must not include both.
+	}
+	m, err := snapshot.ReadWithin(from, r.cfg.Payloads.Kept(), func(m *fsm.Machine) { r.spillOnce(m) })
+	if err == nil {
+		err = r.checkCluster(m)
+	}
+	if err != nil {
+		err = fmt.Errorf("a snapshot cannot be restored: %w", err)
+		r.fail(err)
+		return err
+	}
+	r.cfg.Payloads.Replace(m, func() { err = r.swap(m) })
+	return err
+}
+
+// swap replaces the state machine with a restored one.
+func (r *Replica) swap(m *fsm.Machine) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failed != nil {
+		return r.failed
+	}
+	r.m = m
+	r.restored.Add(1)
+	r.hashes.clear()
+	r.index.Store(m.AppliedIndex())
+	r.rules.Store(uint32(m.Rules()))
+	return nil
+}
+
+// Err returns the error that has stopped the replica, or nil.
+func (r *Replica) Err() error {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.failed
+}
+
+// needs returns the lowest version that understands a batch.
+func needs(b *fsm.Batch) (v fsm.Version) {
+	for i := range b.Commands {
+		v = max(v, b.Commands[i].Needs())
+	}
+	return v
+}

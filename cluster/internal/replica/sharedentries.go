@@ -1,0 +1,37 @@
+package replica
+
+import (
+	"runtime"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const (
+	minSharedEntryBytes = 16 << 10
+	sharedPart          = 8 // Shared entries may use 1/sharedPart of the process's memory.
+	maxSharedBytes      = 4 << 30
+)
+
+// sharedEntries lets stored messages point into the log entries that brought them, which saves
+// a copy of each payload on each node. One remaining message then keeps its whole entry in
+// memory, so such entries have a limit. Beyond it, payloads are copied.
+type sharedEntries struct {
+	limit int64
+	bytes atomic.Int64 // the size of the shared entries that are not garbage collected yet
+}
+
+// decode decodes an entry, which must have an allocation of its own.
+func (s *sharedEntries) decode(b *fsm.Batch, entry []byte) error {
+	size := int64(cap(entry))
+	if size < minSharedEntryBytes || s.bytes.Load()+size > s.limit {
+		return b.Decode(entry)
+	}
+	s.bytes.Add(size)
+	runtime.AddCleanup(&entry[0], func(size int64) { s.bytes.Add(-size) }, size)
+	return b.DecodeShared(entry, asString(entry))
+}
+
+// asString returns b without a copy. Nothing may change b while any part of the string is in use.
+func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

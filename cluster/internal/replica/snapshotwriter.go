@@ -1,0 +1,116 @@
+package replica
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+type imageSnapshot struct {
+	image     *fsm.Image
+	pace      pace
+	persisted func(int64, time.Duration)
+	outdated  func() bool // reports whether a restored snapshot has replaced this state
+}
+
+// ErrOutdated is the error of a snapshot whose state was replaced while it was being written.
+var ErrOutdated = errors.New("the leader has sent a newer snapshot in the meantime")
+
+// Persist implements raft.FSMSnapshot. Raft cancels the sink if it returns an error.
+func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
+	if receiving, ok := sink.(*receivingSink); ok {
+		if receiving.to.err != nil {
+			return receiving.to.err
+		}
+		sink = receiving.to.sink
+	}
+	start := time.Now()
+	w := s.pace.writer(sink)
+	defer w.close()
+	if err := s.write(w, sink); err != nil {
+		return err
+	}
+	if s.outdated() {
+		return ErrOutdated // Raft would otherwise treat this snapshot as the newest.
+	}
+	s.persisted(w.written, time.Since(start))
+	return nil
+}
+
+// write refers to the payload files instead of copying them, but only after the cluster has
+// adopted a version. Until then, an earlier release must be able to start on the snapshot.
+func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
+	if to, ok := sink.(*storage.SnapshotSink); ok && s.image.Header().Rules > 0 && s.image.PayloadSizes().Placed > 0 {
+		return snapshot.WriteReferring(w, s.image, to.Files)
+	}
+	return snapshot.Write(w, s.image)
+}
+
+// Release implements raft.FSMSnapshot.
+func (s *imageSnapshot) Release() {}
+
+// pace creates the writers that throttle a node's snapshots.
+type pace struct {
+	dataDir string
+	stop    <-chan struct{}
+}
+
+const (
+	pieceBytes       = 512 << 10
+	piecePauseFactor = 3
+)
+
+// pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log
+// never waits for more than one. It then pauses for piecePauseFactor times as long as the piece
+// took, so that a snapshot uses at most a quarter of a core and of the disk's time.
+type pacedWriter struct {
+	pace
+	sink    raft.SnapshotSink
+	file    *os.File // the sink's file, or nil if it has none
+	written int64
+	piece   int64
+	begun   time.Time
+}
+
+func (p pace) writer(sink raft.SnapshotSink) *pacedWriter {
+	w := &pacedWriter{pace: p, sink: sink, begun: time.Now()}
+	if f, err := os.OpenFile(storage.StatePath(filepath.Join(p.dataDir, storage.SnapshotsDir), sink.ID()+".tmp"), os.O_WRONLY, 0); err == nil {
+		w.file = f
+	}
+	return w
+}
+
+func (w *pacedWriter) Write(b []byte) (int, error) {
+	n, err := w.sink.Write(b)
+	w.written += int64(n)
+	if w.piece += int64(n); err != nil || w.piece < pieceBytes {
+		return n, err
+	}
+	if w.file != nil {
+		if err := w.file.Sync(); err != nil {
+			return n, err
+		}
+	}
+	select {
+	case <-time.After(piecePauseFactor * time.Since(w.begun)):
+	case <-w.stop:
+		return n, lifecycle.ErrClosing
+	}
+	w.piece, w.begun = 0, time.Now()
+	return n, nil
+}
+
+func (w *pacedWriter) close() {
+	if w.file != nil {
+		w.file.Close()
+	}
+}

@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"path/filepath"
+	"time"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// PayloadsPart is the inverse of the share of the node's memory that payloads may use before the
+// oldest spill to disk. While a snapshot is being written, its image can hold the same amount again.
+const PayloadsPart = 8
+
+const spillRetry = 10 * time.Second
+
+// Shared gives the backlog access to a replica's state machine, under the replica's
+// lock.
+type Shared struct {
+	r *Replica
+	m *fsm.Machine
+}
+
+// PayloadSizes implements backlog.Machine.
+func (s Shared) PayloadSizes() fsm.PayloadSizes {
+	s.r.mu.RLock()
+	defer s.r.mu.RUnlock()
+	return s.m.PayloadSizes()
+}
+
+// Image implements backlog.Machine.
+func (s Shared) Image() *fsm.Image {
+	s.r.mu.Lock()
+	defer s.r.mu.Unlock()
+	return s.m.Image()
+}
+
+// Move implements backlog.Machine.
+func (s Shared) Move(run fsm.Run, to fsm.Place, at int64) {
+	s.r.mu.Lock()
+	defer s.r.mu.Unlock()
+	s.m.Move(run, to, at)
+}
+
+// Shared returns the current state machine. Do not keep it, because a snapshot from the leader
+// replaces it.
+func (r *Replica) Shared() Shared {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return Shared{r, r.m}
+}
+
+// Run moves payloads to disk whenever too many are in memory, until stop is closed.
+func (r *Replica) Run(stop <-chan struct{}) {
+	for {
+		select {
+		case <-r.toDisk:
+		case <-stop:
+			return
+		}
+		if !r.spillOnce(r.Shared()) {
+			select {
+			case <-time.After(spillRetry):
+			case <-stop:
+				return
+			}
+		}
+	}
+}
+
+// spillOnce moves a state machine's payloads to disk if too many are in memory. It reports
+// false if that fails.
+func (r *Replica) spillOnce(m backlog.Machine) bool {
+	err := r.cfg.Payloads.Relieve(m)
+	if err != nil {
+		r.cfg.Log.Warn("cannot move payloads to disk, so they stay in memory; retrying", "error", err)
+	}
+	return err == nil
+}
+
+// OpenPayloads opens the payload files in a data directory.
+func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error) {
+	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), memory.Limit()/PayloadsPart)
+}
+
+// Payloads returns the store of this node's payload files.
+func (r *Replica) Payloads() *backlog.Store { return r.cfg.Payloads }

@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// StoredLog reads the Raft log without stopping the node over a damaged entry.
+type StoredLog interface {
+	FirstIndex() (uint64, error)
+	LastIndex() (uint64, error)
+	Read(index uint64, l *raft.Log) error
+}
+
+// BatchesOf returns all entries that the log has now.
+func BatchesOf(log StoredLog) (backlog.Log, error) {
+	first, errFirst := log.FirstIndex()
+	last, errLast := log.LastIndex()
+	return BatchesBetween(log, first, last), errors.Join(errFirst, errLast)
+}
+
+// BatchesBetween returns the entries from first to last. An entry that is damaged or has no
+// commands reads as nil.
+func BatchesBetween(log StoredLog, first, last uint64) backlog.Log {
+	return backlog.Log{First: first, Last: last, Read: func(index uint64) (*fsm.Batch, error) {
+		var l raft.Log
+		var batch fsm.Batch
+		switch err := log.Read(index, &l); {
+		case errors.As(err, new(storage.DiskError)):
+			return nil, err
+		case err != nil || l.Type != raft.LogCommand || batch.DecodeShared(l.Data, asString(l.Data)) != nil:
+			return nil, nil
+		}
+		return &batch, nil
+	}}
+}

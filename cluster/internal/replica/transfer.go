@@ -1,0 +1,160 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+// receivingStore is the snapshot store as Raft sees it. A snapshot from the leader is stored as
+// one that refers to this node's payload files, so that no payload is on the disk twice.
+type receivingStore struct {
+	raft.SnapshotStore
+	replica *Replica
+	log     StoredLog
+}
+
+// ReceiveInto returns the snapshot store for Raft to use. The replica looks in log for payloads
+// that the leader's snapshot omits.
+func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog) raft.SnapshotStore {
+	return receivingStore{snapshots, r, log}
+}
+
+// Create implements raft.SnapshotStore. On a full disk it returns a sink that fails later, because
+// the leader's snapshot says what this node can free.
+func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	r := &receivingSink{store: s, index: index}
+	switch sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t); {
+	case err == nil:
+		r.to.sink = sink.(*storage.SnapshotSink)
+	case storage.IsNoSpace(err):
+		r.to.err = err
+	default:
+		return nil, err
+	}
+	return r, nil
+}
+
+// receivingSink rewrites the leader's snapshot while storing it. This node's own snapshots
+// bypass it.
+type receivingSink struct {
+	store receivingStore
+	index uint64
+	to    deferringSink
+
+	intake *backlog.Intake // nil before the first write, and after the end
+	pipe   *io.PipeWriter
+	done   chan error
+}
+
+// deferringSink records a sink's first error instead of returning it, and discards all later
+// writes.
+type deferringSink struct {
+	sink *storage.SnapshotSink // nil if it could not be created
+	err  error
+}
+
+func (p *deferringSink) Write(b []byte) (int, error) {
+	if p.err == nil {
+		_, p.err = p.sink.Write(b)
+	}
+	return len(b), nil
+}
+
+// ID implements raft.SnapshotSink.
+func (s *receivingSink) ID() string {
+	if s.to.sink == nil {
+		return ""
+	}
+	return s.to.sink.ID()
+}
+
+func (s *receivingSink) Write(b []byte) (int, error) {
+	if s.intake == nil {
+		have := s.store.replica.cfg.Payloads.Image(s.store.replica.Shared())
+		r, w := io.Pipe()
+		s.intake, s.pipe, s.done = s.store.replica.cfg.Payloads.NewIntake(have), w, make(chan error, 1)
+		go func() {
+			err := s.relocate(r)
+			r.CloseWithError(err)
+			s.done <- err
+		}()
+	}
+	return s.pipe.Write(b)
+}
+
+// relocate reads the snapshot to its end, even if it cannot be stored. Close reports that.
+func (s *receivingSink) relocate(r io.Reader) error {
+	log, err := BatchesOf(s.store.log)
+	if err != nil {
+		return err
+	}
+	if err := s.intake.ReadLog(log); err != nil {
+		return err
+	}
+	files := new(backlog.Files)
+	if s.to.sink != nil {
+		files = s.to.sink.Files
+	}
+	return snapshot.Relocate(&s.to, r, files, func(queue uint64, m *fsm.MessageRecord) error {
+		_ = s.intake.Place(queue, m) // Finish returns the error again.
+		return nil
+	})
+}
+
+// Close implements raft.SnapshotSink. If the disk is full, it frees what the snapshot does not
+// need, so that the leader's next attempt can succeed.
+func (s *receivingSink) Close() error {
+	if s.intake == nil { // This node has written its own snapshot.
+		return s.to.sink.Close()
+	}
+	s.pipe.Close()
+	if err := <-s.done; err != nil {
+		return errors.Join(fmt.Errorf("cannot read the leader's snapshot: %w", err), s.discard())
+	}
+	intake, err := s.intake, s.to.err
+	if err == nil {
+		err = intake.Finish()
+	}
+	if err == nil {
+		s.intake = nil // The intake holds the old state, which may have to be freed before the new one fits.
+		err = s.to.sink.Close()
+	} else {
+		err = errors.Join(err, s.discard())
+	}
+	if storage.IsNoSpace(err) {
+		intake.Reclaim(s.index)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot store the leader's snapshot: %w", err)
+	}
+	return nil
+}
+
+// Cancel implements raft.SnapshotSink.
+func (s *receivingSink) Cancel() error {
+	if s.intake != nil {
+		s.pipe.CloseWithError(io.ErrUnexpectedEOF)
+		<-s.done // Raft has logged why it cancels.
+	}
+	return s.discard()
+}
+
+// discard removes everything that was written.
+func (s *receivingSink) discard() error {
+	if s.intake != nil {
+		s.intake.Abort()
+		s.intake = nil
+	}
+	if s.to.sink == nil {
+		return nil
+	}
+	return s.to.sink.Cancel()
+}

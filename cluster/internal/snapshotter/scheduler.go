@@ -1,0 +1,395 @@
+package snapshotter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// These constants bound the number of log entries kept behind a snapshot. A nearly full disk
+// keeps fewer.
+const (
+	MinTrailing = 128
+	MaxTrailing = 1 << 20
+)
+
+const (
+	snapshotCheckInterval = time.Second
+	snapshotRetry         = 10 * time.Second
+	// On a low disk, the pause between snapshots that free little is this many times as long as the last one took.
+	snapshotRests = 10
+	// The pause between surveys of the payload files is this many times as long as the last one took.
+	surveyPauseFactor = 200
+)
+
+// Config holds what a [Scheduler] needs from its node.
+type Config struct {
+	MinBytes  int64 // the minimum growth of the log between snapshots
+	Store     *storage.Directory
+	Replica   *replica.Replica
+	Compactor *backlog.Compactor
+	Disk      *capacity.Disk
+	Raft      *raftview.View
+	Mesh      *mesh.Mesh
+	Failures  prometheus.Counter
+	Stop      <-chan struct{} // closed when the node shuts down
+	Log       *slog.Logger
+
+	Propose func(context.Context, *fsm.Command) (fsm.Result, error)
+}
+
+// Scheduler decides when this node compacts its payload files and takes a snapshot, and how
+// much of the log it keeps.
+type Scheduler struct {
+	cfg Config
+
+	saving atomic.Bool
+
+	mu         sync.Mutex // guards the compactor and the fields below
+	last       lastSnapshot
+	waste      backlog.Waste
+	nextSurvey time.Time
+	nextTry    time.Time // when to retry a failed compaction
+}
+
+// New returns a scheduler.
+func New(cfg Config) *Scheduler { return &Scheduler{cfg: cfg} }
+
+// Saving reports whether this node is taking a snapshot.
+func (s *Scheduler) Saving() bool { return s.saving.Load() }
+
+// lastSnapshot describes the last snapshot that this node took or started on.
+type lastSnapshot struct {
+	log      int64 // bytes ever appended to the log at that time
+	entries  int64 // entries ever appended to the log at that time
+	payloads replica.PayloadMark
+	size     int64
+	index    uint64
+}
+
+// Growth is the change since the last snapshot.
+type Growth struct {
+	Bytes int64 // the bytes that a snapshot would free
+	Limit int64 // a snapshot is due when Bytes reaches this
+	Any   bool  // a snapshot would free something, however little
+}
+
+// idleDetector notices that the log has stopped growing. Its limits are absolute. With relative
+// limits, a node under a light but steady load would take early snapshots and write more for
+// each send.
+type idleDetector struct {
+	bytes  int64 // the growth at the previous check
+	checks int   // consecutive checks at which the log had hardly grown
+}
+
+const (
+	restBytes  = 512 // the log counts as idle if it grows by less between two checks
+	restChecks = 30
+)
+
+// due reports whether the node is idle and its log is long enough for an early snapshot. An
+// idle node can afford one, and its next start replays less. Call it once for each check.
+func (r *idleDetector) due(g Growth, minBytes int64) bool {
+	if r.checks++; g.Bytes-r.bytes >= restBytes {
+		r.checks = 0
+	}
+	r.bytes = g.Bytes
+	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
+}
+
+// Run takes a snapshot whenever one is due. On a low disk, one is due as soon as it frees anything.
+func (s *Scheduler) Run(stop <-chan struct{}) {
+	s.noteSnapshot(0, s.cfg.Replica.PayloadMark())
+	again := time.Now() // when a snapshot may next be taken although it frees little
+	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
+	var idle idleDetector
+	for wait := snapshotCheckInterval; ; {
+		needed := false
+		select {
+		case <-time.After(wait):
+		case <-s.cfg.Store.Snapshots.Needed:
+			needed = true
+		case <-stop:
+			return
+		}
+		wait = snapshotCheckInterval
+		needed = needed || s.cfg.Store.Log.NeedsSnapshot(s.cfg.Replica.AppliedIndex())
+		s.cutLog()
+		g := s.Measure()
+		if s.cfg.Disk.Low() {
+			rested := time.Now().After(again)
+			needed = needed || g.Bytes >= g.Limit/4 || g.Any && rested
+			if rested && !needed {
+				runtime.GC() // This frees the files that a backup or a transfer held until now.
+				again = time.Now().Add(snapshotRetry)
+			}
+		}
+		needed = needed || g.Any && time.Now().After(again) && s.awaited()
+		if idle.due(g, s.cfg.MinBytes) && time.Now().After(again) {
+			g.Limit = min(g.Limit, g.Bytes)
+		}
+		if (g.Bytes < g.Limit || s.replaying()) && !needed {
+			free = 0
+			continue
+		}
+		if free++; s.peerSaving() {
+			free = 0
+		}
+		if !needed && !snapshotTurn(free, s.rank(), g.Bytes, g.Limit) {
+			continue
+		}
+		begun := time.Now()
+		err := s.Compact()
+		again = time.Now().Add(snapshotRetry + snapshotRests*time.Since(begun))
+		if err != nil {
+			s.cfg.Failures.Inc()
+			s.cfg.Log.Warn("cannot take a snapshot; retrying", "error", err)
+			wait = snapshotRetry
+		}
+	}
+}
+
+// Measure returns the growth since the last snapshot, and updates the disk reserve for the next.
+//
+// A snapshot is due when the log has grown by the size of the last one, or when the
+// payload files waste as much. Unless the disk is tight, the waste must also be a quarter of the
+// backlog, so that files have time to become unused by themselves.
+func (s *Scheduler) Measure() Growth {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
+	// Steps of half a snapshot or more keep the cost of all snapshots linear in the bytes copied.
+	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
+	if begun := time.Now(); begun.After(s.nextSurvey) {
+		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
+		s.nextSurvey = time.Now().Add(surveyPauseFactor * time.Since(begun))
+	}
+	waste := s.waste.Unused
+	if time.Now().After(s.nextTry) {
+		waste += s.waste.Sparse
+	}
+	g := Growth{Bytes: grown - s.cfg.Replica.PayloadMark().RewrittenSince(s.last.payloads), Limit: s.limit(), Any: grown+waste > 0}
+	if s.cfg.Disk.Tight() || waste >= placed/4 {
+		g.Bytes = max(g.Bytes, waste)
+	}
+	if !s.cfg.Disk.Tight() {
+		g.Limit = max(g.Limit, withHeaders(s.last.size, s.cfg.Store.Log.Entries.Load()-s.last.entries))
+	}
+	return g
+}
+
+// entryHeaderBytes is about what a log entry takes beside its commands.
+const entryHeaderBytes = 72
+
+// withHeaders adds the size of the entries' headers to a snapshot's size, but at most half of
+// it. A slow client shares each entry with fewer commands, and would otherwise cause more
+// snapshots per send.
+func withHeaders(snapshot, entries int64) int64 {
+	return snapshot + min(entries*entryHeaderBytes, snapshot/2)
+}
+
+// replaying reports whether the node is still applying the log that it started with. A snapshot
+// would cover only a part of that log, but all of it would count as covered.
+func (s *Scheduler) replaying() bool {
+	applied := s.cfg.Replica.AppliedIndex()
+	return applied+MinTrailing < min(s.cfg.Store.Held, s.cfg.Raft.CommitIndex())
+}
+
+func (s *Scheduler) limit() int64 { return max(s.cfg.MinBytes, s.last.size) }
+
+func (s *Scheduler) placed() int64 { return int64(s.cfg.Replica.Shared().PayloadSizes().Placed) }
+
+// Compact takes one compaction step and a snapshot, which frees the files that the step emptied.
+func (s *Scheduler) Compact() error {
+	s.mu.Lock()
+	step, logBytes, payloads := s.cfg.Disk.CompactionStep(), s.cfg.Store.Log.Bytes.Load(), s.cfg.Replica.PayloadMark()
+	waste := s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), step)
+	if waste.Sparse > 0 && time.Now().After(s.nextTry) {
+		s.copySparse(step)
+	}
+	s.nextSurvey = time.Time{}
+	keepBytes, keepEntries := s.keep()
+	s.mu.Unlock()
+	if err := s.Take(keepBytes, keepEntries); err != nil {
+		if s.cfg.Disk.Low() {
+			s.reclaim()
+		}
+		return err
+	}
+	if waste != (backlog.Waste{}) || s.cfg.Disk.Low() {
+		runtime.GC() // A file is deleted when it is collected, which can take minutes on an idle node.
+	}
+	s.noteSnapshot(logBytes, payloads)
+	return nil
+}
+
+// reclaim frees the payloads that only the last snapshot still needs, so that the next snapshot
+// can fit. It lists the files before it takes the image, because a newer snapshot from the
+// leader may be arriving.
+func (s *Scheduler) reclaim() {
+	kept := s.cfg.Replica.Payloads().Kept()
+	newest, err := s.cfg.Store.Snapshots.List()
+	if now := s.cfg.Replica.Payloads().Image(s.cfg.Replica.Shared()); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
+		kept.Reclaim(now)
+	}
+	runtime.GC() // Raft leaves a failed snapshot's file open, so its space is freed only when it is collected.
+}
+
+func (s *Scheduler) copySparse(step backlog.Step) {
+	err := s.cfg.Compactor.Compact(s.cfg.Replica.Shared(), step)
+	if err == nil {
+		return
+	}
+	s.nextTry = time.Now().Add(snapshotRetry)
+	if unread := new(fsm.UnreadError); !errors.As(err, &unread) { // An unreadable payload needs no warning, because it is being repaired.
+		s.cfg.Log.Warn("cannot compact the payload files; retrying", "error", err)
+	}
+}
+
+// noteSnapshot records the newest snapshot, which was begun when logBytes had been appended.
+func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last.log, s.last.entries, s.last.payloads = logBytes, s.cfg.Store.Log.Entries.Load(), payloads
+	if metas, err := s.cfg.Store.Snapshots.List(); err == nil && len(metas) > 0 {
+		s.last.size, s.last.index = metas[0].Size, metas[0].Index
+	}
+}
+
+// keep returns how much log to keep for followers: as much as it grows between snapshots. While a
+// member lags, the size of the backlog is added, as far as the disk can spare it. A low disk keeps
+// only enough for followers that are up to date.
+func (s *Scheduler) keep() (bytes int64, entries uint64) {
+	if s.cfg.Disk.Low() {
+		return s.cfg.MinBytes / 4, 1
+	}
+	bytes = s.limit()
+	if s.peerLags(bytes) {
+		// The log grows by the limit, and by up to half as much again, before the next snapshot.
+		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
+	}
+	if s.cfg.Disk.Spare() < 0 {
+		return bytes, 1
+	}
+	return bytes, MinTrailing
+}
+
+// trailing converts the amount of log to keep into a number of entries.
+func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
+	limit := uint64(MaxTrailing)
+	if s.awaited() { // Raft sends a snapshot only if the first entry is gone.
+		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
+	}
+	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)
+}
+
+// awaited reports whether this node leads a member that can store neither entries nor the last
+// snapshot. A newer snapshot may be small enough, and in an idle cluster none would become due.
+func (s *Scheduler) awaited() bool {
+	return s.cfg.Raft.IsLeader() && slices.ContainsFunc(s.cfg.Raft.Peers(), func(id member.ID) bool {
+		v, up := s.cfg.Mesh.View(id)
+		return up && v.Lacks == fsm.OnDisk && (v.Behind.Reason == mesh.ReasonLogWriteFailed || v.Behind.Reason == mesh.ReasonSnapshotFailed)
+	})
+}
+
+// cutLog removes log entries that the last snapshot kept, if the disk can no longer spare them or
+// their files are damaged. Raft would remove them only after another snapshot.
+func (s *Scheduler) cutLog() {
+	log := s.cfg.Store.Cache
+	first, errFirst := log.FirstIndex()
+	last, errLast := log.LastIndex()
+	err := errors.Join(errFirst, errLast)
+	upTo := s.cfg.Store.Log.Abandoned()
+	s.mu.Lock()
+	if s.cfg.Disk.Spare() < 0 {
+		upTo = max(upTo, last-min(last, s.trailing(s.keep())))
+	}
+	upTo = min(upTo, s.last.index, s.cfg.Replica.AppliedIndex(), max(last, 1)-1)
+	s.mu.Unlock()
+	if err == nil && first > 0 && first <= upTo {
+		err = log.DeleteRange(first, upTo)
+	}
+	if err != nil {
+		s.cfg.Log.Warn("cannot remove old log entries; retrying", "error", err)
+	}
+}
+
+// peerLags reports whether a member may be missing more than the given bytes of log.
+func (s *Scheduler) peerLags(bytes int64) bool {
+	entries := s.cfg.Store.Log.EntriesWithin(bytes)
+	return slices.ContainsFunc(s.cfg.Raft.Peers(), func(id member.ID) bool {
+		v, up := s.cfg.Mesh.View(id)
+		return !up || v.Lag > entries
+	})
+}
+
+// snapshotTurn staggers the nodes' snapshots, which fall due together and would slow down the
+// whole cluster. A node gives each lower-ranked node two checks to report that it has begun,
+// and stops waiting once its own snapshot is well overdue.
+func snapshotTurn(free, rank int, grown, limit int64) bool {
+	return free > 2*rank || grown >= limit+limit/2
+}
+
+// rank is this node's position among the members.
+func (s *Scheduler) rank() (rank int) {
+	for _, id := range s.cfg.Raft.Peers() {
+		if id < s.cfg.Raft.Self() {
+			rank++
+		}
+	}
+	return rank
+}
+
+func (s *Scheduler) peerSaving() bool {
+	return slices.ContainsFunc(s.cfg.Raft.Peers(), func(id member.ID) bool {
+		v, ok := s.cfg.Mesh.View(id)
+		return ok && v.Saving
+	})
+}
+
+// Take takes a snapshot, and keeps the newest keepBytes of the log but at least keepEntries.
+func (s *Scheduler) Take(keepBytes int64, keepEntries uint64) error {
+	s.saving.Store(true)
+	defer s.saving.Store(false)
+	r := s.cfg.Raft.Instance()
+	c := r.ReloadableConfig()
+	c.TrailingLogs = s.trailing(keepBytes, keepEntries)
+	if err := r.ReloadConfig(c); err != nil {
+		return err
+	}
+	moved := s.cfg.Replica.NextBatch()
+	if err := r.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	// After a start, Raft takes no snapshot until it has applied an entry, and a cluster that rejects
+	// sends may never write one. Renewing a lease that does not exist adds one and changes nothing.
+	if _, err := s.cfg.Propose(context.Background(), &fsm.Command{Op: fsm.OpRenew, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Lease}}); err != nil {
+		return fmt.Errorf("the node has applied no log entry since it started, and cannot add one: %w", err)
+	}
+	select {
+	case <-moved:
+	case <-time.After(snapshotRetry):
+	case <-s.cfg.Stop:
+		return lifecycle.ErrClosing
+	}
+	return r.Snapshot().Error()
+}

@@ -1,0 +1,49 @@
+package snapshotter
+
+import "testing"
+
+func TestSnapshotTurn(t *testing.T) {
+	const limit = 100
+	for name, c := range map[string]struct {
+		free, rank int
+		grown      int64
+		want       bool
+	}{
+		"the first goes at once":       {1, 0, limit, true},
+		"the second waits":             {2, 1, limit, false},
+		"but not for ever":             {3, 1, limit, true},
+		"one at a time":                {0, 0, limit, false},
+		"unless the log grows too far": {0, 2, limit + limit/2, true},
+	} {
+		if got := snapshotTurn(c.free, c.rank, c.grown, limit); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestEarlySnapshotWhenIdle(t *testing.T) {
+	const minBytes = 64 << 20
+	for _, c := range []struct {
+		name                   string
+		bytes, perCheck, limit int64
+		want                   bool
+	}{
+		{"idle after a burst", 200 << 20, 0, 800 << 20, true},
+		{"a trickle after a burst", 200 << 20, 100, 800 << 20, true},
+		{"400 small sends a second", 200 << 20, 400 * 50, 800 << 20, false},
+		{"little log beside a large snapshot", 80 << 20, 0, 800 << 20, false},
+		{"less log than is ever worth a snapshot", 30 << 20, 0, minBytes, false},
+	} {
+		var idle idleDetector
+		got := false
+		for i := range int64(restChecks + 1) {
+			if got {
+				t.Errorf("%s: due after only %d checks", c.name, i)
+			}
+			got = idle.due(Growth{Bytes: c.bytes + i*c.perCheck, Limit: c.limit}, minBytes)
+		}
+		if got != c.want {
+			t.Errorf("%s: due: %t", c.name, got)
+		}
+	}
+}

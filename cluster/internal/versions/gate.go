@@ -1,0 +1,220 @@
+package versions
+
+import (
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/internal/replica"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Config holds what a [Gate] needs from its node.
+type Config struct {
+	Supported fsm.Version // the last version that this binary knows
+	Raft      *raftview.View
+	Identity  *raftview.Identity
+	Mesh      *mesh.Mesh
+	Tasks     *lifecycle.Tasks
+	Interval  time.Duration // how often the leader tries to adopt a version
+	Log       *slog.Logger
+
+	Applied func() fsm.Version                                 // returns the adopted version, as far as this node has applied the log
+	Propose func([]fsm.Command, int) (*replica.Applied, error) // see [propose.Batcher.Apply]
+}
+
+// Gate keeps commands out of the log until every member can apply them, and makes the
+// cluster adopt a new version at the end of a rolling upgrade.
+//
+// Up to [fsm.BaseVersion], a command may enter the log as soon as all members know it. A
+// command of a later version waits until the cluster has adopted that version, which is
+// permanent.
+type Gate struct {
+	cfg Config
+
+	unsaved  atomic.Uint32 // a version that the log holds and the data directory could not record
+	reported atomic.Uint32 // the highest version that a peer has seen adopted
+}
+
+// New returns a gate.
+func New(cfg Config) *Gate { return &Gate{cfg: cfg} }
+
+// adopted returns the version that the cluster has adopted. A restarted follower forwards commands
+// before it has replayed the adoption entry, so it also believes its peers.
+func (g *Gate) adopted() fsm.Version { return max(g.cfg.Applied(), fsm.Version(g.reported.Load())) }
+
+// LogVersion returns the version that the log may need. No older binary starts on the data directory.
+func (g *Gate) LogVersion() fsm.Version {
+	return max(mesh.FirstVersion, g.cfg.Identity.Current().LogVersion, fsm.Version(g.unsaved.Load()))
+}
+
+// Filter rejects the commands that a member may not know, and returns the others.
+func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
+	return slices.DeleteFunc(items, func(i *propose.Item) bool {
+		err := g.dropUnsupportedTrace(i.Command())
+		if err == nil {
+			err = g.Check(i.Command())
+		}
+		if err != nil {
+			i.Refuse(err)
+		}
+		return err != nil
+	})
+}
+
+// dropUnsupportedTrace removes a trace context that the cluster cannot store yet, because it is no
+// reason to reject a message. A follower cannot know that until it has the leader's status.
+func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
+	if c.Trace == (fsm.TraceContext{}) {
+		return nil
+	}
+	leader := g.cfg.Raft.RemoteLeader()
+	// A peer's status updates adopted before it sets the view, so read the view first.
+	informed := g.cfg.Raft.Serving() || g.cfg.Mesh.Contact(leader).View != nil
+	switch {
+	case g.adopted() >= fsm.TraceContexts:
+	case informed:
+		c.Trace = fsm.TraceContext{}
+	default:
+		g.cfg.Mesh.LeaderLink() // This dials the leader.
+		return fsm.ErrNoLeader
+	}
+	return nil
+}
+
+// Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has
+// reported an older version, the error is final, so that a client can fall back without delay.
+func (g *Gate) Check(c *fsm.Command) error {
+	v := c.Needs()
+	if v <= fsm.BaseVersion && v <= g.LogVersion() || v <= g.adopted() {
+		return nil
+	}
+	if c.Op == fsm.OpAdoptRules && v <= g.LogVersion() {
+		return nil // All members have recorded the version; see adopt.
+	}
+	behind := g.Behind(v)
+	if len(behind) == 0 && v <= fsm.BaseVersion {
+		return nil
+	}
+	err := &fsm.BehindError{Nodes: behind}
+	for _, id := range g.cfg.Raft.Peers() {
+		if knows := g.cfg.Mesh.Contact(id).Knows; knows != 0 && knows < v {
+			return err
+		}
+	}
+	return propose.VersionUndecided{BehindError: err}
+}
+
+// Behind names the members that may not know a version. An unreachable member counts with the
+// version it last reported, but it blocks adoption.
+func (g *Gate) Behind(v fsm.Version) (nodes []string) {
+	for _, id := range g.cfg.Raft.Peers() {
+		if c := g.cfg.Mesh.Contact(id); c.Knows < v || c.View == nil && v > fsm.BaseVersion {
+			nodes = append(nodes, id.Node())
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// Run makes the cluster adopt a new version once all members know it, until stop is closed.
+func (g *Gate) Run(stop <-chan struct{}) { lifecycle.Every(g.cfg.Interval, stop, g.adopt) }
+
+// adopt takes the leader's next step toward the last version that all members know.
+//
+// Older binaries cannot read the adoption entry, so rollback is ruled out first. The leader
+// records the version in its data directory, the others do so when they see it in the leader's
+// status, and only then does the leader propose the entry.
+func (g *Gate) adopt() {
+	if !g.cfg.Raft.Serving() {
+		return
+	}
+	switch v, recorded := g.shared(); {
+	case v <= max(fsm.BaseVersion, g.adopted()):
+	case recorded < v:
+		g.persistMinVersion(v)
+	default:
+		if _, err := g.cfg.Propose([]fsm.Command{fsm.AdoptRules(v, false)}, 16); err != nil {
+			g.cfg.Log.Debug("cannot adopt a version yet", "version", v, "error", err)
+			return
+		}
+		g.cfg.Log.Info("all nodes are upgraded: the cluster has adopted the new version, and rollback is no longer possible", "version", v)
+	}
+}
+
+// shared returns the last version that all members know, and the last that all have recorded.
+// Both are 0 while a member is unreachable.
+func (g *Gate) shared() (v, recorded fsm.Version) {
+	v, recorded = g.cfg.Supported, g.LogVersion()
+	for _, id := range g.cfg.Raft.Peers() {
+		status, ok := g.cfg.Mesh.View(id)
+		if !ok {
+			return 0, 0
+		}
+		v, recorded = min(v, status.Knows), min(recorded, status.Noted)
+	}
+	return v, recorded
+}
+
+// Follow processes a member's status. It records that member's log version in the background.
+func (g *Gate) Follow(s *mesh.Status) {
+	if seen := g.reported.Load(); uint32(s.Adopted) > seen {
+		g.reported.CompareAndSwap(seen, uint32(s.Adopted))
+	}
+	if v := s.Noted; v > g.LogVersion() && v <= g.cfg.Supported {
+		g.cfg.Tasks.Go(func() { g.persistMinVersion(v) })
+	}
+}
+
+// persistMinVersion records a version in the data directory before any log entry needs it.
+func (g *Gate) persistMinVersion(v fsm.Version) {
+	if err := g.record(v); err != nil {
+		g.cfg.Log.Warn("cannot record a version in the data directory, so the cluster cannot adopt it yet", "version", v, "error", err)
+	}
+}
+
+// OnEntry records the version of an entry that is already in the log, before it is applied.
+func (g *Gate) OnEntry(v fsm.Version) {
+	if err := g.record(v); err != nil {
+		g.cfg.Log.Warn("cannot record the log's version in the data directory: do not start an older binary on it", "error", err)
+		g.unsaved.Store(uint32(v))
+	}
+}
+
+func (g *Gate) record(v fsm.Version) error {
+	if v <= g.LogVersion() {
+		return nil
+	}
+	return g.cfg.Identity.Update(func(id *storage.Identity) { id.Format, id.LogVersion = storage.LastFormat, max(v, id.LogVersion) })
+}
+
+// PreambleVersion returns the version that this node sends when it connects. A Raft connection
+// carries the log, so it states the log's version once that is beyond the first. A node that does
+// not know that version then gets no entries and can never lead.
+func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
+	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
+		return uint8(v)
+	}
+	return peer.ProtocolVersion
+}
+
+// AcceptsPreamble reports whether this node can accept a connection of the preamble's version.
+// It records a later log version only if a member states it.
+func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
+	own := g.PreambleVersion(p.Kind)
+	if p.Version == own {
+		return true
+	}
+	later := p.Kind == peer.KindRaft && p.Version > own && fsm.Version(p.Version) <= g.cfg.Supported
+	if later && g.cfg.Raft.IsPeer(p.From) {
+		g.persistMinVersion(fsm.Version(p.Version))
+	}
+	return later
+}

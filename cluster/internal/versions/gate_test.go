@@ -1,0 +1,67 @@
+package versions
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
+	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// TestUninformedFollowerKeepsTraces covers a joining node that knows neither the log nor the
+// leader's status. The command must be retried with its trace context.
+func TestUninformedFollowerKeepsTraces(t *testing.T) {
+	g, n := testGate(t)
+	traced := fsm.ParseTraceContext("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
+	send := fsm.Command{Op: fsm.OpSend, Trace: traced}
+	if err := g.dropUnsupportedTrace(&send); err != fsm.ErrNoLeader || send.Trace != traced {
+		t.Errorf("before the leader's status: %v, trace context %v", err, send.Trace)
+	}
+	n.Raft.BeginLeadership(new(raftview.Leadership))
+	if err := g.dropUnsupportedTrace(&send); err != nil || send.Trace != (fsm.TraceContext{}) {
+		t.Errorf("at the leader of an older cluster: %v, trace context %v", err, send.Trace)
+	}
+}
+
+// testGate returns the gate of a node that has applied no adoption entry.
+func testGate(t *testing.T) (*Gate, *parttest.Node) {
+	n := parttest.New(t, nil)
+	return New(Config{
+		Supported: fsm.LastVersion, Raft: n.Raft, Identity: n.Identity, Mesh: n.Mesh, Tasks: n.Life.Tasks(), Log: n.Log,
+		Applied: func() fsm.Version { return 0 },
+	}), n
+}
+
+func TestACommandWaitsForEveryMembersVersion(t *testing.T) {
+	const b member.ID = "b/2"
+	g, n := testGate(t)
+	n.StartRaft(t, b)
+	create := &fsm.Command{Op: fsm.OpCreateSpool}
+	if err := g.Check(create); !errors.As(err, new(propose.VersionUndecided)) {
+		t.Errorf("before the member has reported its version: %v", err)
+	}
+	n.Mesh.SetView(b, mesh.View{})
+	if err := g.Check(create); !errors.As(err, new(*fsm.BehindError)) || errors.As(err, new(propose.VersionUndecided)) {
+		t.Errorf("after it has reported the first version: %v", err)
+	}
+	n.Mesh.SetView(b, mesh.View{Status: mesh.Status{Knows: fsm.LastVersion}})
+	if err := g.Check(create); err != nil {
+		t.Errorf("after its upgrade: %v", err)
+	}
+}
+
+func TestOnlyAMemberRaisesTheRecordedVersion(t *testing.T) {
+	g, n := testGate(t)
+	n.StartRaft(t, "b/2")
+	for _, from := range []member.ID{"x/9", "b/2"} {
+		accepted := g.AcceptsPreamble(peer.Preamble{Kind: peer.KindRaft, From: from, Version: uint8(fsm.LastVersion)})
+		if raised := g.LogVersion() == fsm.LastVersion; !accepted || raised != n.Raft.IsPeer(from) {
+			t.Errorf("%s is accepted: %v, and the recorded version is %d", from, accepted, g.LogVersion())
+		}
+	}
+}

@@ -257,5 +257,21 @@ groups:
         expr: spoolraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace the certificate files. The node reloads them, except on Kubernetes, where its pod must be restarted."
+          summary: "The {{ $labels.certificate }} certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "The node's certificate, an intermediate or the CA is about to expire. Replace the files, and the node reloads them."
+
+      - alert: SpoolraftFileRejected
+        expr: spoolraft_file_rejected == 1
+        for: 1m # a certificate and its key are replaced one after the other
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has rejected a change to --{{ $labels.flag }}"
+          description: "The previous version stays in use, so a removed key still works, and the node cannot restart. `spoolraft cluster status` shows the error."
+
+      - alert: SpoolraftFilesDiffer
+        expr: max by (job, flag) (spoolraft_file_differs) == 1
+        for: 10m # allows for a change that reaches the nodes one by one
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} have different keys in --{{ $labels.flag }}"
+          description: "A key works at some nodes and fails at others. `spoolraft cluster status` names the nodes. Give every node the same file."

@@ -197,6 +197,10 @@ tests:
       - {series: 'spoolraft_spool_waiting_seconds{job="spoolraft", instance="a", spool="default"}', values: 3600x20 3601x20}
       - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="a", spool="default", cap="messages"}', values: 0.9x20 0.91x20}
       - {series: 'spoolraft_certificate_expiry_timestamp_seconds{job="spoolraft", instance="a", certificate="api"}', values: 1209900x40}
+      - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="keys"}', values: 0x20 1x20}
+      - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="tls"}', values: 1x1 0x39}
+      - {series: 'spoolraft_file_differs{job="spoolraft", instance="a", flag="sqs-keys"}', values: 1x60}
+      - {series: 'spoolraft_file_differs{job="spoolraft", instance="a", flag="gossip-keys"}', values: 1x20 0x20}
       - {series: 'spoolraft_channel_degraded{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
       - {series: 'spoolraft_channel_degraded{job="spoolraft", instance="a", channel="failed-once"}', values: 1x4 0x36}
       - {series: 'spoolraft_channel_kafka_unread_partitions{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
@@ -220,6 +224,8 @@ tests:
           - {labels: '{alertname="SpoolraftClusterSplit"}', value: 1}
           - {labels: '{alertname="SpoolraftDeadLetterQueueUnavailable"}', value: 1}
           - {labels: '{alertname="SpoolraftDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="SpoolraftFileRejected"}', value: 1}
+          - {labels: '{alertname="SpoolraftFilesDiffer"}', value: 1}
           - {labels: '{alertname="SpoolraftGroupBlocked"}', value: 1}
           - {labels: '{alertname="SpoolraftMessagesDeadLettered"}', value: 1}
           - {labels: '{alertname="SpoolraftMessagesFailed"}', value: 1}

@@ -83,6 +83,7 @@ func TestEveryAlertFires(t *testing.T) {
 				"SpoolraftGroupStalled", "SpoolraftMessagesExpired"}},
 		{"spoolraft-delivery", parts.StartClusterOf(t, binary, 1), failDeliveries,
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
+		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
@@ -433,6 +434,17 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	s.awaitData(t, "a channel without credentials counts as unread",
 		`spoolraft_channel_kafka_unread_partitions{channel="rejected"} > 0 unless spoolraft_channel_kafka_topic_lag_records`)
 	redis.Kill()
+}
+
+// mixUpKeyFiles gives each node its own SQS master key, and then damages the files.
+func mixUpKeyFiles(t *testing.T, nodes []*parts.Node, _ server) {
+	for _, n := range nodes {
+		file := filepath.Join(t.TempDir(), "sqs.keys")
+		must(t, os.WriteFile(file, []byte(strings.Repeat(n.Name, 21)+"A="), 0o600)) // This is 32 bytes in base64.
+		n.Flags = []string{"--sqs-keys", file}
+		n.Restart(t)
+		must(t, os.WriteFile(file, []byte("not a key"), 0o600))
+	}
 }
 
 // expiringCertificate returns a directory with a certificate that expires in a week.

@@ -94,7 +94,14 @@ type Queue struct {
 // QueueCounts is a queue with its current [Counts].
 type QueueCounts struct {
 	Queue
-	Stats Counts `json:"stats"`
+	Stats Counts    `json:"stats"`
+	SQS   *SQSQueue `json:"sqs,omitempty"` // nil in listings, and if SQS clients have set nothing
+}
+
+// SQSQueue holds the tags of a queue, and those SQS attributes that have no native setting.
+type SQSQueue struct {
+	Attributes map[string]string `json:"attributes,omitempty"`
+	Tags       map[string]string `json:"tags,omitempty"`
 }
 
 // Counts extends [Stats] with timestamps and consumer activity. An older server leaves the

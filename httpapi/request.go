@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -255,6 +256,9 @@ func (c *request) unescaped(text string) string {
 
 func (c *request) readName(what, text string) (string, *problem) {
 	text = c.unescaped(text)
+	if base, ok := strings.CutSuffix(text, ".fifo"); ok && fsm.ValidName(base+":fifo") && (what == "queue" || what == "topic") {
+		return "", badRequest("The %s name in the path cannot contain a period: outside the SQS and SNS APIs, %s is named %s:fifo", what, text, base)
+	}
 	if !fsm.ValidName(text) {
 		return "", badRequest("The %s name in the path must have 1 to %d characters from A-Z a-z 0-9 _ : -", what, fsm.MaxNameBytes)
 	}

@@ -25,7 +25,7 @@ This requires a key with the admin scope. Create the first one in the file that 
 read with --keys: spoolraft key create ops --scopes admin --file keys`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-		Example: `  spoolraft key create web-shop --scopes send --spools orders
+		Example: `  spoolraft key create web-shop --scopes send --spools default
   spoolraft key list
   spoolraft key revoke web-shop`,
 	}
@@ -47,7 +47,7 @@ in listings and logs.
 
 With --file, the command adds the key to a key file and contacts no server. Nodes reload
 their --keys file when it changes.`,
-		Example: `  spoolraft key create web-shop --scopes send --spools orders
+		Example: `  spoolraft key create web-shop --scopes send --spools default
   spoolraft key create ops --scopes admin,read --file /etc/spoolraft/keys`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -61,7 +61,15 @@ their --keys file when it changes.`,
 		if err != nil {
 			return advise(err, "The key may have been created, but its secret was not printed. Revoke it if spoolraft key list shows it, then create it again.")
 		}
-		return r.printKey(c, key, made)
+		if err := r.printKey(c, key, made); err != nil {
+			return err
+		}
+		for _, spool := range spools { // A key may be created before its spool, so this only warns.
+			if _, err := api.Spool(c.Context(), spool); errors.Is(err, client.SpoolNotFound) {
+				notef(c.ErrOrStderr(), "warning: the spool %s does not exist yet. --spools takes the names of spools, not queues; see spoolraft spool list", spool)
+			}
+		}
+		return nil
 	})
 	remotely := create.RunE
 	create.RunE = func(c *cobra.Command, args []string) error {
@@ -186,13 +194,18 @@ own credentials. The nodes need --sqs-keys.`,
 	})
 }
 
+// minIDPrefix is the shortest prefix that selects a key by its id. A name such as db could match a
+// shorter one by chance.
+const minIDPrefix = 6
+
 func keyRevokeCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "revoke NAME|ID",
 		Short: "Revoke an API key",
-		Long: `Revoke an API key, given its name or a prefix of its ID. If several keys have the same
-name, use the ID.`,
+		Long: `Revoke an API key, given its name or at least the first six digits of its ID. If several
+keys have the same name, use the ID. To revoke a key in the --keys file, remove its line
+on every node.`,
 		Example: `  spoolraft key revoke web-shop
   spoolraft key revoke 9d76af12c2be`,
 		Args: cobra.ExactArgs(1),
@@ -202,10 +215,13 @@ name, use the ID.`,
 		if err != nil {
 			return err
 		}
-		found := slices.DeleteFunc(keys, func(k client.Key) bool { return k.Name != args[0] && !strings.HasPrefix(k.ID, args[0]) })
+		found := slices.DeleteFunc(keys, func(k client.Key) bool {
+			return k.Name != args[0] && (len(args[0]) < minIDPrefix || !strings.HasPrefix(k.ID, args[0]))
+		})
 		switch len(found) {
 		case 0:
-			return Failure{fmt.Errorf("the cluster has no API key %s, so nothing was changed; see spoolraft key list", args[0])}
+			return Failure{fmt.Errorf("the cluster has no API key %s, so nothing was changed; see spoolraft key list. "+
+				"An ID needs at least %d digits. If the key is in the --keys file, remove its line on every node", args[0], minIDPrefix)}
 		case 1:
 		default:
 			return Failure{fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), args[0])}

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,8 +63,22 @@ func queueGetCommand() *cobra.Command {
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		q, err := api.QueueCounts(c.Context(), args[0])
-		return r.printQueue(c, q.Queue, err, countRows(q.Stats)...)
+		return r.printQueue(c, q.Queue, err, append(sqsRows(q.SQS), countRows(q.Stats)...)...)
 	})
+}
+
+// sqsRows returns the table rows for a queue's SQS attributes and tags.
+func sqsRows(q *client.SQSQueue) (rows [][]string) {
+	if q == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Attributes)) {
+		rows = append(rows, []string{"SQS attribute", name + "=" + q.Attributes[name]})
+	}
+	for _, key := range slices.Sorted(maps.Keys(q.Tags)) {
+		rows = append(rows, []string{"SQS tag", key + "=" + q.Tags[key]})
+	}
+	return rows
 }
 
 // countRows returns the table rows for a queue's message counts and consumer activity.

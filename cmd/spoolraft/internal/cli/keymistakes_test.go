@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+// A name must never select another key whose id happens to begin with it.
+func TestRevokeDoesNotGuess(t *testing.T) {
+	id := "db12af" + strings.Repeat("0", 58)
+	list := reply{status: 200, body: `{"items":[{"id":"` + id + `","name":"web-shop","scopes":["send"]}]}`}
+	for arg, revokes := range map[string]bool{"db": false, "db12a": false, "web": false, "db12af": true, id: true, "web-shop": true} {
+		got, requests := run(t, "", []string{"key", "revoke", arg}, list, reply{status: 204})
+		if revokes != (len(requests) == 2) || revokes != (got.code == ExitDone) || revokes == strings.Contains(got.stderr, "--keys file") {
+			t.Errorf("key revoke %s made %d requests: %+v", arg, len(requests), got)
+		}
+	}
+}
+
+func TestKeyCreateWarnsOfAMissingSpool(t *testing.T) {
+	got, _ := run(t, "", strings.Fields("key create shop --scopes send --spools team-a,orders"),
+		reply{status: 201, body: `{"name":"shop"}`}, reply{status: 200, body: spoolJSON}, reply{status: 404, body: `{"kind":"spool_not_found","message":"No."}`})
+	if got.code != ExitDone || !strings.HasPrefix(got.stdout, "srk_") || !strings.Contains(got.stderr, "spool orders does not exist") || strings.Contains(got.stderr, "team-a") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestQueueGetShowsSQSAttributes(t *testing.T) {
+	body := strings.TrimSuffix(queueJSON, "}") + `,"sqs":{"attributes":{"DelaySeconds":"30"},"tags":{"team":"billing"}}}`
+	got, _ := run(t, "", []string{"queue", "get", "jobs"}, reply{status: 200, body: body})
+	if text := strings.Join(strings.Fields(got.stdout), " "); !strings.Contains(text, "SQS attribute DelaySeconds=30 SQS tag team=billing") {
+		t.Errorf("%+v", got)
+	}
+}

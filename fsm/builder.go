@@ -3,7 +3,6 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"unique"
 )
 
 // Builder restores a machine from records. They must come in this order: the header, the
@@ -16,6 +15,8 @@ type Builder struct {
 	lastSpool string
 	queue     *queue // the queue that is being built, or nil
 	channel   *channel
+
+	topicNames map[string]*string // lets the copies from one topic share its name
 
 	lastNumber      uint64 // the number of the queue's latest message
 	lastCreatedAtMs int64
@@ -32,7 +33,7 @@ func NewBuilder(h HeaderRecord) *Builder {
 	if h.Rules > 0 {
 		m.rules, m.defaults = h.Rules, h.Defaults
 	}
-	return &Builder{m: m, hash: h.Hash}
+	return &Builder{m: m, hash: h.Hash, topicNames: map[string]*string{}}
 }
 
 // AddSpool adds a spool. Names must ascend.
@@ -127,13 +128,20 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	q.addBirth(r.Number, r.Birth)
 	q.keepID(r.Number, r.KeptID)
 	if p := r.Publication; p != nil {
-		q.addCopy(r.Number, copyOf{unique.Make(p.Topic), p.ID, p.SNSEnvelope})
+		q.addCopy(r.Number, copyOf{b.topicName(p.Topic), p.ID, p.SNSEnvelope})
 	}
 	q.setReason(r.Number, r.Reason)
 	if r.ReceiveKey != (Fingerprint{}) {
 		q.keyed.add(keyedLease{r.ReceiveKey, r.Position, r.Number})
 	}
 	return nil
+}
+
+func (b *Builder) topicName(name string) *string {
+	if b.topicNames[name] == nil {
+		b.topicNames[name] = new(name)
+	}
+	return b.topicNames[name]
 }
 
 // AddReceipt adds a receipt. Times must not decrease.

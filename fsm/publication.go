@@ -1,7 +1,5 @@
 package fsm
 
-import "unique"
-
 // Publication says which publish a message is a copy of. A move keeps it.
 //
 // It is stored beside the message and not in its [Envelope]. The stored text thus stays the one
@@ -18,17 +16,17 @@ type Publication struct {
 
 // copies holds the publications of a queue's messages. A row is the message's number, the publish
 // id and SNSEnvelope. The reference is the topic's name.
-type copies = table[[4]uint64, unique.Handle[string]]
+type copies = table[[4]uint64, *string]
 
 // copyOf is the stored part of a [Publication].
 type copyOf struct {
-	topic       unique.Handle[string]
+	topic       *string
 	id          MessageID
 	snsEnvelope bool
 }
 
 func (c copyOf) digest(number uint64) uint64 {
-	return uint64(digest(42).word(number).text(c.topic.Value()).word(c.id.Queue).word(c.id.Message).flag(c.snsEnvelope))
+	return uint64(digest(42).word(number).text(*c.topic).word(c.id.Queue).word(c.id.Message).flag(c.snsEnvelope))
 }
 
 func (q *queue) copyOf(number uint64) (copyOf, bool) {
@@ -65,7 +63,7 @@ func (q *queue) recordedPublication(number uint64) *Publication {
 	if !ok {
 		return nil
 	}
-	return &Publication{Topic: c.topic.Value(), ID: c.id, SNSEnvelope: c.snsEnvelope}
+	return &Publication{Topic: *c.topic, ID: c.id, SNSEnvelope: c.snsEnvelope}
 }
 
 // publication returns nil for a message that was sent to a queue.

@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"slices"
-	"unique"
-)
+import "slices"
 
 // Limits and defaults of topics.
 const (
@@ -51,7 +48,7 @@ type TopicInfo struct {
 // topic holds what a topic has beyond a queue. The machine stores a topic as a [queue] without
 // messages, which gives it deduplication keys, metadata and a sequence of ids.
 type topic struct {
-	name           unique.Handle[string] // shared by all copies
+	name           *string // shared by all copies
 	requireMatch   bool
 	unrouted       uint64
 	lastRevision   uint64         // the latest revision that a subscription was given
@@ -81,7 +78,7 @@ func (t *topic) digest() uint64 {
 // addTopic adds an empty topic to the machine and to sp, and returns it.
 func (m *Machine) addTopic(sp *spool, number uint64, name string, createdAtMs int64, s TopicSettings) *queue {
 	t := m.newQueue(number, sp.name, name, createdAtMs)
-	t.topic = &topic{name: unique.Make(name), requireMatch: s.RequireMatch}
+	t.topic = &topic{name: &name, requireMatch: s.RequireMatch}
 	t.settings.DedupWindowSeconds = s.DedupWindowSeconds
 	m.queues.Set(number, t)
 	sp.topics.Set(name, number)

@@ -16,6 +16,7 @@ var (
 	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
 	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
 	Maven          = Tool{Name: "mvn", Debian: "maven"}
+	Micromamba     = Tool{Name: "micromamba", advice: "install micromamba, which installs programs from conda-forge"}
 	Node           = Tool{Name: "node", Debian: "nodejs"}
 	NPM            = Tool{Name: "npm", Debian: "npm"}
 	OpenSSL        = Tool{Name: "openssl", Debian: "openssl"}
@@ -47,7 +48,7 @@ var (
 
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
-	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
+	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
 	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 

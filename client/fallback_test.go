@@ -56,6 +56,13 @@ func TestReleasedServer(t *testing.T) {
 			"lease length": second(s.ReceiveWith(ctx, "q", client.ReceiveOptions{LeaseFor: time.Hour})),
 			"nack delay":   s.Settle(ctx, nack),
 			"batch delay":  second(s.SettleBatch(ctx, []client.Settle{nack})),
+
+			"tenant":          second(s.Send(ctx, "q", client.Message{Tenant: "a"})),
+			"batch tenant":    second(s.SendBatch(ctx, "q", []client.Message{{Tenant: "a"}})),
+			"tenant's purge":  second(s.OpenJob(ctx, "q", client.Job{ID: "j", Action: client.DiscardAll, Tenant: "a"})),
+			"tenant limit":    second(s.UpdateQueue(ctx, "q", client.Settings{TenantConcurrency: new(1)})),
+			"publish":         second(s.Publish(ctx, "q", client.Message{})),
+			"ack-and-publish": second(s.AckAndPublish(ctx, nack.Lease, "q", client.Message{})),
 		} {
 			if !errors.Is(err, client.Refused) {
 				t.Errorf("%s: %v", name, err)

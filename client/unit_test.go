@@ -133,3 +133,13 @@ func TestKeySpaces(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// The payload is the rest of an item, so a part that the client cannot decode would corrupt it.
+func TestAnUnknownPartOfADeliveryIsRejected(t *testing.T) {
+	for flags, want := range map[byte]bool{0: true, deliveryTopic << 1: false} {
+		item := []byte{1, 1, 0, 0, 1, 'l', 0, flags, 'x'}
+		if _, ok := readDeliveries(append([]byte{batchVersion, batchMetadata, 1, byte(len(item))}, item...)); ok != want {
+			t.Errorf("with the flags %d, readDeliveries reports %v", flags, ok)
+		}
+	}
+}

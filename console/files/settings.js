@@ -2,7 +2,7 @@
 
 import { changeQueue, createQueue, deleteQueue, linkTo, pageOf, spool } from './api.js';
 import { confirm, h, plural, span } from './ui.js';
-import { backoff, deliveries, duration, field, flag, members, naming, optionalName, whole } from './forms.js';
+import { backoff, bound, deliveries, duration, field, flag, members, naming, optionalName, whole } from './forms.js';
 
 const settings = [
   ['dedupWindowSeconds', 'Deduplication window', duration, 'How long a deduplication key is remembered, such as 1h 30m. With 0, sends that have a key are rejected.'],
@@ -14,6 +14,7 @@ const settings = [
   ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'Move them to the dead-letter queue instead of deleting them.'],
   ['retentionSeconds', 'Retention', duration, 'How long a message is kept after it first becomes visible.'],
   ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 100/s or 100/s burst 500.'],
+  ['tenantConcurrency', 'Tenant concurrency', bound(whole), 'How many messages of each tenant can be in flight. Messages without a tenant count as one tenant.'],
 ];
 
 export function askForQueue() {

@@ -15,7 +15,7 @@ import (
 // settingFlags holds the flags for a queue's settings.
 type settingFlags struct {
 	lease, window, retention seconds
-	maxRetries               int
+	maxRetries, perTenant    int
 	rate                     rateFlag
 	backoff                  backoffFlag
 	deadLetters              string
@@ -34,6 +34,7 @@ const (
 	flagNoDeadLetters = "no-dead-letter-queue"
 	flagUnlimited     = "unlimited-retries"
 	flagExpired       = "dead-letter-expired"
+	flagPerTenant     = "tenant-concurrency"
 )
 
 func (s *settingFlags) add(f *pflag.FlagSet) {
@@ -46,6 +47,7 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 	f.Var(&s.window, flagWindow, "how long a deduplication key is remembered (0: sends with a key are rejected)")
 	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires")
 	f.Var(&s.rate, flagRate, "maximum delivery rate: 100/s, '100/s burst 500', MICROSECONDS:BURST or off")
+	f.IntVar(&s.perTenant, flagPerTenant, 0, "maximum number of leased messages of each tenant; messages without a tenant count as one (0: no limit)")
 }
 
 // given returns the settings whose flags were given.
@@ -60,6 +62,7 @@ func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 		RetryBackoff:        ifChanged(f, flagBackoff, client.RetryBackoff(s.backoff)),
 		DeadLetterQueue:     ifChanged(f, flagDeadLetters, s.deadLetters),
 		DeadLetterExpired:   ifChanged(f, flagExpired, s.deadLetterExpired),
+		TenantConcurrency:   ifChanged(f, flagPerTenant, s.perTenant),
 	}
 	if s.noDeadLetters {
 		p.DeadLetterQueue = new("")

@@ -159,6 +159,12 @@ func (n *Node) warnings() (texts []string) {
 	}
 	texts = append(texts, n.checker.Warnings()...)
 	texts = append(texts, n.repair.Warnings()...)
+	for _, s := range n.raft.Servers() {
+		if id := member.ID(s.ID); n.payloadsOf(id).RepairFails {
+			texts = append(texts, id.Node()+" can neither read nor repair some of its payloads, and its log may grow until it can: "+
+				"check its disk and the permissions of its files, or replace the node")
+		}
+	}
 	if text := n.splitBrain(); text != "" {
 		texts = append(texts, text)
 	}

@@ -121,6 +121,44 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 	drain(t, c, 0, 1000)
 }
 
+// A directory in place of a payload file can be neither read nor written, even by root.
+func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, func(name string, cfg *Config) {
+		smallMemory(name, cfg)
+		cfg.ScrubRate = 1 << 30
+	})
+	stockBacklog(t, c, 1000)
+	follower := c.followers()[0]
+	var path string
+	await.Until(t, "a payload is on disk", func() bool {
+		for s := range follower.replica.Shared().Image().Stored() {
+			path = fmt.Sprint(s.In)
+			break
+		}
+		return path != ""
+	})
+	warned := func() bool {
+		return slices.ContainsFunc(c.leader().Overview(t.Context()).Warnings, func(text string) bool {
+			return strings.HasPrefix(text, name(follower)+" can neither read nor repair")
+		})
+	}
+
+	// The rename of a symbolic link replaces the file in one step, so it never seems to be missing.
+	link := filepath.Join(follower.cfg.DataDir, "link")
+	if err := errors.Join(os.Symlink(t.TempDir(), link), os.Rename(link, path)); err != nil {
+		t.Fatal(err)
+	}
+	await.Until(t, "the status warns", warned)
+
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	await.Until(t, "the warning ends", func() bool { return !warned() })
+	awaitComplete(t, follower)
+	drain(t, c, 0, 1000)
+}
+
 // A receive at any node returns the intact payload, although the local copy is damaged.
 func TestAReceiveFetchesADamagedPayload(t *testing.T) {
 	t.Parallel()

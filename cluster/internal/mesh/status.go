@@ -56,6 +56,7 @@ type PayloadStatus struct {
 	MissingBytes        int64 `json:",omitempty"`
 	PartialPayloads     bool  `json:",omitempty"`
 	UnavailablePayloads int   `json:",omitempty"`
+	RepairFails         bool  `json:",omitempty"` // whether it can neither read nor replace some payloads
 
 	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
 }

@@ -194,7 +194,10 @@ func (r *Repairer) name(t backlog.Tally) string {
 // Status returns which payloads this node lacks, for its peers.
 func (r *Repairer) Status() mesh.PayloadStatus {
 	h := r.cfg.Replica.Payloads().Health()
-	return mesh.PayloadStatus{MissingBytes: h.MissingBytes, PartialPayloads: h.Partial, UnavailablePayloads: h.Unavailable.Count, Stranded: r.stranded.Load()}
+	return mesh.PayloadStatus{
+		MissingBytes: h.MissingBytes, PartialPayloads: h.Partial, UnavailablePayloads: h.Unavailable.Count,
+		RepairFails: h.Unrepaired > 0, Stranded: r.stranded.Load(),
+	}
 }
 
 // Read fetches a payload that this node cannot read.

@@ -75,10 +75,23 @@ type Step struct {
 	Call    *CallStep
 }
 
-// EnqueueStep appends the body to a queue.
+// EnqueueStep appends the body to a queue, or publishes it to a topic.
 type EnqueueStep struct {
 	Spool, Queue string
 	DelaySeconds uint32
+	Topic        string // set instead of Queue in a publish step
+
+	// At most one of these locates the message's tenant in the delivery.
+	TenantHeader string // a canonical header name
+	TenantMember member
+}
+
+// target describes the step's queue or topic for an error message.
+func (s *EnqueueStep) target() string {
+	if s.Topic != "" {
+		return "topic " + s.Topic
+	}
+	return "queue " + s.Queue
 }
 
 // HTTPStep sends the body to a server and replaces it with the response body.
@@ -108,6 +121,7 @@ func Parse(document []byte) (*Config, error) {
 		"forward_headers": p.since(fsm.ChannelOptions, func(at string, raw []byte) { c.ForwardHeaders = p.forwardHeaders(at, raw) }),
 		"ingress":         func(at string, raw []byte) { c.Kafka = p.ingress(at, raw) },
 	}, "steps")
+	p.checkTenants(c)
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -165,24 +179,40 @@ func (p *parser) step(at string, raw []byte) (s Step) {
 		return func(at string, raw []byte) { kinds++; parse(at, raw) }
 	}
 	p.object(at, raw, fields{
-		"enqueue":      kind(func(at string, raw []byte) { s.Enqueue = p.enqueueStep(at, raw) }),
+		"enqueue":      kind(func(at string, raw []byte) { s.Enqueue = p.enqueueStep(at, raw, "queue") }),
+		"publish":      kind(func(at string, raw []byte) { s.Enqueue = p.enqueueStep(at, raw, "topic") }),
 		"http":         kind(func(at string, raw []byte) { s.HTTP = p.httpStep(at, raw) }),
 		"channel_call": kind(func(at string, raw []byte) { s.Call = p.callStep(at, raw) }),
 	})
 	if kinds != 1 {
-		p.fail(at, "must have exactly one of enqueue, http and channel_call")
+		p.fail(at, "must have exactly one of enqueue, publish, http and channel_call")
 	}
 	return s
 }
 
-func (p *parser) enqueueStep(at string, raw []byte) *EnqueueStep {
+// enqueueStep reads an enqueue step, whose target is "queue", or a publish step, whose target
+// is "topic". They are separate steps in JSON, because clients that were generated from a released
+// OpenAPI document cannot read an enqueue step without a queue.
+func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep {
 	s := &EnqueueStep{Spool: fsm.DefaultSpool}
-	delay := 0
-	p.object(at, raw, fields{
+	delay, tenantFrom := 0, ""
+	known := fields{
 		"spool":         p.text(&s.Spool, fsm.ValidName, "the name of a spool"),
-		"queue":         p.text(&s.Queue, fsm.ValidName, "the name of a queue"),
+		"tenant_from":   p.since(fsm.Tenants, p.text(&tenantFrom, isTenantSource, tenantSources)),
 		"delay_seconds": p.integer(&delay, 0, fsm.MaxDelaySeconds),
-	}, "queue")
+	}
+	if target == "topic" {
+		known["topic"] = p.since(fsm.Topics, p.text(&s.Topic, fsm.ValidTopicName, "the name of a topic"))
+	} else {
+		known["queue"] = p.text(&s.Queue, fsm.ValidName, "the name of a queue")
+		known["topic"] = func(at string, _ []byte) { p.fail(at, "belongs in a publish step: rename enqueue to publish") }
+	}
+	p.object(at, raw, known, target)
+	if isMember(tenantFrom) {
+		s.TenantMember = member(tenantFrom)
+	} else {
+		s.TenantHeader = textproto.CanonicalMIMEHeaderKey(tenantFrom)
+	}
 	s.DelaySeconds = uint32(delay)
 	return s
 }

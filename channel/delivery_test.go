@@ -46,7 +46,7 @@ func TestTheBodyFlowsThroughTheSteps(t *testing.T) {
 		t.Errorf("answered %q", body)
 	}
 	got := fmt.Sprint(r.queued)
-	if want := "[{{default a 5} [98 111 100 121] {}} {{s b 0} [97 110 115 119 101 114] {}}]"; got != want {
+	if want := "[{{default a 5   } [98 111 100 121] {}} {{s b 0   } [97 110 115 119 101 114] {}}]"; got != want {
 		t.Errorf("queued %s, want %s", got, want)
 	}
 }

@@ -52,6 +52,7 @@ type load struct {
 	quoteKey    bool        // servers get the key as a quoted string
 	fromRecord  bool        // no client waits for a response
 	answer      *Answer
+	delivery    *Delivery // as it arrived, before any step replaced the body
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
 
@@ -60,7 +61,7 @@ type load struct {
 }
 
 func (ch *Channel) newLoad(d *Delivery, key string) *load {
-	l := &load{body: d.passedOn(), contentType: d.Header.Get(contentType), key: key, fromRecord: d.Record != nil, answer: &d.Answer}
+	l := &load{body: d.passedOn(), contentType: d.Header.Get(contentType), key: key, fromRecord: d.Record != nil, answer: &d.Answer, delivery: d}
 	l.quoteKey = key != "" && ch.config.Deduplication.QuotedKeys
 	if l.fromRecord {
 		l.group = groupOf(d.Record.Group)
@@ -161,10 +162,10 @@ func (l *load) forwardTo(r *http.Request) {
 // can read the queue could otherwise replay the delivery.
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
-	keepType := neededToDecode(l.contentType)
+	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)
 	// A webhook channel forwards headers by default. Until the cluster has adopted ChannelOptions,
 	// queues cannot store them as attributes, so the message has none.
-	if len(l.headers) == 0 && l.group == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
+	if len(l.headers) == 0 && l.group == "" && tenant == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}
 	attributes := make(map[string]string, len(l.headers))
@@ -178,6 +179,9 @@ func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	}
 	var err error
 	if m.Envelope, err = fsm.NewEnvelope(l.group, attributes); err != nil {
+		return m, err
+	}
+	if m.Envelope, err = m.Envelope.WithTenant(tenant); err != nil {
 		return m, err
 	}
 	if len(m.Body)+m.Envelope.Len() > MaxBodyBytes {

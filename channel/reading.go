@@ -126,7 +126,7 @@ func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Comman
 			c = *command(fsm.OpMarkAndSend, claim, r.ch.terms().Window)
 		}
 		c.Op, c.Name, c.Source, c.Generation, c.After, c.Offset = fsm.OpMarkAndSend, r.ch.name, r.source, r.generation, after, uint64(d.Record.Offset)
-		c.Spool, c.Queue, c.DelaySeconds, c.Payload, c.Envelope = m.Spool, m.Queue, m.DelaySeconds, string(m.Body), m.Envelope
+		m.fill(&c)
 		c.Trace = fsm.ParseTraceContext(d.Header.Get("Traceparent"))
 		cs = append(cs, c)
 		after = c.Offset + 1

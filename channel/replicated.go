@@ -86,8 +86,8 @@ func (s *ReplicatedStore) end(ctx context.Context, cmd *fsm.Command) error {
 // ClaimAndAppend implements [AtomicStore], in one log entry.
 func (s *ReplicatedStore) ClaimAndAppend(ctx context.Context, c Claim, t Terms, m Message) (Decision, error) {
 	cmd := command(fsm.OpClaimAndSend, c, t.Window)
-	cmd.Spool, cmd.Queue, cmd.DelaySeconds, cmd.Payload = m.Spool, m.Queue, m.DelaySeconds, string(m.Body)
-	cmd.Trace, cmd.Envelope = traceOf(ctx), m.Envelope
+	cmd.Trace = traceOf(ctx)
+	m.fill(cmd)
 	r, err := s.proposer.Do(ctx, cmd)
 	if err != nil {
 		return Decision{}, err
@@ -103,10 +103,9 @@ func (s *ReplicatedStore) ClaimAndAppend(ctx context.Context, c Claim, t Terms, 
 // Append returns a function for [Env.Append] that sends messages through p.
 func Append(p Proposer) func(ctx context.Context, m Message) error {
 	return func(ctx context.Context, m Message) error {
-		r, err := p.Do(ctx, &fsm.Command{
-			Op: fsm.OpSend, Spool: m.Spool, Queue: m.Queue, DelaySeconds: m.DelaySeconds, Payload: string(m.Body), Trace: traceOf(ctx),
-			Envelope: m.Envelope,
-		})
+		cmd := &fsm.Command{Op: fsm.OpSend, Trace: traceOf(ctx)}
+		m.fill(cmd)
+		r, err := p.Do(ctx, cmd)
 		switch {
 		case err != nil:
 			return unsentMessage(err)
@@ -125,12 +124,16 @@ func unsentMessage(err error) error {
 	return temporaryf("the cluster cannot accept messages right now")
 }
 
-// refusedMessage returns the step error for a message that a queue rejected. An error about the
-// state of a queue or spool counts as temporary, because any other message would get it too.
+// refusedMessage returns the step error for a message that a queue or topic rejected. An error
+// about the state of the target or its spool counts as temporary, because an operator can correct it.
 func refusedMessage(r *fsm.Result, m Message) error {
 	switch r.Code {
-	case fsm.CodeQueueNotFound, fsm.CodeSpoolNotFound:
-		return temporaryf("queue %s does not exist in spool %s", m.Queue, m.Spool)
+	case fsm.CodeQueueNotFound, fsm.CodeTopicNotFound, fsm.CodeSpoolNotFound:
+		return temporaryf("%s does not exist in spool %s", m.target(), m.Spool)
+	case fsm.CodeNoSubscription:
+		return temporaryf("topic %s has requireMatch, and no active subscription matches the message", m.Topic)
+	case fsm.CodeCopiesTooLarge:
+		return fmt.Errorf("the copies for the subscriptions of topic %s are larger than %d bytes together", m.Topic, r.Max)
 	case fsm.CodeQueueDeleting:
 		return temporaryf("queue %s is being deleted", m.Queue)
 	case fsm.CodeSpoolFull:
@@ -141,6 +144,6 @@ func refusedMessage(r *fsm.Result, m Message) error {
 	case fsm.CodeSpoolSuspended:
 		return temporaryf("spool %s is suspended", m.Spool)
 	default:
-		return fmt.Errorf("queue %s rejected the message (code %d)", m.Queue, r.Code)
+		return fmt.Errorf("%s rejected the message (code %d)", m.target(), r.Code)
 	}
 }

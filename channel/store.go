@@ -88,7 +88,13 @@ type Evictions struct {
 type Message struct {
 	EnqueueStep
 	Body     []byte
-	Envelope fsm.Envelope // the group and attributes
+	Envelope fsm.Envelope // the attributes, and the group or the tenant
+}
+
+// fill copies the message and its target into a command.
+func (m *Message) fill(c *fsm.Command) {
+	c.Spool, c.Queue, c.Topic = m.Spool, m.Queue, m.Topic
+	c.Payload, c.Envelope, c.DelaySeconds = string(m.Body), m.Envelope, m.DelaySeconds
 }
 
 // AtomicStore is a store that shares its state with the queues. It can claim a key, append a

@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -47,9 +48,10 @@ func (ch *Channel) startSend(ctx context.Context, to *EnqueueStep) (context.Cont
 	if !ch.traces(ctx) {
 		return ctx, nil
 	}
-	return ch.env.Tracer.Start(ctx, "send "+to.Queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
+	destination := cmp.Or(to.Topic, to.Queue)
+	return ch.env.Tracer.Start(ctx, "send "+destination, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
 		semconv.MessagingSystemNameKey.String("spoolraft"), semconv.MessagingOperationTypeSend, semconv.MessagingOperationName("send"),
-		semconv.MessagingDestinationName(to.Queue), attribute.String("spoolraft.spool", to.Spool), attribute.String("spoolraft.channel", ch.name),
+		semconv.MessagingDestinationName(destination), attribute.String("spoolraft.spool", to.Spool), attribute.String("spoolraft.channel", ch.name),
 	))
 }
 

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -104,7 +105,7 @@ func (h *Host) consume(name string, config *channel.Config, ch *channel.Channel,
 	in := channel.Intake{Channel: name, Node: h.config.Name, Logger: h.config.Logger.With("channel", name), HTTP: h.env.HTTP, Concurrency: config.MaxConcurrency, Deliver: func(ctx context.Context, d *channel.Delivery) ([]byte, error) {
 		return h.deliverRecord(ctx, x.conn, ch, d)
 	}}
-	in.ForwardHeaders = append([]string{"Content-Encoding"}, config.ForwardHeaders...)
+	in.ForwardHeaders = slices.Concat([]string{"Content-Encoding"}, config.ForwardHeaders, config.TenantHeaders())
 	if ch.ReadsOnce() {
 		in.Read, in.DeliverAll = ch.Read, h.deliverRecords
 	}

@@ -40,6 +40,9 @@ func (s *Server) logAccess(c *request, d time.Duration) {
 	if c.queue != "" {
 		attrs = append(attrs, slog.String("queue", c.queue))
 	}
+	if c.topic != "" {
+		attrs = append(attrs, slog.String("topic", c.topic))
+	}
 	if c.document != "" {
 		attrs = append(attrs, slog.String("document", c.document))
 	}

@@ -60,6 +60,7 @@ func (s *Server) logAudit(c *request) {
 	about("keyId", c.key.ID())
 	about("spool", c.spool)
 	about("queue", c.queue)
+	about("topic", c.topic)
 	about("member", c.node)
 	about("document", c.document)
 	if c.messageID.Message != 0 {
@@ -69,6 +70,7 @@ func (s *Server) logAudit(c *request) {
 		about("action", actionNames[j.Action])
 		about("state", cmp.Or(stateNames[j.State], "all"))
 		about("to", j.To)
+		about("tenant", j.Tenant)
 		about("asOf", formatPoint(j.AsOf))
 		if j.ToOrigin {
 			attrs = append(attrs, slog.Bool("toOrigin", true))

@@ -77,7 +77,7 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
-			if p := problemOfOutcome(o, c.queue); p != nil {
+			if p := c.problemOfOutcome(o); p != nil {
 				b.reject(item, p)
 			} else if result := succeeded(&o.Result); result.Status == http.StatusOK {
 				b.record(item, result, outcomeDuplicate)
@@ -106,11 +106,11 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 	_ = c.respondBatch(encoding, encoding.EncodeResults(b.results))
 }
 
-func problemOfOutcome(o *fsm.Outcome, queue string) *problem {
+func (c *request) problemOfOutcome(o *fsm.Outcome) *problem {
 	if o.Err != nil {
 		return problemOfError(o.Err)
 	}
-	return problemOfResult(&o.Result, queue)
+	return c.problemOf(&o.Result)
 }
 
 func (c *request) respondBatch(encoding batch.Encoding, body []byte) error {

@@ -34,6 +34,7 @@ type sentItem struct {
 
 	attributes map[string]string
 	group      string
+	tenant     string
 }
 
 type settledItem struct {
@@ -65,6 +66,9 @@ type gotItem struct {
 	Group      string            `json:"group"`
 	Reason     string            `json:"reason"`
 	MovedFrom  *format.Origin    `json:"movedFrom"`
+	Tenant     string            `json:"tenant"`
+	Topic      string            `json:"topic"`
+	PublishID  string            `json:"publishId"`
 }
 
 // client sends and reads batches in one encoding.
@@ -79,7 +83,7 @@ type client struct {
 
 var clients = []client{
 	{"json", header{"Content-Type", "application/json"}, header{"Accept", "application/json, " + batch.BinaryType}, jsonSends, jsonSettles, readJSONItems},
-	{"binary", header{"Content-Type", batch.BinaryType}, header{"Accept", "text/html, " + batch.BinaryType + ";q=0.9;metadata=1"}, binarySends, binarySettles, readBinaryItems},
+	{"binary", header{"Content-Type", batch.BinaryType}, header{"Accept", "text/html, " + batch.BinaryType + ";q=0.9;metadata=1;routing=1"}, binarySends, binarySettles, readBinaryItems},
 }
 
 func eachEncoding(t *testing.T, test func(*testing.T, client)) {
@@ -134,6 +138,9 @@ func jsonSends(items []sentItem) string {
 		}
 		if i.group != "" {
 			m["group"] = i.group
+		}
+		if i.tenant != "" {
+			m["tenant"] = i.tenant
 		}
 		all = append(all, m)
 	}
@@ -222,6 +229,10 @@ func (i sentItem) bytes() string {
 	if i.group != "" {
 		b[0] |= 32
 		b = text(b, i.group)
+	}
+	if i.tenant != "" {
+		b[0] |= 64
+		b = text(b, i.tenant)
 	}
 	return string(append(b, i.payload...))
 }
@@ -312,6 +323,12 @@ func readBinaryItems(t testing.TB, w *httptest.ResponseRecorder) (items []gotIte
 		}
 		if parts&16 != 0 && json.Unmarshal([]byte(word()), &got.MovedFrom) != nil {
 			t.Fatal("movedFrom is not JSON")
+		}
+		if parts&32 != 0 {
+			got.Tenant = word()
+		}
+		if parts&64 != 0 {
+			got.Topic, got.PublishID = word(), id()
 		}
 	}
 	deliveries, traced, described := b[1] >= 4, b[1] == 5, b[1] == 7

@@ -10,6 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
+// sendBatch stores messages in the queue of the path, or publishes them to the topic of the path.
 func sendBatch(c *request) *problem {
 	if c.query.handle && !c.loadSealer() {
 		return problemNoState
@@ -49,7 +50,7 @@ func sendBatch(c *request) *problem {
 func (c *request) planSends(items []batch.Send) *batchPlan {
 	b := newBatchPlan(len(items))
 	fill := func(command *fsm.Command, item *batch.Send) {
-		command.Op, command.Spool, command.Queue = fsm.OpSend, c.spool, c.queue
+		command.Op, command.Spool, command.Queue, command.Topic = fsm.OpSend, c.spool, c.queue, c.topic
 		item.Fill(command)
 	}
 	groups := groupItems(items)

@@ -441,6 +441,10 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 		{"PATCH " + testQueue, `{"deadLetterQueue":"dead"}`, nil},
 		{"PATCH " + testQueue, `{"unlimitedRetries":true}`, nil},
 		{"PUT " + testQueue + "/jobs/j", `{"action":"move","toOrigin":true}`, nil},
+		{"PATCH " + testQueue, `{"tenantConcurrency":1}`, nil},
+		{"POST " + testQueue + "/send", "", header{headerTenant, "acme"}},
+		{"PUT " + testTopic, "", nil},
+		{"POST " + testTopic + "/publish", "", nil},
 		{"POST " + testQueue + "/send", "", header{headerGroup, "g"}},
 		{"POST " + testQueue + "/send", "", header{headerAttributes, `{"a":"b"}`}},
 		{"POST " + testQueue + "/recv?receiveKey=k", "", nil},
@@ -473,7 +477,7 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 		t.Errorf("asOf %s, features %s and then %s", asOf, before, after)
 	}
 	b.apply(fsm.AdoptRules(fsm.ExpiryOptions, false))
-	if got := features(); got != "[delivery expiry]" {
+	if got := features(); got != "[delivery expiry topics tenants]" {
 		t.Errorf("the features of version 28 are %s", got)
 	}
 }

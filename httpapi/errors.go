@@ -73,7 +73,7 @@ var (
 	problemSpoolExists = &problem{status: 409, kind: "spool_exists",
 		message: "The spool already exists, and its quotas were not changed. Use PATCH to change them."}
 	problemSpoolNotEmpty = &problem{status: 409, kind: "spool_not_empty",
-		message: "The spool has queues, so it was not deleted. Delete its queues first."}
+		message: "The spool has queues or topics, so it was not deleted. Delete them first."}
 	problemQueueExists = &problem{status: 409, kind: "queue_exists",
 		message: "The queue already exists, and its settings were not changed. Use PATCH to change them."}
 	problemQueueDeleting = &problem{status: 409, kind: "queue_deleting",
@@ -275,11 +275,16 @@ func problemRateLimited(retryAfterMs int64) *problem {
 // quotaNames are the names of a spool's quotas in responses.
 var quotaNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
 
-func problemSpoolFull(quota fsm.CapKind, limit uint64) *problem {
-	name := ""
+// quotaName returns "" for a quota that only a later version knows.
+func quotaName(quota fsm.CapKind) string {
 	if int(quota) < len(quotaNames) {
-		name = quotaNames[quota]
+		return quotaNames[quota]
 	}
+	return ""
+}
+
+func problemSpoolFull(quota fsm.CapKind, limit uint64) *problem {
+	name := quotaName(quota)
 	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": limit},
 		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", limit, name)}
 }

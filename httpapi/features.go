@@ -22,6 +22,12 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.ExpiryOptions {
 		out.Features = append(out.Features, "expiry")
 	}
+	if c.s.delivery.Rules() >= fsm.Topics {
+		out.Features = append(out.Features, "topics")
+	}
+	if c.s.delivery.Rules() >= fsm.Tenants {
+		out.Features = append(out.Features, "tenants")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

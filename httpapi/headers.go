@@ -17,6 +17,8 @@ const (
 	headerLease          = "Spooler-Lease"
 	headerHandle         = "Spooler-Handle"
 	headerQueue          = "Spooler-Queue"
+	headerTopic          = "Spooler-Topic"
+	headerCopies         = "Spooler-Copies"
 	headerMessageID      = "Spooler-Message-Id"
 	headerLeaseExpiresAt = "Spooler-Lease-Expires-At"
 	headerLeaseRemaining = "Spooler-Lease-Remaining-Ms"
@@ -30,8 +32,10 @@ const (
 	headerAttributes        = "Spooler-Attributes"
 	headerAttributesOmitted = "Spooler-Attributes-Omitted"
 	headerGroup             = "Spooler-Group"
+	headerTenant            = "Spooler-Tenant"
 	headerReason            = "Spooler-Reason"
 	headerMovedFrom         = "Spooler-Moved-From"
+	headerPublishID         = "Spooler-Publish-Id"
 	headerSQSMessageID      = "Spooler-Sqs-Message-Id"
 	headerRetryBackoff      = "Spooler-Retry-Backoff"
 )
@@ -44,8 +48,8 @@ const (
 	takesDedup           // either of the two deduplication headers
 	takesLease
 	takesHandle
-	takesQueue
-	takesEnvelope // the attributes and the group
+	takesTarget   // either a queue or a topic
+	takesEnvelope // the attributes, and the group or the tenant
 	takesReason
 )
 
@@ -61,9 +65,9 @@ func headerBit(name string) headerSet {
 		return takesLease
 	case headerHandle:
 		return takesHandle
-	case headerQueue:
-		return takesQueue
-	case headerAttributes, headerGroup:
+	case headerQueue, headerTopic:
+		return takesTarget
+	case headerAttributes, headerGroup, headerTenant:
 		return takesEnvelope
 	case headerReason:
 		return takesReason
@@ -83,7 +87,7 @@ func (c *request) readHeaders() *problem {
 			return p
 		}
 	}
-	if takes&takesQueue != 0 {
+	if takes&takesTarget != 0 {
 		if p := c.readTarget(); p != nil {
 			return p
 		}
@@ -164,17 +168,27 @@ func (c *request) readTokens(takes headerSet) *problem {
 	return nil
 }
 
+// readTarget reads the queue or the topic that an ack-and-send stores its message in.
 func (c *request) readTarget() *problem {
-	text, given, p := c.header(headerQueue)
+	topic, topicGiven, p := c.header(headerTopic)
+	if p != nil {
+		return p
+	}
+	queue, queueGiven, p := c.header(headerQueue)
 	switch {
 	case p != nil:
 		return p
-	case !given:
-		return badRequest("The header %s, which names the queue to send to, is missing", headerQueue)
-	case !fsm.ValidName(text):
+	case queueGiven && topicGiven:
+		return badRequest("The request has both %s and %s, but only one is allowed", headerQueue, headerTopic)
+	case topicGiven:
+		c.topic, p = checkTopicName("header "+headerTopic, topic)
+		return p
+	case !queueGiven:
+		return badRequest("The header %s, which names the queue to send to, is missing. To publish instead, use %s", headerQueue, headerTopic)
+	case !fsm.ValidName(queue):
 		return badRequest("The header %s must be a queue name of 1 to %d characters from A-Z a-z 0-9 _ : -", headerQueue, fsm.MaxNameBytes)
 	}
-	c.queue = text
+	c.queue = queue
 	return nil
 }
 

@@ -148,7 +148,7 @@ func TestHeaderCombinations(t *testing.T) {
 // TestUnknownHeaders sends every operation each Spooler header that it does not accept,
 // including misspellings and response headers.
 func TestUnknownHeaders(t *testing.T) {
-	names := []string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue,
+	names := []string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerTenant, headerCopies, headerPublishID,
 		headerMessageID, headerLeaseExpiresAt, headerRetries, headerState, "Spooler-", "Spooler-Dedup", "Spooler-Dedup-Strings",
 		"Spooler-Delay-Second", "Spooler-X-Dedup-String", "SPOOLER-dEDUP-sTRINGS", "spooler-foo", "Spooler_Dedup_String", "spooler_dedup-hash", "SPOOLER_LEASE"}
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNotApplied})

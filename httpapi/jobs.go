@@ -28,6 +28,7 @@ type jobJSON struct {
 	PerSecond        uint32 `json:"perSecond,omitempty"`
 	RestartRetention bool   `json:"restartRetention,omitempty"`
 	Skipped          uint64 `json:"skipped,omitempty"`
+	Tenant           string `json:"tenant,omitempty"`
 }
 
 var (
@@ -39,11 +40,11 @@ func jobOf(j *fsm.Job) jobJSON {
 	return jobJSON{
 		ID: j.ID, Action: actionNames[j.Action], State: stateNames[j.State], To: j.To, Status: jobStatusNames[j.Status],
 		Expected: j.Expected, Done: j.Done, OpenedAt: format.Time(j.OpenedAtMs), EndedAt: format.OptionalTime(j.EndedAtMs),
-		ToOrigin: j.ToOrigin, PerSecond: j.PerSecond, RestartRetention: j.RestartRetention, Skipped: j.Skipped,
+		ToOrigin: j.ToOrigin, PerSecond: j.PerSecond, RestartRetention: j.RestartRetention, Skipped: j.Skipped, Tenant: j.Tenant,
 	}
 }
 
-var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention"}
+var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant"}
 
 // readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
@@ -67,6 +68,9 @@ func readJob(body string, to *fsm.Command) *problem {
 			return input.Number("field perSecond", value, 1, fsm.MaxJobPerSecond, &to.PerSecond)
 		case "restartRetention":
 			return input.Bool("field restartRetention", value, &to.RestartRetention)
+		case "tenant":
+			to.Tenant = text
+			return input.CheckTenant("field tenant", text)
 		}
 		if !ok {
 			return input.Errorf("The field %s must be %s", jobFields[field], [...]string{
@@ -195,7 +199,13 @@ func putJob(c *request) *problem {
 	if number := q.Stats.AsOf.Last.Queue; command.AsOf.Changes > 0 && command.AsOf.Last.Queue == shortQueue(number) {
 		command.AsOf.Last.Queue = number
 	}
-	command.Expected = expected(&q.Stats, command)
+	counts := &q.Stats
+	if command.Tenant != "" {
+		if counts, p = c.tenantStats(counts, command.Tenant); p != nil {
+			return p
+		}
+	}
+	command.Expected = expected(counts, command)
 	result, p := c.do(command)
 	if p != nil {
 		return p

@@ -42,6 +42,8 @@ type statsJSON struct {
 	OldestActiveAt    string `json:"oldestActiveAt,omitempty"`
 	DeliverableSince  string `json:"deliverableSince,omitempty"`
 	FailedExpiresAt   string `json:"failedExpiresAt,omitempty"`
+	Tenants           uint64 `json:"tenants,omitempty"`
+	QuietSince        string `json:"quietSince,omitempty"`
 }
 
 func statsOf(s *fsm.Stats) statsJSON {
@@ -55,6 +57,7 @@ func statsOf(s *fsm.Stats) statsJSON {
 		DeadLetteredTotal: t.DeadLettered, Groups: s.Groups, ReadyGroups: s.ReadyGroups, FailedGroups: s.FailedGroups,
 		WaitingReceives: s.WaitingConsumers, LastReceiveAt: format.OptionalTime(s.LastReceiveMs), OldestActiveAt: format.OptionalTime(s.OldestActiveMs),
 		DeliverableSince: format.OptionalTime(s.DeliverableSinceMs), FailedExpiresAt: format.OptionalTime(s.FailedExpiresAtMs),
+		Tenants: s.Tenants, QuietSince: format.OptionalTime(s.QuietSinceMs),
 	}
 }
 
@@ -77,6 +80,8 @@ type messageJSON struct {
 	FailedBy       string         `json:"failedBy,omitempty"`
 	Reason         string         `json:"reason,omitempty"`
 	MovedFrom      *format.Origin `json:"movedFrom,omitempty"`
+	Topic          string         `json:"topic,omitempty"`
+	PublishID      string         `json:"publishId,omitempty"`
 	Handle         string         `json:"handle,omitempty"`
 }
 
@@ -147,6 +152,9 @@ func (c *request) messageOf(m *fsm.MessageInfo) messageJSON {
 		FailedBy:       format.Failure(m.Failure),
 		Reason:         m.Reason,
 		MovedFrom:      format.OriginOf(m.Origin),
+	}
+	if p := m.Publication; p != nil {
+		out.Topic, out.PublishID = p.Topic, format.ID(p.ID)
 	}
 	if c.query.handle {
 		out.Handle = c.sealer.Seal(fsm.Token{Sort: fsm.Handle, Queue: m.ID.Queue, Message: m.ID.Message, Moves: m.Moves})

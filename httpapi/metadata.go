@@ -24,7 +24,7 @@ const (
 	maxMetadataHeaders = 4<<10 - 768
 )
 
-// readEnvelope reads the group and attributes of a send.
+// readEnvelope reads the attributes of a send, and its group or tenant.
 func (c *request) readEnvelope() *problem {
 	group, given, p := c.header(headerGroup)
 	if p != nil {
@@ -59,7 +59,14 @@ func (c *request) readEnvelope() *problem {
 	if err == nil {
 		err = c.send.SetEnvelope(what, group, attributes)
 	}
-	return problemOfInput(err)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	tenant, given, p := c.header(headerTenant)
+	if p != nil || !given {
+		return p
+	}
+	return problemOfInput(c.send.SetTenant("header "+headerTenant, tenant))
 }
 
 // decodeReason decodes a percent-encoded failure reason. It repairs malformed text, because
@@ -89,8 +96,8 @@ func encodeReason(reason string) string {
 
 // setMetadata sets the headers that describe a received or inspected message. All values are
 // printable ASCII.
-func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin) {
-	if e.Len() == 0 && reason == "" && origin == nil {
+func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin, publication *fsm.Publication) {
+	if e.Len() == 0 && reason == "" && origin == nil && publication == nil {
 		return
 	}
 	room := maxMetadataHeaders
@@ -101,9 +108,15 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin)
 		}
 	}
 	set(headerGroup, e.Group())
+	set(headerTenant, e.Tenant())
 	set(headerReason, encodeReason(reason))
 	if origin != nil {
 		set(headerMovedFrom, asciiJSON(format.OriginJSON(origin)))
+	}
+	if publication != nil {
+		set(headerTopic, publication.Topic)
+		set(headerPublishID, format.ID(publication.ID))
+		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n") // The limit leaves no space for these names.
 	}
 	attributes := e.Attributes()
 	if attributes == nil {

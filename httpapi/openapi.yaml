@@ -33,6 +33,8 @@ tags:
     description: Create, update, delete and read queues.
   - name: messages
     description: Send, receive and settle messages.
+  - name: topics
+    description: A topic copies each message to the queues that subscribe to it, in one step.
   - name: batches
     description: |
       Many messages per request, in JSON or in the binary format `application/vnd.spoolraft.batch`, which
@@ -165,7 +167,7 @@ paths:
     delete:
       operationId: deleteSpool
       tags: [spools]
-      summary: Delete a spool that has no queues.
+      summary: Delete a spool that has no queues or topics.
       description: |
         Requires the scope `admin`. The spool `default` cannot be deleted. API keys stored in the cluster lose their access to this
         spool, even if it is created again.
@@ -538,6 +540,41 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/queues/{queue}/tenants:
+    get:
+      operationId: listTenants
+      tags: [queues]
+      summary: List the named tenants that have messages in a queue.
+      description: Requires the scope `read`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+        - $ref: "#/components/parameters/limit"
+        - name: after
+          in: query
+          description: The `next` value of the previous page.
+          schema: { type: string, maxLength: 128, pattern: "^[!-~]*$" }
+        - name: order
+          in: query
+          description: With `backlog`, the response has the `limit` tenants with the most waiting messages, largest first. It has no `next`, and `after` is rejected.
+          schema: { type: string, enum: [name, backlog], default: name }
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: A page of tenants.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TenantPage" }
+              example: { items: [{ name: acme, waiting: 120000, pending: 5, failed: 0, limited: true }] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/queues/{queue}/jobs:
     get:
       operationId: listJobs
@@ -708,6 +745,7 @@ paths:
         - $ref: "#/components/parameters/dedupHash"
         - $ref: "#/components/parameters/attributes"
         - $ref: "#/components/parameters/group"
+        - $ref: "#/components/parameters/tenant"
       requestBody: { $ref: "#/components/requestBodies/Payload" }
       responses:
         "200":
@@ -766,6 +804,9 @@ paths:
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
+            Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Topic: { $ref: "#/components/headers/Topic" }
+            Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
             Spooler-Moved-From: { $ref: "#/components/headers/MovedFrom" }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
@@ -1042,6 +1083,9 @@ paths:
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
+            Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Topic: { $ref: "#/components/headers/Topic" }
+            Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
             Spooler-Moved-From: { $ref: "#/components/headers/MovedFrom" }
             Spooler-Sqs-Message-Id:
@@ -1075,8 +1119,7 @@ paths:
         - $ref: "#/components/parameters/leaseToken"
         - name: Spooler-Queue
           in: header
-          required: true
-          description: The target queue, which must be in the same spool.
+          description: The target queue, which must be in the same spool. Exactly one of `Spooler-Queue` and `Spooler-Topic` is required.
           schema: { $ref: "#/components/schemas/Name" }
         - $ref: "#/components/parameters/handle"
         - $ref: "#/components/parameters/delay"
@@ -1085,6 +1128,11 @@ paths:
         - $ref: "#/components/parameters/attributes"
         - $ref: "#/components/parameters/group"
         - $ref: "#/components/parameters/repeatable"
+        - name: Spooler-Topic
+          in: header
+          description: The topic to publish to, in the same spool. The id in the response is then the publish id, and `handle` is rejected.
+          schema: { $ref: "#/components/schemas/TopicName" }
+        - $ref: "#/components/parameters/tenant"
       requestBody: { $ref: "#/components/requestBodies/Payload" }
       responses:
         "200":
@@ -1100,6 +1148,7 @@ paths:
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
             Spooler-Handle: { $ref: "#/components/headers/Handle" }
+            Spooler-Copies: { $ref: "#/components/headers/Copies" }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "402": { $ref: "#/components/responses/Suspended" }
@@ -1236,6 +1285,308 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/SettleAnswers" }
               example: { items: [{ status: 204 }, { status: 410, kind: stale_token, message: The lease or handle is no longer valid. }] }
+            application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/topics:
+    get:
+      operationId: listTopics
+      tags: [topics]
+      summary: List the topics of a spool by name, without their subscriptions.
+      description: Requires the scope `read`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/match"
+        - $ref: "#/components/parameters/limit"
+        - name: after
+          in: query
+          description: The `next` value of the previous page.
+          schema: { type: string, maxLength: 256, pattern: "^[A-Za-z0-9_:-]*$" }
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: A page of topics.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TopicPage" }
+              example: { items: [] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/topics/{topic}:
+    put:
+      operationId: createTopic
+      tags: [topics]
+      summary: Create a topic.
+      description: |
+        Requires the scope `admin`. The body may contain settings, be `{}` or be absent. A topic that exists with other settings gets
+        409 `topic_exists`. A topic and a queue may have the same name.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/TopicPatch" }
+            example: { dedupWindowSeconds: 3600 }
+      responses:
+        "200":
+          description: The topic already exists with these settings.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Topic" }
+              example: &topic { name: orders, uid: "9", createdAt: "2026-01-02T03:04:05.678Z", settings: { dedupWindowSeconds: 300, requireMatch: false }, stats: { publishedTotal: 0, unroutedTotal: 0, dedupKeys: 0 }, subscriptionCount: 0, subscriptions: [] }
+        "201":
+          description: The new topic.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Topic" }
+              example: *topic
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/NodeFull" }
+    get:
+      operationId: getTopic
+      tags: [topics]
+      summary: Get a topic and its subscriptions.
+      description: Requires the scope `read`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: The topic.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Topic" }
+              example: *topic
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    patch:
+      operationId: updateTopic
+      tags: [topics]
+      summary: Change a topic's settings.
+      description: |
+        Requires the scope `admin`. The body must have at least one setting, and omitted settings are unchanged. Changing
+        `dedupWindowSeconds` forgets all of the topic's deduplication keys.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/topicUid"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/TopicPatch" }
+            example: { requireMatch: true }
+      responses:
+        "200":
+          description: The updated topic.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Topic" }
+              example: *topic
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "412": { $ref: "#/components/responses/Replaced" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    delete:
+      operationId: deleteTopic
+      tags: [topics]
+      summary: Delete a topic with its subscriptions and deduplication keys.
+      description: Requires the scope `admin`. Copies that were already published stay in their queues.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/topicUid"
+      responses:
+        "204":
+          description: The topic was deleted.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "412": { $ref: "#/components/responses/Replaced" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/topics/{topic}/subscriptions/{queue}:
+    put:
+      operationId: subscribe
+      tags: [topics]
+      summary: Subscribe a queue to a topic, or replace its subscription.
+      description: |
+        Requires the scope `admin`. The queue must exist and not be draining. Omitted fields get their defaults. The change applies to
+        every publish that starts after the response.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/queueName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SubscriptionPut" }
+            example: { filter: { type: [paid] } }
+      responses:
+        "200":
+          description: The subscription existed, and its fields were replaced.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Subscription" }
+              example: &subscription { queue: billing, filter: { type: [paid] }, filterOn: attributes, snsEnvelope: false, state: active, copiedTotal: 0, filteredTotal: 0, skippedTotal: 0 }
+        "201":
+          description: The new subscription.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Subscription" }
+              example: *subscription
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/NodeFull" }
+    delete:
+      operationId: unsubscribe
+      tags: [topics]
+      summary: Remove a subscription.
+      description: Requires the scope `admin`. The queue keeps its copies.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/queueName"
+      responses:
+        "204":
+          description: The subscription was removed.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/topics/{topic}/publish:
+    post:
+      operationId: publish
+      tags: [topics]
+      summary: Copy a message to all matching queues of a topic, or to none.
+      description: |
+        Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
+        is stored and the response is 200 with the original publish id. A W3C `traceparent` header is stored with every copy.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+        - $ref: "#/components/parameters/delay"
+        - $ref: "#/components/parameters/dedupString"
+        - $ref: "#/components/parameters/dedupHash"
+        - $ref: "#/components/parameters/attributes"
+        - $ref: "#/components/parameters/group"
+        - $ref: "#/components/parameters/tenant"
+      requestBody: { $ref: "#/components/requestBodies/Payload" }
+      responses:
+        "200":
+          description: The deduplication key is already known, and nothing was stored. `Spooler-Message-Id` is the original publish id.
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
+        "201":
+          description: The message was published. `Spooler-Message-Id` is its publish id.
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
+            Spooler-Copies: { $ref: "#/components/headers/Copies" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/SpoolFull" }
+
+  /v1/spools/{spool}/topics/{topic}/publish-batch:
+    post:
+      operationId: publishBatch
+      tags: [batches]
+      summary: Publish up to 1,000 messages to a topic, each with its own outcome.
+      description: |
+        Requires the scope `send`. It works like `send-batch`, and the ids are publish ids. Each item reaches all of its queues or none,
+        but the batch is not atomic.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+      requestBody:
+        required: true
+        description: At most 32 MiB. Each payload has the same limit as in a single send.
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SendBatch" }
+            example: { items: [{ payload: three lamps, dedupString: order-4711 }, { payloadBase64: AP8=, delaySeconds: 60 }] }
+          application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
+      responses:
+        "200":
+          description: The outcome of each item, in the order of the items. Each status means what it would for a single request.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SendAnswers" }
+              example: { items: [{ status: 201, id: 1-1 }, { status: 200, id: 1-1 }] }
             application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
@@ -1828,7 +2179,7 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. Ignore names that you do not know.
+        a whole group. `topics` and `tenants` stand for those features. Ignore names that you do not know.
       responses:
         "200":
           description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
@@ -1836,7 +2187,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry] }
+              example: { features: [delivery, expiry, topics, tenants] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -1934,6 +2285,17 @@ components:
       required: true
       schema: { $ref: "#/components/schemas/Name" }
       example: orders
+    topicName:
+      name: topic
+      in: path
+      required: true
+      schema: { $ref: "#/components/schemas/TopicName" }
+      example: orders
+    topicUid:
+      name: uid
+      in: query
+      description: Change the topic only if it has this uid, and so has not been recreated.
+      schema: { type: string, minLength: 1, maxLength: 64 }
     jobId:
       name: job
       in: path
@@ -2005,6 +2367,10 @@ components:
       name: Spooler-Group
       in: header
       schema: { $ref: "#/components/schemas/Group" }
+    tenant:
+      name: Spooler-Tenant
+      in: header
+      schema: { $ref: "#/components/schemas/TenantName" }
     reason:
       name: Spooler-Reason
       in: header
@@ -2068,8 +2434,8 @@ components:
     Payload:
       required: false
       description: |
-        The payload, which may be empty or binary. Together with the attributes and group, it is limited to 1 MiB unless the server is
-        configured otherwise. The content type is ignored.
+        The payload, which may be empty or binary. Together with the attributes and the group or tenant, it is limited to 1 MiB unless
+        the server is configured otherwise. The content type is ignored.
       content:
         application/octet-stream:
           schema: { type: string, format: binary }
@@ -2125,6 +2491,18 @@ components:
     Group:
       description: The message's ordered group, if any.
       schema: { $ref: "#/components/schemas/Group" }
+    Tenant:
+      description: The message's tenant, if any.
+      schema: { $ref: "#/components/schemas/TenantName" }
+    Topic:
+      description: The topic that the message was published to, if any.
+      schema: { $ref: "#/components/schemas/TopicName" }
+    PublishId:
+      description: The id that all copies of one publish share. Absent if the message was not published.
+      schema: { $ref: "#/components/schemas/MessageId" }
+    Copies:
+      description: For a publish, the number of queues that received a copy. It may be 0.
+      schema: { $ref: "#/components/schemas/Count" }
     Reason:
       description: The latest failure reason, as percent-encoded UTF-8.
       schema: { type: string }
@@ -2153,6 +2531,17 @@ components:
       minLength: 1
       maxLength: 128
       pattern: "^[A-Za-z0-9_:-]+$"
+    TopicName:
+      type: string
+      minLength: 1
+      maxLength: 256
+      pattern: "^[A-Za-z0-9_:-]+$"
+    TenantName:
+      description: Whom a message is for, such as a customer. A receive serves the tenant with the fewest leases. A message cannot have both a tenant and a group.
+      type: string
+      minLength: 1
+      maxLength: 128
+      pattern: "^[!-~]+$"
     Time:
       type: string
       format: date-time
@@ -2223,6 +2612,7 @@ components:
         deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which failed messages move. Null removes it." }
         unlimitedRetries: { type: boolean, description: "If true, `maxRetries` does not apply." }
         deadLetterExpired: { type: boolean, description: "If true, a message whose retention ends moves to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`, and ends when that is removed." }
+        tenantConcurrency: { type: integer, minimum: 0, maximum: 1000000, description: "The maximum number of leases of each tenant. Messages without a tenant count as one tenant. The default is 0, which means no limit." }
     Settings:
       type: object
       additionalProperties: true
@@ -2239,6 +2629,7 @@ components:
         deadLetterQueue: { $ref: "#/components/schemas/Name" }
         unlimitedRetries: { type: boolean, description: Absent unless it is true. }
         deadLetterExpired: { type: boolean, description: Absent unless it is true. }
+        tenantConcurrency: { type: integer, description: Absent if there is no limit. }
     Queue:
       type: object
       additionalProperties: true
@@ -2257,13 +2648,91 @@ components:
           properties:
             attributes: { type: object, additionalProperties: { type: string } }
             tags: { type: object, additionalProperties: { type: string } }
+    Tenant:
+      type: object
+      additionalProperties: true
+      required: [name, waiting, pending, failed, limited]
+      properties:
+        name: { $ref: "#/components/schemas/TenantName" }
+        waiting: { type: integer, format: int64, minimum: 0, description: Visible and delayed messages. }
+        pending: { $ref: "#/components/schemas/Count" }
+        failed: { $ref: "#/components/schemas/Count" }
+        limited: { type: boolean, description: "True if the tenant has reached `tenantConcurrency`." }
+        waitingSince: { type: string, format: date-time, description: "When the tenant's next message became visible. Absent if none is visible." }
+    TenantPage:
+      type: object
+      additionalProperties: true
+      required: [items]
+      properties:
+        items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Tenant" } }
+        next: { $ref: "#/components/schemas/TenantName" }
+    TopicPatch:
+      type: object
+      additionalProperties: false
+      properties:
+        dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 300, and 0 rejects publishes with a key." }
+        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`." }
+    TopicSettings:
+      type: object
+      additionalProperties: true
+      required: [dedupWindowSeconds, requireMatch]
+      properties:
+        dedupWindowSeconds: { type: integer }
+        requireMatch: { type: boolean }
+    TopicStats:
+      type: object
+      additionalProperties: true
+      required: [publishedTotal, unroutedTotal, dedupKeys]
+      properties:
+        publishedTotal: { $ref: "#/components/schemas/Count" }
+        unroutedTotal: { type: integer, format: int64, minimum: 0, description: Publishes that stored no copy. }
+        dedupKeys: { $ref: "#/components/schemas/Count" }
+    Topic:
+      type: object
+      additionalProperties: true
+      required: [name, uid, createdAt, settings, stats, subscriptionCount]
+      properties:
+        name: { $ref: "#/components/schemas/TopicName" }
+        uid: { type: string, minLength: 1, maxLength: 64, description: A unique id. A topic that is recreated under the same name has a different one. }
+        createdAt: { $ref: "#/components/schemas/Time" }
+        settings: { $ref: "#/components/schemas/TopicSettings" }
+        stats: { $ref: "#/components/schemas/TopicStats" }
+        subscriptionCount: { $ref: "#/components/schemas/Count" }
+        subscriptions: { type: array, items: { $ref: "#/components/schemas/Subscription" }, description: Sorted by queue. Absent in a listing. }
+    TopicPage:
+      type: object
+      additionalProperties: true
+      required: [items]
+      properties:
+        items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Topic" } }
+        next: { $ref: "#/components/schemas/TopicName" }
+    SubscriptionPut:
+      type: object
+      additionalProperties: false
+      properties:
+        filter: { type: [object, "null"], additionalProperties: {}, description: "A filter in the syntax of Amazon SNS filter policies. Without one, the queue gets every message." }
+        filterOn: { type: string, enum: [attributes, payload], description: "What the filter examines. The default is `attributes`." }
+        snsEnvelope: { type: boolean, description: "If true, SQS consumers get the SNS notification format. Native consumers are unaffected." }
+    Subscription:
+      type: object
+      additionalProperties: true
+      required: [queue, filterOn, snsEnvelope, state, copiedTotal, filteredTotal, skippedTotal]
+      properties:
+        queue: { $ref: "#/components/schemas/Name" }
+        filter: { type: object, additionalProperties: {}, description: Absent if the subscription has no filter. }
+        filterOn: { type: string, enum: [attributes, payload] }
+        snsEnvelope: { type: boolean }
+        state: { type: string, description: "`active`, `queue_missing` or `queue_draining`. Publishes skip a subscription that is not active." }
+        copiedTotal: { $ref: "#/components/schemas/Count" }
+        filteredTotal: { type: integer, format: int64, minimum: 0, description: Publishes that did not match the filter. }
+        skippedTotal: { type: integer, format: int64, minimum: 0, description: Matching publishes that were not copied because the queue was missing or draining. }
     SpoolPatch:
       type: object
       additionalProperties: false
       properties:
         suspended: { type: boolean, description: "If true, every request for the spool's queues and messages gets 402. Its data is kept." }
         maxMessages: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
-        maxDataBytes: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "The quota for payloads, attributes and group names. 0 means unlimited." }
+        maxDataBytes: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "The quota for payloads, attributes, and group and tenant names. 0 means unlimited." }
         maxDedupKeys: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
         maxQueues: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
         maxRetentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: 0 means unlimited. }
@@ -2351,6 +2820,8 @@ components:
         oldestActiveAt: { type: string, format: date-time, description: "The earliest time at which a message that is now visible or leased became visible." }
         deliverableSince: { type: string, format: date-time, description: "When the longest-waiting deliverable message became ready." }
         failedExpiresAt: { type: string, format: date-time, description: "When the first failed message expires." }
+        tenants: { type: integer, format: int64, minimum: 0, description: "Named tenants that have messages. Absent if 0." }
+        quietSince: { type: string, format: date-time, description: "Since when a tenant without leases has waited for its turn. If it is long ago, the queue lacks consumers." }
     AsOf:
       type: string
       pattern: "^[1-9][0-9]{0,18}-[0-9]{1,19}-[0-9]{1,14}$"
@@ -2438,6 +2909,8 @@ components:
         movedFrom: { $ref: "#/components/schemas/Origin" }
         handle: { $ref: "#/components/schemas/Token" }
         reason: { $ref: "#/components/schemas/Reason" }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        publishId: { $ref: "#/components/schemas/MessageId" }
     Origin:
       description: Where and how a message failed before it was dead-lettered or moved.
       type: object
@@ -2471,6 +2944,8 @@ components:
         handle: { $ref: "#/components/schemas/Token" }
         dedupUntil: { type: string, format: date-time, description: When the deduplication key expires. }
         reason: { $ref: "#/components/schemas/Reason" }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        publishId: { $ref: "#/components/schemas/MessageId" }
     FoundMessages:
       type: object
       additionalProperties: true
@@ -2489,6 +2964,7 @@ components:
         toOrigin: { type: boolean, description: "For a move, instead of `to`, redrives each message to the queue in its `movedFrom`." }
         perSecond: { type: integer, minimum: 1, maximum: 1000000, description: "For a move, the maximum rate." }
         restartRetention: { type: boolean, description: "For a recovery, restarts each message's retention." }
+        tenant: { $ref: "#/components/schemas/TenantName" }
       allOf:
         - if: { properties: { action: { const: move } } }
           then:
@@ -2517,6 +2993,7 @@ components:
         toOrigin: { type: boolean }
         perSecond: { type: integer }
         restartRetention: { type: boolean }
+        tenant: { $ref: "#/components/schemas/TenantName" }
         skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. A redrive of all states also counts leased messages. Absent if 0." }
     Jobs:
       type: object
@@ -2550,6 +3027,7 @@ components:
         traceparent: { type: string, description: "The W3C trace context to store with the message, instead of the request's. A malformed value is ignored." }
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
     SettleBatch:
       type: object
       additionalProperties: false
@@ -2627,8 +3105,11 @@ components:
         createdAt: { $ref: "#/components/schemas/Time" }
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
         reason: { $ref: "#/components/schemas/Reason" }
         movedFrom: { $ref: "#/components/schemas/Origin" }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        publishId: { $ref: "#/components/schemas/MessageId" }
     Ready:
       type: object
       additionalProperties: true
@@ -2690,6 +3171,7 @@ components:
       properties:
         http: { $ref: "#/components/schemas/HttpStep" }
         enqueue: { $ref: "#/components/schemas/EnqueueStep" }
+        publish: { $ref: "#/components/schemas/PublishStep" }
         channel_call: { $ref: "#/components/schemas/ChannelCallStep" }
     HttpStep:
       type: object
@@ -2716,6 +3198,16 @@ components:
         spool: { $ref: "#/components/schemas/Name", description: The default is the spool `default`. }
         queue: { $ref: "#/components/schemas/Name" }
         delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0 }
+        tenant_from: { type: string, description: "The request header that names the message's tenant, or a field of a JSON body, such as `$.account`." }
+    PublishStep:
+      type: object
+      additionalProperties: true
+      required: [topic]
+      properties:
+        spool: { $ref: "#/components/schemas/Name", description: The default is the spool `default`. }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0 }
+        tenant_from: { type: string, description: "The request header that names the message's tenant, or a field of a JSON body, such as `$.account`." }
     ChannelCallStep:
       type: object
       additionalProperties: true
@@ -3022,7 +3514,7 @@ components:
     Forbidden:
       description: |
         The API key is blocked (`account_blocked`) or lacks permission (no kind), or a limit was reached (`retention_limit`,
-        `queue_limit`, `spool_limit` or `job_limit`).
+        `queue_limit`, `spool_limit`, `job_limit`, `topic_limit` or `subscription_limit`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -3031,7 +3523,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "queue_limit", "message": "The spool has reached its quota of 100 queues, so the queue was not created. Delete one that is no longer needed, or raise the quota.", "details": {"max": 100}}
     NotFound:
-      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found` or `job_not_found`.
+      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found`, `job_not_found`, `topic_not_found` or `subscription_not_found`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -3187,7 +3679,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`,
-        `job_exists`, `dedup_in_flight`, `dedup_claimed` or `receive_key_spent`.
+        `job_exists`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -3196,7 +3688,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "queue_exists", "message": "The queue already exists, and its settings were not changed. Use PATCH to change them."}
     Replaced:
-      description: The queue was deleted and recreated, so it does not match the given `uid` or `asOf` (`queue_replaced`).
+      description: The queue or topic was deleted and recreated, so it does not match the given `uid` or `asOf` (`queue_replaced` or `topic_replaced`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -3216,7 +3708,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "stale_token", "message": "The lease or handle is no longer valid, because the message was settled, its lease expired or its state changed. Nothing was changed. Do not retry with this token."}
     TooLarge:
-      description: The body or the message is too large (`payload_too_large`).
+      description: The body, the message or the total of its copies is too large (`payload_too_large`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

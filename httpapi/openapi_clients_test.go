@@ -45,6 +45,7 @@ func TestBreakingChanges(t *testing.T) {
 		{"required: [message]\n      properties:", "required: [message]\n      properties:\n        docs: { type: string }", false},
 		{"- $ref: \"#/components/parameters/spoolName\"\n        - $ref: \"#/components/parameters/queueName\"", "- $ref: \"#/components/parameters/queueName\"\n        - $ref: \"#/components/parameters/spoolName\"", true},
 		{"name: waitSeconds\n          in: query", "name: waitSeconds\n          required: true\n          in: query", true},
+		{"name: mode\n          in: query\n          required: true", "name: mode\n          in: query", false},
 	} {
 		changed := strings.ReplaceAll(openAPIDocument, tt.old, tt.new)
 		if changed == openAPIDocument {
@@ -116,7 +117,7 @@ func (c *comparison) operation(at string, was, now object) {
 			continue
 		}
 		before := resolved(c.was, old[i].(object))
-		if p["name"] != before["name"] || p["in"] != before["in"] || p["required"] != before["required"] {
+		if p["name"] != before["name"] || p["in"] != before["in"] || p["required"] == true && before["required"] != true {
 			c.breaks("%s: the parameter %v is gone, has another place, or is required now", at, before["name"])
 			continue
 		}

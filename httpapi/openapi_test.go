@@ -48,7 +48,7 @@ var loadContract = sync.OnceValue(func() *contract {
 
 // template converts a route to the document's path syntax.
 func template(path string) string {
-	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":job", "{job}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
+	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":topic", "{topic}", ":job", "{job}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
 }
 
 // operationOf returns the operation that a request matches, or nil.
@@ -182,7 +182,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		switch p.In {
 		case "header":
 			headers |= headerBit(p.Name)
-			if required := p.Required != nil && *p.Required; required == (headerBit(p.Name)&(takesLease|takesHandle|takesQueue) == 0 || op.name == "discard") {
+			if required := p.Required != nil && *p.Required; required == (headerBit(p.Name)&(takesLease|takesHandle) == 0 || op.name == "discard") {
 				t.Errorf("%s: header %s is required: %v", op.name, p.Name, required)
 			}
 		case "query":

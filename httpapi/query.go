@@ -39,13 +39,16 @@ const (
 	paramPerGroup
 	paramRepeatable
 	paramRestartRetention
+	paramAfterTopic
+	paramAfterTenant
+	paramOrder
 
 	paramCount
 )
 
 var paramNames = [paramCount]string{
 	"waitSeconds", "handle", "mode", "uid", "match", "limit", "after", "after", "state", "queue", "max", "to", "instance", "consistency", "id", "period",
-	"leaseSeconds", "receiveKey", "perGroup", "repeatable", "restartRetention",
+	"leaseSeconds", "receiveKey", "perGroup", "repeatable", "restartRetention", "after", "after", "order",
 }
 
 // paramSet is the set of query parameters that an operation accepts.
@@ -88,6 +91,7 @@ type queryValues struct {
 	match       string
 	limit       int
 	afterName   string
+	byBacklog   bool // whether tenants are ordered by their backlogs instead of their names
 	afterID     fsm.MessageID
 	state       fsm.MessageState
 	queues      []string
@@ -188,7 +192,7 @@ func (q *queryValues) set(p param, value string) (mistake string) {
 	case paramUID:
 		// An empty uid would match any queue, which defeats its purpose.
 		if value == "" || len(value) > maxUIDBytes || !input.Printable(value) {
-			return "must be the uid of a queue"
+			return "must be the uid of a queue or a topic"
 		}
 		q.uid = value
 	default:
@@ -238,6 +242,21 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 			return "must be a name, such as the next field of the previous page"
 		}
 		q.afterName = value
+	case paramAfterTopic:
+		if value != "" && !fsm.ValidTopicName(value) {
+			return "must be the name of a topic, such as the next field of the previous page"
+		}
+		q.afterName = value
+	case paramAfterTenant:
+		if value != "" && !fsm.ValidTenant(value) {
+			return "must be the name of a tenant, such as the next field of the previous page"
+		}
+		q.afterName = value
+	case paramOrder:
+		if value != "name" && value != "backlog" {
+			return "must be name or backlog"
+		}
+		q.byBacklog = value == "backlog"
 	case paramAfterID:
 		var ok bool
 		if q.afterID, ok = parseID(value); value != "" && !ok {

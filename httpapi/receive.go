@@ -113,7 +113,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setTime(headerCreatedAt, r.CreatedAtMs)
 	c.setTrace(r.Trace)
 	c.linkTo(r.Trace)
-	c.setMetadata(r.Envelope, r.Reason, r.Origin)
+	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication)
 	c.setRetryBackoff(r)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {
 		return err

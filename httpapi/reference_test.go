@@ -100,7 +100,7 @@ func TestSettingTableMatchesReferencePage(t *testing.T) {
 		body, nested := bodies[name]
 		if !nested {
 			listed, body = append(listed, name), `{"`+name+`":%d}`
-			if got := defaults[name]; fmt.Sprint(got) != standard && (got != nil || standard != "null" && standard != "false") {
+			if got := defaults[name]; fmt.Sprint(got) != standard && (got != nil || standard != "null" && standard != "false" && standard != "0") {
 				t.Errorf("%s: the page says that the default is %s, but it is %v", name, standard, got)
 			}
 		}

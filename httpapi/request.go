@@ -43,6 +43,7 @@ type request struct {
 	key      *apikey.Key // nil until the request's API key has been found
 	spool    string
 	queue    string // from the path, or the target of an ack-and-send
+	topic    string // from the path, or the target of an ack-and-send
 	node     string // the name of a cluster node
 	document string // the name of a channel or a connector, or the id of a key or a job
 
@@ -226,21 +227,30 @@ func (c *request) logPanic(v any) {
 
 // readPath validates the names in the path, which may be percent-encoded.
 func (c *request) readPath() *problem {
-	names := c.ec.ParamValues()
-	if len(names) == 0 {
-		return nil
+	for i, text := range c.ec.ParamValues() {
+		var p *problem
+		switch what := c.ec.ParamNames()[i]; what {
+		case "spool":
+			c.spool, p = c.readName(what, text)
+		case "queue":
+			c.queue, p = c.readName(what, text)
+		case "topic":
+			c.topic, p = checkTopicName("topic name in the path", c.unescaped(text))
+		default:
+			c.document, p = c.readName(what, text)
+		}
+		if p != nil {
+			return p
+		}
 	}
-	var p *problem
-	if c.spool, p = c.readName("spool", names[0]); p != nil {
-		return p
+	return nil
+}
+
+func checkTopicName(what, text string) (string, *problem) {
+	if !fsm.ValidTopicName(text) {
+		return "", badRequest("The %s must have 1 to %d characters from A-Z a-z 0-9 _ : -", what, fsm.MaxTopicNameBytes)
 	}
-	if len(names) > 1 {
-		c.queue, p = c.readName("queue", names[1])
-	}
-	if p == nil && len(names) > 2 {
-		c.document, p = c.readName("job", names[2])
-	}
-	return p
+	return text, nil
 }
 
 // unescaped decodes a name from the path. It leaves a malformed escape unchanged, which makes
@@ -285,7 +295,18 @@ func (c *request) do(command *fsm.Command) (fsm.Result, *problem) {
 	if result.Code == fsm.CodeTargetNotFound {
 		return result, problemQueueNotFound(targetOf(command))
 	}
-	return result, problemOfResult(&result, c.queue)
+	return result, c.problemOf(&result)
+}
+
+// problemOf returns the response to a command that the request's queue or topic rejected, or nil
+// if the command succeeded.
+func (c *request) problemOf(r *fsm.Result) *problem {
+	if c.topic != "" {
+		if p := problemOfTopic(r, c.topic); p != nil {
+			return p
+		}
+	}
+	return problemOfResult(r, c.queue)
 }
 
 // targetOf returns the queue that a job or a dead-letter setting moves messages to.
@@ -321,6 +342,9 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	}
 	if p := problemOfDocument(answer.Code, c.op.documentKind, 0); p != nil {
 		return answer, p
+	}
+	if answer.Code == fsm.CodeTopicNotFound {
+		return answer, problemTopicNotFound(c.topic)
 	}
 	p := problemOfCode(answer.Code, c.queue)
 	if c.query.stale && p == nil {

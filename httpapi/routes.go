@@ -45,6 +45,9 @@ const (
 	queuePath  = spoolPath + "/queues/:queue"
 	jobPath    = queuePath + "/jobs/:job"
 
+	topicPath        = spoolPath + "/topics/:topic"
+	subscriptionPath = topicPath + "/subscriptions/:queue"
+
 	clusterPath = "/v1/cluster"
 
 	channelPath   = "/v1/channels"
@@ -67,10 +70,23 @@ var operations = []operation{
 	{name: "queues_list", method: http.MethodGet, path: spoolPath + "/queues", scope: ScopeRead, query: listParams | paramConsistency.bit(), run: listQueues},
 	{name: "stats", method: http.MethodGet, path: spoolPath + "/stats", scope: ScopeRead, query: listParams | paramQueue.bit() | paramConsistency.bit(), run: readStats},
 	{name: "history", method: http.MethodGet, path: spoolPath + "/history", scope: ScopeRead, query: paramQueue.bit() | paramPeriod.bit(), run: readHistory},
+	{name: "tenants_list", method: http.MethodGet, path: queuePath + "/tenants", scope: ScopeRead,
+		query: paramLimit.bit() | paramAfterTenant.bit() | paramOrder.bit() | paramConsistency.bit(), run: listTenants},
 	{name: "messages_list", method: http.MethodGet, path: queuePath + "/messages", scope: ScopeRead,
 		query: paramState.bit() | paramLimit.bit() | paramAfterID.bit() | paramHandle.bit() | paramConsistency.bit(), run: listMessages},
 
 	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findMessages},
+
+	{name: "topic_create", method: http.MethodPut, path: topicPath, scope: ScopeAdmin, body: bodyJSON, run: createTopic},
+	{name: "topic_get", method: http.MethodGet, path: topicPath, scope: ScopeRead, query: paramConsistency.bit(), run: getTopic},
+	{name: "topic_update", method: http.MethodPatch, path: topicPath, scope: ScopeAdmin, query: paramUID.bit(), body: bodyJSON, run: updateTopic},
+	{name: "topic_delete", method: http.MethodDelete, path: topicPath, scope: ScopeAdmin, query: paramUID.bit(), run: deleteTopic},
+	{name: "topics_list", method: http.MethodGet, path: spoolPath + "/topics", scope: ScopeRead,
+		query: paramMatch.bit() | paramLimit.bit() | paramAfterTopic.bit() | paramConsistency.bit(), run: listTopics},
+	{name: "subscribe", method: http.MethodPut, path: subscriptionPath, scope: ScopeAdmin, body: bodyJSON, run: subscribe},
+	{name: "unsubscribe", method: http.MethodDelete, path: subscriptionPath, scope: ScopeAdmin, run: unsubscribe},
+	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", scope: ScopeSend, headers: takesDelay | takesDedup | takesEnvelope, body: bodyPayload, run: send},
+	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, body: bodyBatch, run: sendBatch},
 
 	{name: "job_put", method: http.MethodPut, path: jobPath, scope: ScopeReceive, body: bodyJSON, run: putJob},
 	{name: "job_get", method: http.MethodGet, path: jobPath, scope: ScopeRead, orScope: ScopeReceive, run: getJob},
@@ -89,7 +105,7 @@ var operations = []operation{
 	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), command: fsm.OpRecover, run: settle},
 	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
-		headers: takesLease | takesQueue | takesDelay | takesDedup | takesEnvelope, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, run: ackAndSend},
+		headers: takesLease | takesTarget | takesDelay | takesDedup | takesEnvelope, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, run: ackAndSend},
 
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit(), run: receiveBatch},

@@ -1,17 +1,23 @@
 package httpapi
 
 import (
+	"log/slog"
 	"net/http"
+	"strconv"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
+// send stores a message in the queue of the path, or publishes it to the topic of the path.
 func send(c *request) *problem {
 	return c.store(&fsm.Command{Op: fsm.OpSend})
 }
 
 func ackAndSend(c *request) *problem {
+	if c.topic != "" && c.query.handle {
+		return badRequest("The query parameter handle cannot be used with %s, because each copy is a separate message", headerTopic)
+	}
 	return c.store(&fsm.Command{Op: fsm.OpAckAndSend, Token: c.token, Repeatable: c.query.repeatable})
 }
 
@@ -26,7 +32,7 @@ func (c *request) store(command *fsm.Command) *problem {
 	if c.query.handle && !c.loadSealer() {
 		return problemNoState
 	}
-	command.Spool, command.Queue = c.spool, c.queue
+	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
 	// For an ack-and-send, CodeDuplicate means a repeated settlement and not a known
@@ -46,15 +52,20 @@ func (c *request) store(command *fsm.Command) *problem {
 	if c.query.handle {
 		c.set(headerHandle, c.sealer.Seal(tokenOf(fsm.Handle, &result)))
 	}
+	if c.topic != "" {
+		c.set(headerCopies, strconv.Itoa(len(result.Targets)))
+	}
 	c.respond(http.StatusCreated)
 	return nil
 }
 
-// checkSize applies the payload limit, which includes the group and attributes.
+// checkSize applies the payload limit, which includes the attributes and the group or tenant.
 func (c *request) checkSize(s *input.Send) *problem {
 	switch limit := c.s.maxPayloadBytes; {
 	case int64(len(s.Payload)+s.Envelope.Len()) <= limit:
 		return nil
+	case s.Envelope.Tenant() != "":
+		return problemTooLarge("payload, together with its attributes and tenant,", limit)
 	case s.Envelope.Len() > 0:
 		return problemTooLarge("payload, together with its attributes and group,", limit)
 	default:
@@ -70,8 +81,12 @@ func (c *request) noteIgnoredKey(keyed bool) {
 	}
 	c.s.metrics.ignoredKeys.Inc()
 	if c.s.ignoredKeys.count("") == 1 {
+		target := slog.String("queue", c.queue)
+		if c.topic != "" {
+			target = slog.String("topic", c.topic)
+		}
 		c.s.logger.Warn("queues ignore the Idempotency-Key header, so retries can create duplicates; use Spooler-Dedup-String, or dedupString in a batch",
-			"requestId", c.id, "operation", c.op.name, "spool", c.spool, "queue", c.queue)
+			"requestId", c.id, "operation", c.op.name, "spool", c.spool, target)
 	}
 }
 

@@ -179,7 +179,7 @@ func New(config Config) (*Server, error) {
 	s.clients, err = plain.NewClients(plain.Config{
 		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: brokerTimeout},
 		MaxConnections: config.MaxConnections,
-		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerAttributes, headerGroup, headerReason}, sigv4.Headers...),
+		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerReason}, sigv4.Headers...),
 		Logger:         s.logger,
 		Metrics:        s.registry,
 		Draining:       s.draining,

@@ -51,7 +51,7 @@ func inspect(c *request) *problem {
 	}
 	c.setTime(headerLeaseExpiresAt, m.LeaseExpiresAtMs)
 	c.setTrace(answer.Trace)
-	c.setMetadata(answer.Envelope, m.Reason, m.Origin)
+	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication)
 	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
 	return nil
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -84,6 +85,9 @@ func (c *request) endSpan() {
 	if c.queue != "" {
 		c.span.SetAttributes(attribute.String("spoolraft.queue", c.queue))
 	}
+	if c.topic != "" {
+		c.span.SetAttributes(attribute.String("spoolraft.topic", c.topic))
+	}
 	if c.messageID.Message != 0 {
 		c.span.SetAttributes(attribute.String("spoolraft.message.id", format.ID(c.messageID)))
 	}
@@ -102,7 +106,7 @@ func (c *request) describeMessaging() {
 		name = c.sqs.Action.Native
 	}
 	switch {
-	case name == "send", name == "send_batch", name == "ack_and_send":
+	case name == "send", name == "send_batch", name == "ack_and_send", name == "publish", name == "publish_batch":
 		operationType = semconv.MessagingOperationTypeSend
 	case name == "receive", name == "receive_batch":
 		operationType = semconv.MessagingOperationTypeReceive
@@ -112,8 +116,8 @@ func (c *request) describeMessaging() {
 		return
 	}
 	c.span.SetAttributes(semconv.MessagingSystemNameKey.String("spoolraft"), operationType, semconv.MessagingOperationName(c.op.name))
-	if c.queue != "" {
-		c.span.SetAttributes(semconv.MessagingDestinationName(c.queue))
+	if destination := cmp.Or(c.topic, c.queue); destination != "" {
+		c.span.SetAttributes(semconv.MessagingDestinationName(destination))
 	}
 	if c.messageID.Message != 0 {
 		c.span.SetAttributes(semconv.MessagingMessageID(format.ID(c.messageID)))

@@ -137,11 +137,13 @@ func TestMessagingAttributes(t *testing.T) {
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
 	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
+	wantStatus(t, do(s, "PUT", spoolURL+"/topics/events", ""), 201)
 	lease := ""
 	for _, request := range []struct{ target, body, want string }{
 		{testQueue + "/send", "x", "destination.name=orders message.id=1-1 operation.name=send operation.type=send system.name=spoolraft"},
 		{testQueue + "/recv", "", "destination.name=orders message.id=1-1 operation.name=receive operation.type=receive system.name=spoolraft"},
 		{spoolURL + "/ack", "", "message.id=1-1 operation.name=ack operation.type=settle system.name=spoolraft"},
+		{spoolURL + "/topics/events/publish", "x", "destination.name=events message.id=2-1 operation.name=publish operation.type=send system.name=spoolraft"},
 		{testQueue + "/send-batch", `{"items":[{"payload":"x"},{"payload":"y"}]}`,
 			"batch.message_count=2 destination.name=orders operation.name=send_batch operation.type=send system.name=spoolraft"},
 	} {

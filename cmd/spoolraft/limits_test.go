@@ -85,7 +85,10 @@ func (m *member) make(r request) (response, error) {
 	return upload(m.t.Context(), r.method, "http://"+m.http+r.path, r.body, r.headers...)
 }
 
-const sendPath = queuePath + "/send"
+const (
+	sendPath  = queuePath + "/send"
+	topicPath = "/v1/spools/default/topics/orders"
+)
 
 // sized maps each size limit to a function that builds a request with an input of size n.
 var sized = map[string]func(n int) request{
@@ -122,7 +125,13 @@ var sized = map[string]func(n int) request{
 	"Receive key": func(n int) request {
 		return post(queuePath+"/recv?waitSeconds=0&receiveKey="+strings.Repeat("k", n), "")
 	},
-	"Group name": func(n int) request { return post(sendPath, "x", "Spooler-Group", strings.Repeat("g", n)) },
+	"Group name":          func(n int) request { return post(sendPath, "x", "Spooler-Group", strings.Repeat("g", n)) },
+	"Tenant name":         func(n int) request { return post(sendPath, "x", "Spooler-Tenant", strings.Repeat("t", n)) },
+	"`tenantConcurrency`": setting("tenantConcurrency"),
+	"Topic name":          func(n int) request { return put(topicPath+strings.Repeat("t", n-len("orders")), "") },
+	"Filter of a subscription": func(n int) request {
+		return put(topicPath+"/subscriptions/orders", `{"filter":{"a":["`+strings.Repeat("x", n-len(`{"a":[""]}`))+`"]}}`)
+	},
 	"Attribute name": func(n int) request {
 		return post(sendPath, "x", "Spooler-Attributes", `{"`+strings.Repeat("a", n)+`":""}`)
 	},
@@ -247,6 +256,8 @@ var counted = map[string]struct {
 	}},
 	"Receive rate of a queue":        {0, func(int) request { return post("/v1/spools/default/queues/slow/recv?waitSeconds=0", "") }},
 	"Spools per cluster":             {7, func(n int) request { return put(fmt.Sprint("/v1/spools/s", n), "") }},
+	"Topics per cluster":             {2, func(n int) request { return put(fmt.Sprint(topicPath, n), "") }},
+	"Subscriptions per topic":        {1, func(n int) request { return put(fmt.Sprint(topicPath, "/subscriptions/subscriber", n), "") }},
 	"API keys stored in the cluster": {1, func(n int) request { return put(keyPath(n), `{"name":"k","scopes":["read"]}`) }},
 	"Channels per cluster": {2 + deepest, func(n int) request {
 		return put(fmt.Sprint("/v1/channels/c", n), `{"steps":[`+enqueue+`]}`)
@@ -291,6 +302,10 @@ func TestLimits(t *testing.T) {
 	m.awaitReady()
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)
 	m.put("/v1/spools/default/queues/settings", "")
+	m.put(topicPath, "")
+	for i := range 120 { // Concurrent requests also name some queues beyond the limit.
+		m.put(fmt.Sprint("/v1/spools/default/queues/subscriber", i), "")
+	}
 	m.put("/v1/spools/maxRetentionSeconds", fmt.Sprintf(`{"maxRetentionSeconds":%d}`, 60*capped))
 	m.put("/v1/channels/deliveries", `{"steps":[`+enqueue+`]}`)
 	m.put("/v1/channels/deep0", `{"steps":[`+enqueue+`]}`)

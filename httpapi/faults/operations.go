@@ -16,12 +16,13 @@ type operation struct {
 	path   string // a segment of the form :x matches any value
 	read   bool   // whether the operation changes nothing
 	queue  bool   // whether the operation names a queue, in the path or in a header
+	topic  bool   // whether the operation names a topic, in the path or in a header
 }
 
 // stores reports whether the operation stores messages.
 func (o *operation) stores() bool {
 	switch o.name {
-	case "send", "send_batch", "ack_and_send", "deliver":
+	case "send", "send_batch", "ack_and_send", "publish", "publish_batch", "deliver":
 		return true
 	}
 	return false
@@ -48,11 +49,14 @@ func (o *operation) set() string {
 }
 
 // keyed reports whether the operation takes a deduplication key in its headers.
-func (o *operation) keyed() bool { return o.name == "send" || o.name == "ack_and_send" }
+func (o *operation) keyed() bool {
+	return o.name == "send" || o.name == "publish" || o.name == "ack_and_send"
+}
 
 const (
 	spoolPath = "/v1/spools/:spool"
 	queuePath = spoolPath + "/queues/:queue"
+	topicPath = spoolPath + "/topics/:topic"
 )
 
 // operations lists all operations under /v1, with the names that metrics and the access log
@@ -69,7 +73,7 @@ var operations = []operation{
 	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover"},
 	{name: "take_back", method: http.MethodPost, path: spoolPath + "/take-back"},
 	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", read: true},
-	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", queue: true},
+	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", queue: true, topic: true},
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", queue: true},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", queue: true},
 	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch"},
@@ -87,12 +91,23 @@ var operations = []operation{
 	{name: "queues_list", method: http.MethodGet, path: spoolPath + "/queues", read: true},
 	{name: "stats", method: http.MethodGet, path: spoolPath + "/stats", read: true},
 	{name: "history", method: http.MethodGet, path: spoolPath + "/history", read: true},
+	{name: "tenants_list", method: http.MethodGet, path: queuePath + "/tenants", read: true, queue: true},
 	{name: "jobs_list", method: http.MethodGet, path: queuePath + "/jobs", read: true, queue: true},
 	{name: "job_get", method: http.MethodGet, path: queuePath + "/jobs/:job", read: true, queue: true},
 	{name: "job_put", method: http.MethodPut, path: queuePath + "/jobs/:job", queue: true},
 	{name: "job_stop", method: http.MethodDelete, path: queuePath + "/jobs/:job", queue: true},
 	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", read: true},
 	{name: "messages_list", method: http.MethodGet, path: queuePath + "/messages", read: true, queue: true},
+
+	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", topic: true},
+	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", topic: true},
+	{name: "topic_create", method: http.MethodPut, path: topicPath, topic: true},
+	{name: "topic_get", method: http.MethodGet, path: topicPath, read: true, topic: true},
+	{name: "topic_update", method: http.MethodPatch, path: topicPath, topic: true},
+	{name: "topic_delete", method: http.MethodDelete, path: topicPath, topic: true},
+	{name: "topics_list", method: http.MethodGet, path: spoolPath + "/topics", read: true},
+	{name: "subscribe", method: http.MethodPut, path: topicPath + "/subscriptions/:queue", queue: true, topic: true},
+	{name: "unsubscribe", method: http.MethodDelete, path: topicPath + "/subscriptions/:queue", queue: true, topic: true},
 
 	{name: "deliver", method: http.MethodPost, path: "/v1/channels/:channel/deliver"},
 	{name: "channel_replay", method: http.MethodPost, path: "/v1/channels/:channel/replay"},
@@ -121,8 +136,11 @@ var operations = []operation{
 	{name: "key_delete", method: http.MethodDelete, path: "/v1/keys/:key"},
 }
 
-// headerQueue names the target of an ack-and-send.
-const headerQueue = "Spooler-Queue"
+// One of these headers names the target of an ack-and-send.
+const (
+	headerQueue = "Spooler-Queue"
+	headerTopic = "Spooler-Topic"
+)
 
 // operationNamed returns the operation with this name, or the first member of a set.
 func operationNamed(name string) *operation {
@@ -148,6 +166,7 @@ type target struct {
 	operation operation
 	spool     string
 	queue     string
+	topic     string
 	key       string // the deduplication key, if there is one
 	attempt   string // identifies a receive or a settlement and its retries; may be empty
 
@@ -171,14 +190,9 @@ func targetOf(r *http.Request) target {
 		}
 		// A valid request has at most one of the two headers.
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
-		if op.inSpool() {
-			t.spool = names[0]
-		}
-		switch {
-		case len(names) > 1:
-			t.queue = names[1]
-		case op.queue:
-			t.queue = r.Header.Get(headerQueue)
+		t.spool, t.queue, t.topic = names[":spool"], names[":queue"], names[":topic"]
+		if op.name == "ack_and_send" {
+			t.queue, t.topic = r.Header.Get(headerQueue), r.Header.Get(headerTopic)
 		}
 		return t
 	}
@@ -200,19 +214,20 @@ func attemptOf(op *operation, r *http.Request, body []byte) string {
 }
 
 // matchPath matches segments against a path pattern, and returns the decoded values of its
-// parameters.
-func matchPath(path string, segments []string) (names []string, ok bool) {
+// parameters, by their segments in the pattern.
+func matchPath(path string, segments []string) (names map[string]string, ok bool) {
 	want := strings.Split(path, "/")
 	if len(want) != len(segments) {
 		return nil, false
 	}
+	names = make(map[string]string)
 	for i, segment := range segments {
 		text, err := url.PathUnescape(segment)
 		switch {
 		case err != nil:
 			return nil, false
 		case strings.HasPrefix(want[i], ":"):
-			names = append(names, text)
+			names[want[i]] = text
 		case text != want[i]:
 			return nil, false
 		}

@@ -65,6 +65,7 @@ type spec struct {
 	Operation   string  `json:"operation,omitempty"` // empty matches every operation under /v1
 	Spool       string  `json:"spool,omitempty"`     // empty matches every spool
 	Queue       string  `json:"queue,omitempty"`     // empty matches every queue, and requests that name none
+	Topic       string  `json:"topic,omitempty"`     // empty matches every topic, and requests that name none
 	DelayMs     int64   `json:"delayMs,omitempty"`
 	ForMs       int64   `json:"forMs,omitempty"` // how long the fault refuse lasts
 	Probability float64 `json:"probability"`
@@ -96,7 +97,7 @@ func newRule(id uint64, s spec) *rule {
 		s.Spool = "" // With a spool, the rule would never match this operation.
 	}
 	h := fnv.New64a()
-	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue) // never fails
+	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue+s.Topic) // never fails
 	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[string]uint64)}
 }
 
@@ -120,6 +121,7 @@ func (r *rule) fires(t target) bool {
 	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
 		r.Spool != "" && r.Spool != t.spool ||
 		r.Queue != "" && r.Queue != t.queue ||
+		r.Topic != "" && r.Topic != t.topic ||
 		r.Fault == fault409 && (t.key == "" || t.sqs) || // SQS has no such response
 		r.FirstOfKey > 0 && (key == "" || r.attempts[key] == r.FirstOfKey) ||
 		r.Count > 0 && r.injected == r.Count {
@@ -158,6 +160,8 @@ func (s *spec) set(name string, value json.Token) error {
 		return setText(&s.Spool, name, value)
 	case "queue":
 		return setText(&s.Queue, name, value)
+	case "topic":
+		return setText(&s.Topic, name, value)
 	case "delayMs":
 		n, err := whole(name, value, 1, uint64(maxDelay/time.Millisecond))
 		s.DelayMs = int64(n)
@@ -187,7 +191,7 @@ func (s *spec) set(name string, value json.Token) error {
 		s.Probability = p
 		return nil
 	default:
-		return fmt.Errorf("the field %q is unknown; a rule has fault, when, operation, spool, queue, delayMs, forMs, probability, count, firstOfKey and seed", name)
+		return fmt.Errorf("the field %q is unknown; a rule has fault, when, operation, spool, queue, topic, delayMs, forMs, probability, count, firstOfKey and seed", name)
 	}
 }
 
@@ -235,8 +239,11 @@ func (s *spec) checkTarget() error {
 		if s.Queue != "" && !op.queue {
 			return fmt.Errorf("the operation %s names no queue, so the rule would never match: omit the queue", s.Operation)
 		}
+		if s.Topic != "" && !op.topic {
+			return fmt.Errorf("the operation %s names no topic, so the rule would never match: omit the topic", s.Operation)
+		}
 		if s.Fault == fault409 && !op.keyed() {
-			return fmt.Errorf("409 applies only to send and ack_and_send, so the rule would never match %s: use another fault", s.Operation)
+			return fmt.Errorf("409 applies only to send, publish and ack_and_send, so the rule would never match %s: use another fault", s.Operation)
 		}
 		if s.FirstOfKey > 0 && !op.keyed() && op.set() == "" {
 			return fmt.Errorf("firstOfKey needs a deduplication key, a receive key or a settlement's lease, so the rule would never match %s: use count or probability", s.Operation)
@@ -244,6 +251,9 @@ func (s *spec) checkTarget() error {
 	}
 	if s.Spool != "" && !fsm.ValidName(s.Spool) || s.Queue != "" && !fsm.ValidName(s.Queue) {
 		return fmt.Errorf("spool and queue must have 1 to %d characters from A-Z a-z 0-9 _ : -", fsm.MaxNameBytes)
+	}
+	if s.Topic != "" && !fsm.ValidTopicName(s.Topic) {
+		return fmt.Errorf("topic must have 1 to %d characters from A-Z a-z 0-9 _ : -", fsm.MaxTopicNameBytes)
 	}
 	return nil
 }

@@ -66,5 +66,17 @@ for _ in range(2):
     messages.nack(SPOOL, first.lease, spooler_reason="no%20stock", repeatable=True)
 want("the failure reason", "no stock", messages.list_messages(SPOOL, QUEUE).items[0].reason)
 
+topics = generated.TopicsApi(client)
+topics.create_topic(SPOOL, QUEUE)
+policy = {"type": ["paid"], "amount": [{"numeric": [">", 5]}]}
+want("a filter", policy, topics.subscribe(SPOOL, QUEUE, QUEUE + "-plain", generated.SubscriptionPut(filter=policy)).filter)
+published = topics.publish_with_http_info(SPOOL, QUEUE, spooler_attributes='{"type":"paid","amount":"9"}', body=payload)
+copy = batches.receive_batch(SPOOL, QUEUE + "-plain", max=1).items[0]
+want("a copy", (QUEUE, published.headers["Spooler-Message-Id"]), (copy.topic, copy.publish_id))
+want("the copies of a subscription", 1, topics.get_topic(SPOOL, QUEUE).subscriptions[0].copied_total)
+
+messages.send(SPOOL, QUEUE, spooler_tenant="acme", body=payload)
+want("the tenants", [("acme", 1)], [(t.name, t.waiting) for t in queues.list_tenants(SPOOL, QUEUE).items])
+
 queues.delete_queue(SPOOL, QUEUE, mode="force")
 print("the generated Python client does what it should")

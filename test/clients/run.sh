@@ -59,6 +59,7 @@ java -cp "$out/java/classes:$out/java/libraries/*" Life "$url"
 # given address, and the request for the document itself.
 call() { "$out/spoolraft" "$@" --api "$url" --key dev >/dev/null; }
 call queue create orders --dedup-window 1h
+call topic create orders
 call spool create team-a
 config=$PWD/schemathesis.toml
 cd "$out" # schemathesis writes its cache to the current directory

@@ -83,6 +83,7 @@ type Delivery struct {
 const (
 	itemAttributes   = "field attributes of the item"
 	itemGroup        = "field group of the item"
+	itemTenant       = "field tenant of the item"
 	itemDelay        = "field delaySeconds of the item"
 	itemDedupString  = "field dedupString of the item"
 	itemLeaseSeconds = "field leaseSeconds of the item"

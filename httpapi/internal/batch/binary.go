@@ -16,6 +16,7 @@ import (
 type binaryEncoding struct {
 	traced   bool // Deliveries include trace contexts, which earlier clients cannot parse.
 	metadata bool // Deliveries include all metadata, and so also trace contexts.
+	routing  bool // The metadata includes tenants and topics, which earlier clients would read as payload.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }
@@ -41,6 +42,7 @@ const (
 	sendTrace
 	sendAttributes
 	sendGroup
+	sendTenant
 
 	allSendFlags = 1<<iota - 1
 )
@@ -61,6 +63,8 @@ const (
 	deliveryGroup
 	deliveryReason
 	deliveryMovedFrom
+	deliveryTenant
+	deliveryPublication
 )
 
 // These flags mark the optional fields of a result.
@@ -204,11 +208,18 @@ func (item *Send) readBinary(s scanner) (err error) {
 			err = cmp.Or(err, input.CheckGroup(itemGroup, item.Group))
 		}
 	}
+	var tenant string
+	if flags&sendTenant != 0 {
+		tenant = s.sized()
+	}
 	if s.failed || err != nil {
 		return cmp.Or(err, errItemTruncated)
 	}
 	item.Payload = s.text
-	return item.SetEnvelope(itemAttributes, item.Group, attributes)
+	if err := item.SetEnvelope(itemAttributes, item.Group, attributes); err != nil || flags&sendTenant == 0 {
+		return err
+	}
+	return item.SetTenant(itemTenant, tenant)
 }
 
 func (s *scanner) delay(to *uint32) error {
@@ -332,7 +343,7 @@ func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
 		head = appendBatchText(head, d.Lease)
 		switch kind {
 		case kindMetadata:
-			head = d.appendMetadata(head)
+			head = d.appendMetadata(head, e.routing)
 		case kindTraced:
 			head = appendBatchText(head, d.Trace.String())
 		}
@@ -342,7 +353,7 @@ func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
 	return b
 }
 
-func (d *Delivery) appendMetadata(b []byte) []byte {
+func (d *Delivery) appendMetadata(b []byte, routing bool) []byte {
 	b = append(binary.AppendUvarint(b, uint64(d.CreatedAtMs)), 0)
 	at := len(b) - 1
 	optional := func(flag byte, text string) {
@@ -363,6 +374,14 @@ func (d *Delivery) appendMetadata(b []byte) []byte {
 	optional(deliveryReason, d.Reason)
 	if d.Origin != nil {
 		optional(deliveryMovedFrom, input.AsString(format.OriginJSON(d.Origin)))
+	}
+	if !routing {
+		return b
+	}
+	optional(deliveryTenant, d.Envelope.Tenant())
+	if p := d.Publication; p != nil {
+		optional(deliveryPublication, p.Topic)
+		b = binary.AppendUvarint(binary.AppendUvarint(b, p.ID.Queue), p.ID.Message)
 	}
 	return b
 }

@@ -92,10 +92,11 @@ func groupOfJSON(item string) string {
 	return ""
 }
 
-var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group"}
+var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant"}
 
 func (item *Send) readJSON(text string) error {
 	payloads := 0
+	var tenant string
 	var attributes map[string]string
 	err := input.Object("item", text, sendFields, func(field int, value string) error {
 		var ok bool
@@ -119,6 +120,9 @@ func (item *Send) readJSON(text string) error {
 		case "group":
 			item.Group, _ = jsonscan.Text(value)
 			return input.CheckGroup(itemGroup, item.Group)
+		case "tenant":
+			tenant, _ = jsonscan.Text(value)
+			return input.CheckTenant(itemTenant, tenant)
 		case "traceparent":
 			text, _ := jsonscan.Text(value) // A malformed trace context is ignored.
 			item.Trace = fsm.ParseTraceContext(text)
@@ -142,6 +146,9 @@ func (item *Send) readJSON(text string) error {
 	}
 	if err == nil {
 		err = item.SetEnvelope(itemAttributes, item.Group, attributes)
+	}
+	if err == nil && tenant != "" {
+		err = item.SetTenant(itemTenant, tenant)
 	}
 	return err
 }
@@ -285,11 +292,18 @@ func (d *Delivery) appendJSON(b []byte) []byte {
 	if group := d.Envelope.Group(); group != "" {
 		b = jsonscan.AppendText(append(b, `,"group":`...), group)
 	}
+	if tenant := d.Envelope.Tenant(); tenant != "" {
+		b = jsonscan.AppendText(append(b, `,"tenant":`...), tenant)
+	}
 	if d.Reason != "" {
 		b = jsonscan.AppendText(append(b, `,"reason":`...), d.Reason)
 	}
 	if d.Origin != nil {
 		b = append(append(b, `,"movedFrom":`...), format.OriginJSON(d.Origin)...)
+	}
+	if p := d.Publication; p != nil {
+		b = jsonscan.AppendText(append(b, `,"topic":`...), p.Topic)
+		b = append(format.AppendID(append(b, `,"publishId":"`...), p.ID), '"')
 	}
 	if d.Trace != (fsm.TraceContext{}) {
 		b = append(append(append(b, `,"traceparent":"`...), d.Trace.String()...), '"')

@@ -29,7 +29,11 @@ func ForAccept(values []string) Encoding {
 		if q := quality(parameters); q > best {
 			best, encoding = q, jsonEncoding{}
 			if binary {
-				encoding = binaryEncoding{traced: parameter(parameters, "traceparent") == "1", metadata: parameter(parameters, "metadata") == "1"}
+				encoding = binaryEncoding{
+					traced:   parameter(parameters, "traceparent") == "1",
+					metadata: parameter(parameters, "metadata") == "1",
+					routing:  parameter(parameters, "routing") == "1",
+				}
 			}
 		}
 	}

@@ -18,7 +18,7 @@ type Send struct {
 	Keyed        bool
 	Key          fsm.Fingerprint // the deduplication key, if Keyed
 	Trace        fsm.TraceContext
-	Envelope     fsm.Envelope // the group and attributes
+	Envelope     fsm.Envelope // the attributes, and the group or the tenant
 }
 
 // Fill copies the message and its options into a command.
@@ -55,6 +55,17 @@ func (s *Send) SetEnvelope(what, group string, attributes map[string]string) (er
 	return nil
 }
 
+// SetTenant adds a tenant to the envelope. The caller must have called SetEnvelope.
+func (s *Send) SetTenant(what, tenant string) (err error) {
+	if err := CheckTenant(what, tenant); err != nil {
+		return err
+	}
+	if s.Envelope, err = s.Envelope.WithTenant(tenant); err != nil {
+		return Errorf("The %s is invalid: %v", what, err)
+	}
+	return nil
+}
+
 // ValidKey reports whether s can be a deduplication key or a receive key.
 func ValidKey(s string) bool {
 	for i := range len(s) {
@@ -72,6 +83,9 @@ func CheckGroup(what, group string) error {
 	}
 	return nil
 }
+
+// CheckTenant returns an error if tenant is not a valid name. Tenants have the syntax of groups.
+func CheckTenant(what, tenant string) error { return CheckGroup(what, tenant) }
 
 // Attributes parses a JSON value as attributes. The value must be valid JSON.
 func Attributes(what, value string) (map[string]string, error) {

@@ -44,9 +44,9 @@ public class Life {
 
     byte[] payload = {0, -1, -128, 'A'};
     File file = Files.write(Files.createTempFile("life", null), payload).toFile();
-    var sent = messages.sendWithHttpInfo(SPOOL, QUEUE, null, null, "k", null, null, null, file);
+    var sent = messages.sendWithHttpInfo(SPOOL, QUEUE, null, null, "k", null, null, null, null, file);
     want("a send", 201, sent.getStatusCode());
-    var again = messages.sendWithHttpInfo(SPOOL, QUEUE, null, null, "k", null, null, null, file);
+    var again = messages.sendWithHttpInfo(SPOOL, QUEUE, null, null, "k", null, null, null, null, file);
     want("a send again", 200, again.getStatusCode());
     want("its message", sent.getHeaders().get("spooler-message-id"), again.getHeaders().get("spooler-message-id"));
     file.delete();

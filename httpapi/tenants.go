@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+)
+
+type tenantJSON struct {
+	Name         string `json:"name"`
+	Waiting      uint64 `json:"waiting"`
+	Pending      uint64 `json:"pending"`
+	Failed       uint64 `json:"failed"`
+	Limited      bool   `json:"limited"`
+	WaitingSince string `json:"waitingSince,omitempty"` // omitted if no message is visible
+}
+
+func tenantOf(t *fsm.TenantInfo) tenantJSON {
+	return tenantJSON{
+		Name: t.Name, Waiting: t.Waiting, Pending: t.Pending, Failed: t.Failed, Limited: t.Limited,
+		WaitingSince: format.OptionalTime(t.WaitingSinceMs),
+	}
+}
+
+// listTenants returns a page of tenants by name, or those with the largest backlogs. The latter
+// have no further pages, because their order changes all the time.
+func listTenants(c *request) *problem {
+	if c.query.byBacklog && c.query.afterName != "" {
+		return badRequest("The query parameter after cannot be used with order=backlog")
+	}
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Limit: c.query.limit, After: c.query.afterName, Largest: c.query.byBacklog})
+	if p != nil {
+		return p
+	}
+	more := answer.More && !c.query.byBacklog
+	c.respondJSON(http.StatusOK, pageOf(answer.Tenants, more, tenantOf, func(t *fsm.TenantInfo) string { return t.Name }))
+	return nil
+}
+
+// tenantStats narrows the message counts of a queue to one tenant. A tenant's visible and delayed
+// messages are counted together, so each of those two counts is an upper bound.
+func (c *request) tenantStats(queue *fsm.Stats, tenant string) (*fsm.Stats, *problem) {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: tenant, Limit: 1})
+	if p != nil || len(answer.Tenants) == 0 {
+		return &fsm.Stats{}, p
+	}
+	t := &answer.Tenants[0]
+	return &fsm.Stats{
+		Total: t.Waiting + t.Pending + t.Failed, Pending: t.Pending, Failed: t.Failed,
+		Visible: min(t.Waiting, queue.Visible), Delayed: min(t.Waiting, queue.Delayed),
+	}, nil
+}

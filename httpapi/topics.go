@@ -1,0 +1,198 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+)
+
+type topicJSON struct {
+	Name              string             `json:"name"`
+	UID               string             `json:"uid"`
+	CreatedAt         string             `json:"createdAt"`
+	Settings          topicSettingsJSON  `json:"settings"`
+	Stats             topicStatsJSON     `json:"stats"`
+	SubscriptionCount int                `json:"subscriptionCount"`
+	Subscriptions     []subscriptionJSON `json:"subscriptions,omitzero"` // nil in a listing
+}
+
+type topicSettingsJSON struct {
+	DedupWindowSeconds uint32 `json:"dedupWindowSeconds"`
+	RequireMatch       bool   `json:"requireMatch"`
+}
+
+type topicStatsJSON struct {
+	PublishedTotal uint64 `json:"publishedTotal"`
+	UnroutedTotal  uint64 `json:"unroutedTotal"`
+	DedupKeys      uint64 `json:"dedupKeys"`
+}
+
+type subscriptionJSON struct {
+	Queue         string          `json:"queue"`
+	Filter        json.RawMessage `json:"filter,omitempty"`
+	FilterOn      string          `json:"filterOn"`
+	SNSEnvelope   bool            `json:"snsEnvelope"`
+	State         string          `json:"state"`
+	CopiedTotal   uint64          `json:"copiedTotal"`
+	FilteredTotal uint64          `json:"filteredTotal"`
+	SkippedTotal  uint64          `json:"skippedTotal"`
+}
+
+var subscriptionStateNames = [...]string{
+	fsm.SubscriptionActive:        "active",
+	fsm.SubscriptionQueueMissing:  "queue_missing",
+	fsm.SubscriptionQueueDraining: "queue_draining",
+}
+
+// listedTopicOf converts a topic without its subscriptions.
+func listedTopicOf(t *fsm.TopicStats) topicJSON {
+	return topicJSON{
+		Name:              t.Name,
+		UID:               t.UID,
+		CreatedAt:         format.Time(t.CreatedAtMs),
+		Settings:          topicSettingsJSON{DedupWindowSeconds: t.Settings.DedupWindowSeconds, RequireMatch: t.Settings.RequireMatch},
+		Stats:             topicStatsJSON{PublishedTotal: t.Published, UnroutedTotal: t.Unrouted, DedupKeys: t.DedupKeys},
+		SubscriptionCount: t.SubscriptionCount,
+	}
+}
+
+func topicOf(t *fsm.TopicStats) topicJSON {
+	out := listedTopicOf(t)
+	out.Subscriptions = make([]subscriptionJSON, len(t.Subscriptions))
+	for i := range t.Subscriptions {
+		out.Subscriptions[i] = subscriptionOf(&t.Subscriptions[i])
+	}
+	return out
+}
+
+func subscriptionOf(s *fsm.SubscriptionInfo) subscriptionJSON {
+	out := subscriptionJSON{
+		Queue: s.Queue, Filter: json.RawMessage(s.Filter), FilterOn: filterOnAttributes, SNSEnvelope: s.SNSEnvelope,
+		State: subscriptionStateNames[s.State], CopiedTotal: s.Copied, FilteredTotal: s.Filtered, SkippedTotal: s.Skipped,
+	}
+	if s.FilterOnPayload {
+		out.FilterOn = filterOnPayload
+	}
+	return out
+}
+
+func createTopic(c *request) *problem {
+	patch, err := ParseTopicSettings(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	result, p := c.do(&fsm.Command{Op: fsm.OpCreateTopic, Spool: c.spool, Topic: c.topic, TopicPatch: &patch})
+	if p != nil {
+		return p
+	}
+	if result.Code == fsm.CodeDuplicate {
+		return c.respondWithTopic(result.Topic)
+	}
+	c.respondJSON(http.StatusCreated, topicOf(&fsm.TopicStats{TopicInfo: *result.Topic}))
+	return nil
+}
+
+func updateTopic(c *request) *problem {
+	patch, err := ParseTopicSettings(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	if patch == (fsm.TopicPatch{}) {
+		return badRequest("The body must contain at least one setting")
+	}
+	result, p := c.do(&fsm.Command{Op: fsm.OpUpdateTopic, Spool: c.spool, Topic: c.topic, UID: c.query.uid, TopicPatch: &patch})
+	if p != nil {
+		return p
+	}
+	return c.respondWithTopic(result.Topic)
+}
+
+// respondWithTopic responds with the settings that a command reported, and with the topic's
+// current statistics and subscriptions.
+func (c *request) respondWithTopic(info *fsm.TopicInfo) *problem {
+	topic, p := c.rereadTopic(info.Number)
+	if p != nil {
+		return p
+	}
+	topic.TopicInfo = *info
+	c.respondJSON(http.StatusOK, topicOf(&topic))
+	return nil
+}
+
+// rereadTopic reads the topic that a command has just changed. The result is zero if another
+// request has deleted that topic since.
+func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
+	switch answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic}); {
+	case p == nil && answer.Topics[0].Number == number:
+		return answer.Topics[0], nil
+	case p != nil && p.status != http.StatusNotFound:
+		return fsm.TopicStats{}, problemUnconfirmed // The read's own error would claim that nothing was changed.
+	default:
+		return fsm.TopicStats{}, nil
+	}
+}
+
+func deleteTopic(c *request) *problem {
+	if _, p := c.do(&fsm.Command{Op: fsm.OpDeleteTopic, Spool: c.spool, Topic: c.topic, UID: c.query.uid}); p != nil {
+		return p
+	}
+	c.respond(http.StatusNoContent)
+	return nil
+}
+
+func getTopic(c *request) *problem {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	if p != nil {
+		return p
+	}
+	c.respondJSON(http.StatusOK, topicOf(&answer.Topics[0]))
+	return nil
+}
+
+func listTopics(c *request) *problem {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopics, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
+	if p != nil {
+		return p
+	}
+	c.respondJSON(http.StatusOK, pageOf(answer.Topics, answer.More, listedTopicOf, func(t *fsm.TopicStats) string { return t.Name }))
+	return nil
+}
+
+func subscribe(c *request) *problem {
+	fields, err := ParseSubscription(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	result, p := c.do(&fsm.Command{Op: fsm.OpSubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue, Subscription: &fields})
+	if p != nil {
+		return p
+	}
+	stored := fsm.SubscriptionInfo{SubscriptionRecord: fsm.SubscriptionRecord{Subscription: fields, Queue: c.queue}, State: fsm.SubscriptionActive}
+	if result.Created() {
+		c.respondJSON(http.StatusCreated, subscriptionOf(&stored))
+		return nil
+	}
+	// A replaced subscription keeps its counters. The result's id holds the numbers of the topic
+	// and the subscription.
+	topic, p := c.rereadTopic(result.ID.Queue)
+	if p != nil {
+		return p
+	}
+	if i := slices.IndexFunc(topic.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.Number == result.ID.Message }); i >= 0 {
+		stored = topic.Subscriptions[i]
+		stored.Subscription = fields
+	}
+	c.respondJSON(http.StatusOK, subscriptionOf(&stored))
+	return nil
+}
+
+func unsubscribe(c *request) *problem {
+	if _, p := c.do(&fsm.Command{Op: fsm.OpUnsubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue}); p != nil {
+		return p
+	}
+	c.respond(http.StatusNoContent)
+	return nil
+}

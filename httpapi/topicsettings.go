@@ -1,0 +1,84 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/filter"
+)
+
+var topicFields = []string{"dedupWindowSeconds", "requireMatch"}
+
+// ParseTopicSettings parses the body of a request that creates or updates a topic. The error
+// states only what is wrong, without the advice that a response adds.
+func ParseTopicSettings(body string) (fsm.TopicPatch, error) {
+	var patch fsm.TopicPatch
+	err := input.Body(body, topicFields, func(field int, value string) error {
+		if topicFields[field] == "requireMatch" {
+			patch.RequireMatch = new(bool)
+			return input.Bool("setting requireMatch", value, patch.RequireMatch)
+		}
+		patch.DedupWindowSeconds = new(uint32)
+		return input.Number("setting dedupWindowSeconds", value, 0, fsm.MaxDedupWindowSeconds, patch.DedupWindowSeconds)
+	})
+	return patch, err
+}
+
+// These are the values of a subscription's filterOn.
+const (
+	filterOnAttributes = "attributes"
+	filterOnPayload    = "payload"
+)
+
+var subscriptionFields = []string{"filter", "filterOn", "snsEnvelope"}
+
+// ParseSubscription parses the body of a request that subscribes a queue to a topic. The error
+// states only what is wrong, without the advice that a response adds.
+func ParseSubscription(body string) (fsm.Subscription, error) {
+	var s fsm.Subscription
+	policy := "null"
+	err := input.Body(body, subscriptionFields, func(field int, value string) error {
+		switch subscriptionFields[field] {
+		case "filter":
+			policy = value
+		case "filterOn":
+			on, _ := jsonscan.Text(value)
+			if on != filterOnAttributes && on != filterOnPayload {
+				return input.Errorf("The field filterOn must be %s or %s", filterOnAttributes, filterOnPayload)
+			}
+			s.FilterOnPayload = on == filterOnPayload
+		case "snsEnvelope":
+			return input.Bool("field snsEnvelope", value, &s.SNSEnvelope)
+		}
+		return nil
+	})
+	if err == nil && policy != "null" {
+		s.Filter, err = checkFilter(policy, s.FilterOnPayload)
+	}
+	return s, err
+}
+
+// checkFilter validates a filter, which must be valid JSON, and returns the text to store. That
+// text is compact, and it is empty for a filter that matches everything.
+func checkFilter(policy string, onPayload bool) (string, error) {
+	if policy[0] != '{' {
+		return "", input.Errorf(`The field filter must be a JSON object, such as {"type": ["paid"]}, and not a string or a list`)
+	}
+	var compact bytes.Buffer
+	_ = json.Compact(&compact, []byte(policy)) // It fails only for invalid JSON.
+	scope := filter.OnAttributes
+	if onPayload {
+		scope = filter.OnPayload
+	}
+	parsed, err := filter.Parse(compact.String(), scope)
+	if err != nil {
+		return "", input.Errorf("The field filter is invalid: %v", err)
+	}
+	if parsed.Empty() {
+		return "", nil
+	}
+	return compact.String(), nil
+}

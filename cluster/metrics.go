@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -146,7 +147,7 @@ func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descMayFail, descClocks, descSplit, descSetBack} {
 		ch <- d
 	}
-	for _, d := range queueDescs {
+	for _, d := range slices.Concat(queueDescs, topicDescs) {
 		ch <- d
 	}
 }

@@ -35,12 +35,15 @@ var (
 	descGroups       = desc("queue_groups", "Ordered groups of a queue, by the state of their first message: ready, failed, or busy (leased or delayed). It is absent without groups.", "spool", "queue", "state")
 	descDeadLettered = desc("queue_dead_lettered_total", "Messages moved from a queue to its dead-letter queue since it was created. Every node reports the same value.", "spool", "queue")
 	descStuck        = desc("queue_stuck_dead_letters", "Failed messages of a queue that cannot move because its dead-letter queue is missing or draining.", "spool", "queue")
+	descTenants      = desc("queue_tenants", "Named tenants that have messages in a queue. It is absent if there are none.", "spool", "queue")
+	descQuietWaiting = desc("queue_quiet_waiting_seconds", "The longest time that a tenant without leases has waited for its turn, or 0. It is absent without named tenants.", "spool", "queue")
 	descOmitted      = desc("queues_omitted", "Queues that have no metrics of their own. Only 1,000 are reported: those with the most failed messages, the most messages and the oldest messages.")
 
 	queueDescs = []*prometheus.Desc{
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
 		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
+		descTenants, descQuietWaiting,
 	}
 )
 
@@ -84,10 +87,16 @@ func (ch series) counter(d *prometheus.Desc, v uint64, labels ...string) {
 
 func (c stateCollector) queues(nowMs int64, ch series) {
 	image := c.n.replica.ImageNow()
-	queues := sampleQueues(image, nowMs)
-	for _, s := range sumBySpool(image, queues) {
+	queues, topics := sampleQueues(image, nowMs), sampleTopics(image, nowMs)
+	spools := sumBySpool(image, queues)
+	for _, t := range topics {
+		spools[t.spool].stats.DedupKeys += t.DedupKeys
+	}
+	for _, s := range spools {
 		s.report(ch)
 	}
+	reportTopics(topics, maxTopicsReported, ch)
+	reportSubscribers(topics, queues, spools, ch)
 	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.Serving()
 	for _, q := range shown {
 		q.report(nowMs, ch)
@@ -177,14 +186,11 @@ func (s *spoolSample) report(ch series) {
 func (q *queueSample) report(nowMs int64, ch series) {
 	s := &q.stats
 	perState(s, func(state string, messages uint64) { ch.gauge(descDepth, float64(messages), q.spool, q.name, state) })
-	var age, paused float64
-	if s.OldestMs > 0 {
-		age = max(0, float64(nowMs-s.OldestMs)/1000)
-	}
+	var paused float64
 	if q.paused {
 		paused = 1
 	}
-	ch.gauge(descOldest, age, q.spool, q.name)
+	ch.gauge(descOldest, secondsSince(s.OldestMs, nowMs), q.spool, q.name)
 	ch.gauge(descWaiting, float64(q.waitingMs)/1000, q.spool, q.name)
 	ch.gauge(descKeys, float64(s.DedupKeys), q.spool, q.name)
 	ch.gauge(descPaused, paused, q.spool, q.name)
@@ -201,10 +207,22 @@ func (q *queueSample) report(nowMs int64, ch series) {
 		ch.gauge(descGroups, float64(s.Groups-s.ReadyGroups-s.FailedGroups), q.spool, q.name, "busy")
 		ch.gauge(descBlocked, float64(q.blockedMs)/1000, q.spool, q.name)
 	}
+	if s.Tenants > 0 {
+		ch.gauge(descTenants, float64(s.Tenants), q.spool, q.name)
+		ch.gauge(descQuietWaiting, secondsSince(s.QuietSinceMs, nowMs), q.spool, q.name)
+	}
 	if q.deadLetterQueue != "" {
 		ch.counter(descDeadLettered, s.Totals.DeadLettered, q.spool, q.name)
 		ch.gauge(descStuck, float64(q.stuck), q.spool, q.name)
 	}
+}
+
+// secondsSince returns the age of a time, or 0 if the time is 0.
+func secondsSince(ms, nowMs int64) float64 {
+	if ms <= 0 {
+		return 0
+	}
+	return max(0, float64(nowMs-ms)/1000)
 }
 
 func perState(s *fsm.Stats, yield func(state string, messages uint64)) {

@@ -169,3 +169,27 @@ func TestTenThousandQueues(t *testing.T) {
 		}
 	}
 }
+
+func TestTenantMetrics(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, 1, nil).nodes["a"]
+	makeQueue(t, n, "q")
+	if _, ok := gathered(t, n)["queue_tenants q default"]; ok {
+		t.Error("a queue without tenants reports their number")
+	}
+	for _, tenant := range []string{"a", "a", "b"} {
+		envelope, err := fsm.Envelope{}.WithTenant(tenant)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Envelope: envelope})
+	}
+	await.Until(t, "a tenant without leases has waited", func() bool { return gathered(t, n)["queue_quiet_waiting_seconds q default"] > 0 })
+	for range 2 {
+		mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
+	}
+	got := gathered(t, n)
+	if quiet, ok := got["queue_quiet_waiting_seconds q default"]; !ok || quiet != 0 || got["queue_tenants q default"] != 2 {
+		t.Errorf("with a lease for each tenant, %v tenants have waited %v seconds (reported: %v)", got["queue_tenants q default"], quiet, ok)
+	}
+}

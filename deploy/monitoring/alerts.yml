@@ -189,6 +189,28 @@ groups:
           summary: "Spool {{ $labels.spool }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its {{ $labels.cap }} quota"
           description: "Requests that exceed the quota are rejected. Consume the backlog or raise the quota."
 
+      - alert: SpoolraftSubscriberFillsSpool
+        expr: max by (job, spool, queue, cap) (spoolraft_subscriber_used_ratio) and on (job, spool, cap) spoolraft_spool_used_ratio > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The subscribed queue {{ $labels.queue }} uses {{ $value | humanizePercentage }} of the {{ $labels.cap }} quota of spool {{ $labels.spool }} of {{ $labels.job }}"
+          description: "Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota."
+
+      - alert: SpoolraftSubscriptionSkipped
+        # The counter falls while a restarted node replays its log, which increase() would mistake for a reset.
+        # The second comparison covers skips before the first scrape and during an outage.
+        expr: |
+          max by (job, spool, topic, queue) (spoolraft_subscription_skipped_total) - max by (job, spool, topic, queue) (min_over_time(spoolraft_subscription_skipped_total[1h])) > 0
+          or max by (job, spool, topic, queue) (spoolraft_subscription_skipped_total) - (
+            max by (job, spool, topic, queue) (last_over_time(spoolraft_subscription_skipped_total[14d] offset 1h))
+            or 0 * max by (job, spool, topic, queue) (spoolraft_subscription_skipped_total)
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} missed {{ $value | humanize }} publishes to topic {{ $labels.topic }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
+          description: "The queue was missing or draining, and it will not get these messages. Create it again, or remove its subscription."
+
       - alert: SpoolraftChannelQuarantined
         expr: max by (job, channel) (spoolraft_channel_quarantined) == 1
         for: 1m

@@ -163,6 +163,35 @@ tests:
       - {expr: 'count by (channel) (ALERTS)', eval_time: 150m, exp_samples: [{labels: '{channel="later"}', value: 1}]}
       - {expr: 'count by (channel) (ALERTS)', eval_time: 170m}
 
+  - name: a slow subscriber is named once its spool is nearly full
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="a", spool="default", cap="messages"}', values: 0.8x4 0.85x5}
+      - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="b", spool="default", cap="messages"}', values: 0.8x4 0.85x5}
+      - {series: 'spoolraft_subscriber_used_ratio{job="spoolraft", instance="a", spool="default", queue="audit", cap="messages"}', values: 0.75x9}
+      - {series: 'spoolraft_subscriber_used_ratio{job="spoolraft", instance="a", spool="default", queue="mail", cap="data_bytes"}', values: 0.5x9}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SpoolraftSubscriberFillsSpool}
+      - eval_time: 7m
+        alertname: SpoolraftSubscriberFillsSpool
+        exp_alerts:
+          - exp_labels: {severity: warning, job: spoolraft, spool: default, queue: audit, cap: messages}
+            exp_annotations:
+              summary: The subscribed queue audit uses 75% of the messages quota of spool default of spoolraft
+              description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota.
+
+  - name: skipped publishes alert for an hour, even before the first scrape, and not again when a node replays its log
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_subscription_skipped_total{job="spoolraft", instance="a", spool="default", topic="t", queue="early"}', values: 2x170}
+      - {series: 'spoolraft_subscription_skipped_total{job="spoolraft", instance="b", spool="default", topic="t", queue="early"}', values: 2x79 0 2x89}
+      - {series: 'spoolraft_subscription_skipped_total{job="spoolraft", instance="a", spool="default", topic="t", queue="late"}', values: 0x99 3x70}
+    promql_expr_test:
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 59m, exp_samples: [{labels: '{queue="early"}', value: 1}]}
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 90m}
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 101m, exp_samples: [{labels: '{queue="late"}', value: 1}]}
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 165m}
+
   - name: a repair alerts for an hour, even if it happened before the first scrape
     interval: 1m
     input_series:

@@ -85,6 +85,7 @@ func TestEveryAlertFires(t *testing.T) {
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
+		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1), neglectSubscribers, []string{"SpoolraftSubscriberFillsSpool", "SpoolraftSubscriptionSkipped"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted"}},

@@ -68,10 +68,11 @@ func TestMetricsReference(t *testing.T) {
 	_, err = c.CreateQueue(t.Context(), "keyed", client.Settings{DedupWindowSeconds: new(60)})
 	must(t, err)
 	for range 256 { // enough log entries for a state digest
-		_, err = c.Send(t.Context(), "keyed", client.Message{Key: "order-1"})
+		_, err = c.Send(t.Context(), "keyed", client.Message{Key: "order-1", Tenant: "acme"})
 		must(t, err)
 	}
 	failDeliveries(t, nodes, prometheus)
+	neglectSubscribers(t, nodes, prometheus)
 	breakChannels(t, nodes, prometheus)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, nodes[0].URL+"/v1/channels/degraded/deliver", strings.NewReader("12 EUR"))
 	must(t, err)

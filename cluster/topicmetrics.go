@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+var (
+	descPublished            = desc("topic_published_total", "Publishes since a topic was created, without duplicates. Every node reports the same value.", "spool", "topic")
+	descUnrouted             = desc("topic_unrouted_total", "Publishes that stored no copy since a topic was created. Every node reports the same value.", "spool", "topic")
+	descTopicKeys            = desc("topic_dedup_keys", "Deduplication keys that a topic remembers.", "spool", "topic")
+	descCopied               = desc("subscription_copied_total", "Publishes that were copied to a subscription's queue. Every node reports the same value.", "spool", "topic", "queue")
+	descFiltered             = desc("subscription_filtered_total", "Publishes that did not match a subscription's filter. Every node reports the same value.", "spool", "topic", "queue")
+	descSkipped              = desc("subscription_skipped_total", "Publishes that a subscription missed because its queue was missing or draining. Every node reports the same value.", "spool", "topic", "queue")
+	descSubscriberUsed       = desc("subscriber_used_ratio", "The fraction of a spool's quota that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "cap")
+	descTopicsOmitted        = desc("topics_omitted", "Topics that have no metrics of their own. Only the 1,000 with the most publishes are reported.")
+	descSubscriptionsOmitted = desc("subscriptions_omitted", "Subscriptions that have no metrics of their own. Only 1,000 are reported, starting with those that are skipping publishes.")
+
+	topicDescs = []*prometheus.Desc{
+		descPublished, descUnrouted, descTopicKeys, descCopied, descFiltered, descSkipped, descSubscriberUsed, descTopicsOmitted, descSubscriptionsOmitted,
+	}
+)
+
+// maxTopicsReported bounds the number of topics that have their own series, and separately the
+// number of subscriptions.
+const maxTopicsReported = 1000
+
+// topicSample is a topic at the moment of a scrape.
+type topicSample struct {
+	spool string
+	fsm.TopicStats
+}
+
+// subscriptionSample is a subscription of a sampled topic.
+type subscriptionSample struct {
+	topic *topicSample
+	*fsm.SubscriptionInfo
+}
+
+func sampleTopics(image *fsm.Image, nowMs int64) (topics []*topicSample) {
+	for t := range image.Topics() {
+		topics = append(topics, &topicSample{spool: t.Spool(), TopicStats: t.Stats(nowMs)})
+	}
+	return topics
+}
+
+// reportTopics reports at most limit topics and at most limit subscriptions.
+func reportTopics(topics []*topicSample, limit int, ch series) {
+	slices.SortFunc(topics, func(a, b *topicSample) int {
+		return cmp.Or(cmp.Compare(b.Published, a.Published), cmp.Compare(a.Number, b.Number))
+	})
+	for _, t := range topics[:min(limit, len(topics))] {
+		ch.counter(descPublished, t.Published, t.spool, t.Name)
+		ch.counter(descUnrouted, t.Unrouted, t.spool, t.Name)
+		ch.gauge(descTopicKeys, float64(t.DedupKeys), t.spool, t.Name)
+	}
+	subscriptions := subscriptionsByUrgency(topics)
+	for _, s := range subscriptions[:min(limit, len(subscriptions))] {
+		ch.counter(descCopied, s.Copied, s.topic.spool, s.topic.Name, s.Queue)
+		ch.counter(descFiltered, s.Filtered, s.topic.spool, s.topic.Name, s.Queue)
+		ch.counter(descSkipped, s.Skipped, s.topic.spool, s.topic.Name, s.Queue)
+	}
+	ch.gauge(descTopicsOmitted, float64(max(0, len(topics)-limit)))
+	ch.gauge(descSubscriptionsOmitted, float64(max(0, len(subscriptions)-limit)))
+}
+
+// subscriptionsByUrgency returns first the subscriptions that are skipping publishes, then those
+// that have skipped some, and then the others, each in the order of the topics. The alert on
+// skipped publishes therefore also works if some subscriptions are omitted.
+func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
+	var skipping, skipped, others []subscriptionSample
+	for _, t := range topics {
+		for i := range t.Subscriptions {
+			switch s := (subscriptionSample{t, &t.Subscriptions[i]}); {
+			case s.Skipped == 0:
+				others = append(others, s)
+			case s.State == fsm.SubscriptionActive:
+				skipped = append(skipped, s)
+			default:
+				skipping = append(skipping, s)
+			}
+		}
+	}
+	return slices.Concat(skipping, skipped, others)
+}
+
+// reportSubscribers reports the subscribed queues that use at least a tenth of a quota. If the
+// spool exceeds its quota, the tenth is one of its usage, so that no quota has more than ten series.
+func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, ch series) {
+	subscribed := make(map[[2]string]bool)
+	for _, t := range topics {
+		for i := range t.Subscriptions {
+			subscribed[[2]string{t.spool, t.Subscriptions[i].Queue}] = true
+		}
+	}
+	for _, q := range queues {
+		if !subscribed[[2]string{q.spool, q.name}] {
+			continue
+		}
+		report := func(name string, usedByQueue, usedBySpool, quota uint64) {
+			if quota > 0 && 10*usedByQueue >= max(quota, usedBySpool) {
+				ch.gauge(descSubscriberUsed, float64(usedByQueue)/float64(quota), q.spool, q.name, name)
+			}
+		}
+		s := spools[q.spool]
+		report("messages", q.stats.Total, s.stats.Total, s.Caps.MaxMessages)
+		report("data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Caps.MaxDataBytes)
+	}
+}

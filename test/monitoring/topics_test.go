@@ -1,0 +1,34 @@
+package monitoring
+
+import (
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+// neglectSubscribers publishes to a topic in a spool of its own, until a subscriber without
+// consumers has nearly filled that spool. The queue of another subscriber was deleted.
+func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
+	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev", Spool: "events"})
+	must(t, err)
+	_, err = c.CreateSpool(t.Context(), "events", client.SpoolSettings{MaxMessages: new(int64(10))})
+	must(t, err)
+	_, err = c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
+	must(t, err)
+	for _, queue := range []string{"slow", "deleted"} {
+		_, err = c.CreateQueue(t.Context(), queue, client.Settings{})
+		must(t, err)
+		_, err = c.Subscribe(t.Context(), "orders", queue, client.SubscribeOptions{})
+		must(t, err)
+	}
+	deleted, err := c.Queue(t.Context(), "deleted")
+	must(t, err)
+	must(t, c.DeleteQueue(t.Context(), deleted.Name, deleted.UID))
+	for range 9 {
+		_, err = c.Publish(t.Context(), "orders", client.Message{Payload: []byte("a lamp")})
+		must(t, err)
+	}
+	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsSpool", spool="events", queue="slow"}`)
+	s.awaitData(t, "an alert names the deleted queue", `ALERTS{alertname="SpoolraftSubscriptionSkipped", topic="orders", queue="deleted"}`)
+}

@@ -160,3 +160,26 @@ func TestDevCreatesQueuesFromFiles(t *testing.T) {
 		p.signal(syscall.SIGTERM)
 	}
 }
+
+// dev creates topics and subscriptions after the queues that they refer to. A missing queue does
+// not keep the others from subscribing, and a restart changes nothing that exists.
+func TestDevCreatesTopicsFromFiles(t *testing.T) {
+	needsProcesses(t)
+	dir, data := t.TempDir(), t.TempDir()
+	for _, kind := range []string{"paid", "refunded"} {
+		for name, text := range map[string]string{
+			"events.topic.yaml": "subscriptions:\n  absent:\n  payments:\n    filter: {type: [" + kind + "]}\n",
+			"payments.yaml":     "",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p := devStarted(t, nil, "--nodes", "3", "--queues", dir, "--data", data)
+		got, err := upload(t.Context(), "GET", nodeLine.FindStringSubmatch(p.stdout.String())[1]+"/v1/spools/default/topics/events", nil)
+		if want := `"subscriptions":[{"queue":"payments","filter":{"type":["paid"]},`; err != nil || !strings.Contains(got.body, want) {
+			t.Errorf("the topic is %s (%v), want %s", got.body, err, want)
+		}
+		p.signal(syscall.SIGTERM)
+	}
+}

@@ -180,7 +180,7 @@ func (c devConfig) directory() (data string, remove func(), err error) {
 
 // start starts a node for each set of listeners. If one fails, it returns the nodes that have
 // already started along with the error.
-func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaredQueue, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaration, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := c.sqs.api()

@@ -58,7 +58,7 @@ type nodeConfig struct {
 	further  []prometheus.Collector // metrics in addition to the node's own
 	egress   host.Egress            // the servers that channels may connect to
 	dev      bool                   // whether this is a development node
-	queues   []declaredQueue
+	queues   []declaration
 	trial    bool // whether this is the only node of a development cluster
 }
 

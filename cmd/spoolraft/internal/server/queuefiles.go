@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,22 +21,31 @@ import (
 const (
 	// defaultQueues is the directory that Spooler's local image uses.
 	defaultQueues = "/etc/spooler/queues.d"
-	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue to create if it is missing (default " + defaultQueues + ", if it exists)"
+	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing (default " + defaultQueues + ", if it exists)"
 )
 
-// declaredQueue is a queue of the default spool that a file declares.
-type declaredQueue struct {
+// declaration is a queue or a topic of the default spool that a file declares.
+type declaration struct {
 	name, path string
-	settings   fsm.Patch
+	settings   fsm.Patch      // of a queue
+	topic      *declaredTopic // nil for a queue
 }
 
-// readQueues reads the queue files of a directory; "" is the default directory. It logs each
-// file that it skips.
+// kind returns "queue" or "topic".
+func (q *declaration) kind() string {
+	if q.topic != nil {
+		return "topic"
+	}
+	return "queue"
+}
+
+// readQueues reads the queue files of a directory; "" is the default directory. It returns the
+// topics after the queues, which they may refer to. It logs each file that it skips.
 //
 // Earlier releases read only the first document of files named *.yaml. On a node that already
 // has data, a mistake anywhere else is logged and skipped, so that an upgrade cannot keep the
 // node from starting.
-func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declaredQueue, error) {
+func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declaration, error) {
 	files, err := os.ReadDir(cmp.Or(directory, defaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -45,11 +53,11 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declared
 	if err != nil {
 		return nil, configErrorf("cannot read the queue directory: %s", err)
 	}
-	var queues []declaredQueue
+	var queues, topics []declaration
 	declaredBy := map[string]string{}
 	for _, file := range files {
 		extension := filepath.Ext(file.Name())
-		q := declaredQueue{name: strings.TrimSuffix(file.Name(), extension), path: filepath.Join(cmp.Or(directory, defaultQueues), file.Name())}
+		q := declaration{name: strings.TrimSuffix(file.Name(), extension), path: filepath.Join(cmp.Or(directory, defaultQueues), file.Name())}
 		if strings.HasPrefix(file.Name(), ".") { // Editors and Kubernetes keep hidden files here.
 			continue
 		}
@@ -57,21 +65,29 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declared
 			logger.Warn("skipped a file in the queue directory because its name does not end in .yaml or .yml", "file", q.path)
 			continue
 		}
-		validDocuments, err := q.read()
+		stem, validDocuments := q.name, 0
+		if strings.EqualFold(filepath.Ext(stem), topicSuffix) {
+			q.name, q.topic = stem[:len(stem)-len(topicSuffix)], new(declaredTopic)
+			stem, err = q.name+topicSuffix, q.topic.read(q.name, q.path)
+		} else {
+			validDocuments, err = q.read()
+		}
 		alwaysRejected := err != nil && extension == ".yaml" && validDocuments == 0
-		if other := declaredBy[q.name]; err == nil && other != "" {
-			err = fmt.Errorf("%s and %s declare the same queue: remove one of them", other, q.path)
+		if other := declaredBy[stem]; err == nil && other != "" {
+			err = fmt.Errorf("%s and %s declare the same %s: remove one of them", other, q.path, q.kind())
 		}
 		switch {
+		case err == nil && q.topic != nil:
+			topics, declaredBy[stem] = append(topics, q), q.path
 		case err == nil:
-			queues, declaredBy[q.name] = append(queues, q), q.path
+			queues, declaredBy[stem] = append(queues, q), q.path
 		case hasData && !alwaysRejected:
 			logger.Warn("skipped an invalid queue file", "file", q.path, "error", err)
 		default:
 			return nil, ConfigError{err.Error()}
 		}
 	}
-	return queues, nil
+	return append(queues, topics...), nil
 }
 
 // hasData reports whether a node has run on a data directory before.
@@ -80,9 +96,9 @@ func hasData(directory string) bool {
 	return err == nil
 }
 
-// read parses the file with the API's own parser. It adds one setting at a time, so that an
+// read parses a queue's file with the API's own parser. It adds one setting at a time, so that an
 // error can name its line. The settings of all YAML documents in the file apply.
-func (q *declaredQueue) read() (validDocuments int, err error) {
+func (q *declaration) read() (validDocuments int, err error) {
 	if !fsm.ValidName(q.name) {
 		return 0, fmt.Errorf("%s: invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", q.path, fsm.MaxNameBytes)
 	}
@@ -97,7 +113,7 @@ func (q *declaredQueue) read() (validDocuments int, err error) {
 			field, err := q.jsonField(setting)
 			if err == nil {
 				fields = append(fields, field)
-				q.settings, err = httpapi.ParseSettings("{" + strings.Join(fields, ",") + "}")
+				q.settings, err = httpapi.ParseSettings(jsonObject(fields))
 			}
 			if err != nil {
 				return n, &textfile.Error{File: q.path, Line: setting.Line, Cause: err.Error()}
@@ -108,14 +124,13 @@ func (q *declaredQueue) read() (validDocuments int, err error) {
 }
 
 // jsonField writes a setting as a field of a create request.
-func (q *declaredQueue) jsonField(s textfile.Setting) (string, error) {
+func (q *declaration) jsonField(s textfile.Setting) (string, error) {
 	if s.Name == "deadLetterQueue" && s.Value.Kind == yaml.ScalarNode && s.Value.Tag != "!!null" {
 		if s.Value.Value == q.name {
 			return "", errors.New("deadLetterQueue must name another queue")
 		}
 		s.Value.Tag = "!!str" // Values such as 007 and 2026-01-02 are valid queue names.
 	}
-	name, _ := json.Marshal(s.Name) // A string always encodes.
 	value, err := s.JSON()
-	return fmt.Sprintf("%s:%s", name, value), err
+	return jsonField(s.Name, value), err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +19,8 @@ const (
 	declareWait    = 5 * time.Second // the pause between attempts at a queue that needs an operator
 )
 
-// declaring wraps a node so that it reports ready only once the queues in its files exist. A
-// client that waits for readiness expects to use them.
+// declaring wraps a node so that it reports ready only once the queues and topics in its files
+// exist. A client that waits for readiness expects to use them.
 type declaring struct {
 	*cluster.Node
 	declared atomic.Bool
@@ -35,27 +36,30 @@ func (d *declaring) Ready() error {
 	return errDeclaring
 }
 
-// declare creates the missing queues and leaves existing ones unchanged. A queue whose
-// dead-letter queue is missing is tried again after the others, which may include that queue.
-func (d *declaring) declare(ctx context.Context, queues []declaredQueue, logger *slog.Logger) {
+// declare creates the missing queues and topics, and leaves existing ones unchanged. A file that
+// refers to a missing queue is tried again after the others, which may include that queue.
+func (d *declaring) declare(ctx context.Context, queues []declaration, logger *slog.Logger) {
 	for len(queues) > 0 {
-		var waiting []declaredQueue
-		behind := false
+		var waiting []declaration
+		var causes []error
 		for _, q := range queues {
 			err := d.declareOne(ctx, q, logger)
-			for err != nil && err != errNoTarget && !awaitsUpgrade(err) && sleep(ctx, declarePause) {
+			for err != nil && !errors.Is(err, errNoTarget) && !awaitsUpgrade(err) && sleep(ctx, declarePause) {
 				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
-				waiting, behind = append(waiting, q), behind || awaitsUpgrade(err)
+				waiting, causes = append(waiting, q), append(causes, err)
 			}
 		}
 		// No queue made progress, so the remaining ones need an operator. Report ready anyway,
 		// because staying unready would stall the rolling upgrade that they may need.
 		if len(waiting) == len(queues) && ctx.Err() == nil && !d.declared.Swap(true) {
-			for _, q := range waiting {
-				logger.Error("a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings",
-					"queue", q.name, "file", q.path, "upgradePending", behind)
+			for i, q := range waiting {
+				message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
+				if q.topic != nil {
+					message = "a topic declared in a file is incomplete until its queues exist and all nodes support topics"
+				}
+				logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", slices.ContainsFunc(causes, awaitsUpgrade), "error", causes[i])
 			}
 		}
 		if len(waiting) == len(queues) && !sleep(ctx, declareWait) {
@@ -66,7 +70,7 @@ func (d *declaring) declare(ctx context.Context, queues []declaredQueue, logger 
 	d.declared.Store(true)
 }
 
-var errNoTarget = errors.New("the dead-letter queue does not exist")
+var errNoTarget = errors.New("a queue that the file names is missing or draining")
 
 // awaitsUpgrade reports whether a command failed because some nodes run an older version.
 func awaitsUpgrade(err error) bool {
@@ -84,11 +88,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// declareOne creates a queue if it is missing. It returns an error if the attempt must be
-// repeated.
-func (d *declaring) declareOne(ctx context.Context, q declaredQueue, logger *slog.Logger) error {
+// declareOne creates a queue or a topic if it is missing. It returns an error if the attempt must
+// be repeated.
+func (d *declaring) declareOne(ctx context.Context, q declaration, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
+	if q.topic != nil {
+		return d.declareTopic(ctx, q, logger)
+	}
 	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: q.name})
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Setting is a top-level name and its value in a YAML file.
+// Setting is a name and its value in a YAML file.
 type Setting struct {
 	Name  string
 	Line  int
@@ -38,7 +38,7 @@ func (t Text) Settings() (documents [][]Setting, err error) {
 		} else if err != nil {
 			return documents, t.yamlError(err)
 		}
-		settings, err := t.settingsOf(document.Content[0])
+		settings, err := t.SettingsOf(document.Content[0])
 		if err != nil {
 			return documents, err
 		}
@@ -51,9 +51,15 @@ func forbiddenInYAML(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' && r != '\u0085'
 }
 
-func (t Text) settingsOf(root *yaml.Node) (settings []Setting, err error) {
+// SettingsOf returns the names and values of a mapping in the text, in the order of their lines.
+func (t Text) SettingsOf(root *yaml.Node) (settings []Setting, err error) {
 	if root.Kind != yaml.MappingNode && root.Tag != "!!null" {
 		return nil, &Error{File: t.File, Line: root.Line, Cause: `expected settings in the form "name: value", with a space after the colon`}
+	}
+	for pair := range slices.Chunk(root.Content, 2) {
+		if pair[0].Tag == "!!null" { // Decode would silently drop the name "null".
+			pair[0].Tag = "!!str"
+		}
 	}
 	var values map[string]yaml.Node
 	if err := root.Decode(&values); err != nil { // Decode resolves merge keys and rejects repeated names.

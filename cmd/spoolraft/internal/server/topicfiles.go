@@ -1,0 +1,115 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi"
+)
+
+// topicSuffix ends the name of a topic's file, before the extension.
+const topicSuffix = ".topic"
+
+// declaredTopic holds the contents of a topic's file.
+type declaredTopic struct {
+	settings      fsm.TopicPatch
+	subscriptions []declaredSubscription
+}
+
+type declaredSubscription struct {
+	queue  string
+	fields fsm.Subscription
+}
+
+// read parses a topic's file with the API's own parsers. The contents of all YAML documents in
+// the file apply.
+func (t *declaredTopic) read(name, path string) error {
+	if !fsm.ValidTopicName(name) {
+		return fmt.Errorf("%s: invalid topic name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", path, fsm.MaxTopicNameBytes)
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return err
+	}
+	documents, err := text.Settings()
+	if err != nil {
+		return err
+	}
+	var fields []string
+	for _, document := range documents {
+		for _, setting := range document {
+			if setting.Name == "subscriptions" {
+				if err := t.readSubscriptions(text, setting); err != nil {
+					return err
+				}
+				continue
+			}
+			value, err := setting.JSON()
+			if err == nil {
+				fields = append(fields, jsonField(setting.Name, value))
+				t.settings, err = httpapi.ParseTopicSettings(jsonObject(fields))
+			}
+			if err != nil {
+				return &textfile.Error{File: path, Line: setting.Line, Cause: err.Error()}
+			}
+		}
+	}
+	return nil
+}
+
+func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Setting) error {
+	mistake := func(line int, format string, args ...any) error {
+		return &textfile.Error{File: text.File, Line: line, Cause: fmt.Sprintf(format, args...)}
+	}
+	if list.Value.Kind != yaml.MappingNode && list.Value.Tag != "!!null" {
+		return mistake(list.Line, `subscriptions must have an indented line "QUEUE:" for each queue, without a dash`)
+	}
+	queues, err := text.SettingsOf(list.Value)
+	if err != nil {
+		return err
+	}
+	for _, queue := range queues {
+		if !fsm.ValidName(queue.Name) {
+			return mistake(queue.Line, "invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", fsm.MaxNameBytes)
+		}
+		for _, earlier := range t.subscriptions {
+			if earlier.queue == queue.Name {
+				return mistake(queue.Line, "the queue %s is subscribed more than once", queue.Name)
+			}
+		}
+		if len(t.subscriptions) == fsm.MaxSubscriptions {
+			return mistake(queue.Line, "a topic can have at most %d subscriptions", fsm.MaxSubscriptions)
+		}
+		settings, err := text.SettingsOf(queue.Value)
+		if err != nil {
+			return err
+		}
+		fields := make([]string, len(settings))
+		for i, setting := range settings {
+			value, err := text.LiteralJSON(setting.Value)
+			if err != nil {
+				return err
+			}
+			fields[i] = jsonField(setting.Name, value)
+		}
+		// The fields are parsed together, because filterOn decides which filters are valid.
+		parsed, err := httpapi.ParseSubscription(jsonObject(fields))
+		if err != nil {
+			return mistake(queue.Line, "subscription %s: %v", queue.Name, err)
+		}
+		t.subscriptions = append(t.subscriptions, declaredSubscription{queue: queue.Name, fields: parsed})
+	}
+	return nil
+}
+
+func jsonField(name string, value []byte) string {
+	quoted, _ := json.Marshal(name) // A string always encodes.
+	return fmt.Sprintf("%s:%s", quoted, value)
+}
+
+func jsonObject(fields []string) string { return "{" + strings.Join(fields, ",") + "}" }

@@ -1,0 +1,73 @@
+package server
+
+import (
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func TestTopicFilesAreReadAsWritten(t *testing.T) {
+	files, err := readQueues(queueDirectory(t, map[string]string{
+		"orders.Topic.yml": `
+dedupWindowSeconds: 0600
+subscriptions:
+  007:
+  null: {snsEnvelope: true}
+  billing:
+    filter: &paid
+      day: [2026-01-02]
+      404: [no, "007", True, ~]
+      order: {amount: [{numeric: [">=", 1.125]}, 12345678901234567890]}
+    filterOn: payload
+  audit: {filterOn: payload, filter: *paid}
+---
+requireMatch: true
+`,
+		"orders.yaml": "",
+	}), false, discardLog)
+	if err != nil || len(files) != 2 || files[0].topic != nil || files[1].name != "orders" {
+		t.Fatalf("got %+v and %v, want the queue and then the topic", files, err)
+	}
+	paid := fsm.Subscription{
+		Filter:          `{"day":["2026-01-02"],"404":["no","007",true,null],"order":{"amount":[{"numeric":[">=",1.125]},12345678901234567890]}}`,
+		FilterOnPayload: true,
+	}
+	want := &declaredTopic{
+		settings:      fsm.TopicPatch{DedupWindowSeconds: new(uint32(600)), RequireMatch: new(true)},
+		subscriptions: []declaredSubscription{{queue: "007"}, {"null", fsm.Subscription{SNSEnvelope: true}}, {"billing", paid}, {"audit", paid}},
+	}
+	if got := files[1].topic; !reflect.DeepEqual(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestMistakesInTopicFiles(t *testing.T) {
+	const billing = "subscriptions:\n  billing:\n"
+	for text, want := range map[string]string{
+		"requireMatch: true\nmaxRetries: 3\n":                `:2: The body has the unknown field "maxRetries"`,
+		"subscriptions: [billing]\n":                         `:1: subscriptions must have an indented line "QUEUE:"`,
+		"subscriptions:\nbilling:\n":                         `:2: The body has the unknown field "billing"`,
+		"subscriptions:\n  a.b:\n":                           ":2: invalid queue name",
+		billing + "---\n" + billing:                          ":5: the queue billing is subscribed more than once",
+		billing + "    filter:\n    type: [paid]\n":          `:2: subscription billing: The body has the unknown field "type"`,
+		billing + "    filter: {type: paid}\n":               ":2: subscription billing: The field filter is invalid",
+		billing + "    filter: {a: [x], a: [y]}\n":           ":2: subscription billing: The field filter is invalid",
+		billing + "    filter: '{}'\n":                       ":2: subscription billing: The field filter must be a JSON object",
+		billing + "    filter:\n      zip: [01234]\n":        `:4: "01234" is ambiguous`,
+		billing + "    filter: {type: [\u201cpaid\u201d]}\n": ":3: \u201cpaid\u201d has a typographic quote",
+		billing + "    filter: &a {type: *a}\n":              ":3: the value is larger than",
+		billing + "    filter: {<<: {type: [paid]}}\n":       ":3: a name must be plain text",
+	} {
+		dir := queueDirectory(t, map[string]string{"t.topic.yaml": text})
+		if _, err := readQueues(dir, false, discardLog); err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "t.topic.yaml")+want) {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+	_, err := readQueues(queueDirectory(t, map[string]string{"t.topic.yaml": "", "t.TOPIC.yml": ""}), false, discardLog)
+	if err == nil || !strings.Contains(err.Error(), "declare the same topic") {
+		t.Errorf("two files for one topic: %v", err)
+	}
+}

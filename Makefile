@@ -36,7 +36,7 @@ TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-conta
 export GOFLAGS += -trimpath -ldflags=-w
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -110,6 +110,9 @@ $(VENV)/installed: clients/python/requirements-dev.txt
 
 test-short: ## Run the tests that start no processes or containers
 	$(GO) test -short ./...
+
+test-fanout: ## Publish 20,000 keyed messages to three queues while responses are dropped and leaders are killed
+	$(GO) test -count=1 -v -timeout 30m ./test/fanout -publishes 20000 -kills 10
 
 test-kafka: ## Consume Kafka topics into queues for SOAK (5m), while nodes and brokers fail, and after a recreation, truncation, isolation and restore; needs a JDK with Maven
 	$(GO) test -count=1 -v -timeout 0 -run '^TestKafka$$' ./cmd/spoolraft -soak $(SOAK)

@@ -21,9 +21,10 @@ const (
 // Identity holds the certificate in a directory. For peer TLS, it also holds the CAs that
 // verify other nodes. It is safe for concurrent use.
 type Identity struct {
-	dir  string
-	node string
-	now  atomic.Pointer[identity]
+	dir    string
+	keyDir string // the same as dir, unless the private key is kept apart
+	node   string
+	now    atomic.Pointer[identity]
 }
 
 type identity struct {
@@ -38,12 +39,17 @@ type identity struct {
 // New returns an Identity for a directory. Call Reload before you use it. If node is set, the
 // certificate authenticates that node to its peers. Otherwise it is the API server's
 // certificate.
-func New(dir, node string) *Identity { return &Identity{dir: dir, node: node} }
+func New(dir, node string) *Identity { return NewApart(dir, dir, node) }
+
+// NewApart is like [New], but the private key is in another directory than the certificates.
+func NewApart(dir, keyDir, node string) *Identity {
+	return &Identity{dir: dir, keyDir: keyDir, node: node}
+}
 
 // Files returns the paths that Reload reads. An API certificate needs no CA file, but if there is
 // one, its expiry counts.
 func (i *Identity) Files() []string {
-	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.dir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
+	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.keyDir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }
 
 // Reload reads the files again. If a file is invalid or the certificate would fail

@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -25,6 +26,7 @@ type Security struct {
 	HTTPS          string
 	TLS            string
 	PeerTLS        string
+	PeerCerts      string
 	GossipKeys     string
 	SQSKeys        string
 	MaxConnections int
@@ -43,6 +45,7 @@ func (c *Security) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.TLS, "tls", "", "enable TLS for the API with this `directory`, which holds tls.crt and tls.key")
 	f.StringVar(&c.HTTPS, "https", "", "listen `address` of the HTTPS API (default "+DefaultHTTPS+" with --tls, which disables --http unless that is also set)")
 	f.StringVar(&c.PeerTLS, "peer-tls", "", "enable mTLS between nodes with this `directory`, which holds tls.crt (issued for the node ID), tls.key and ca.crt")
+	f.StringVar(&c.PeerCerts, "peer-certs", "", "read tls.crt and ca.crt from this `directory`, and only tls.key from --peer-tls; this also applies to --tls if it names the same directory as --peer-tls")
 	f.StringVar(&c.GossipKeys, "gossip-keys", "", "encrypt gossip with this `file` of 32-byte base64 keys, one per line; the first key encrypts and all decrypt")
 	f.StringVar(&c.SQSKeys, "sqs-keys", "", "`file` of 32-byte base64 master keys, one per line and the same on all nodes, from which the AWS credentials of API keys are derived; the first key issues and all are accepted")
 	f.IntVar(&c.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections (0: unlimited)")
@@ -58,6 +61,8 @@ func (c *Config) checkSecurity(httpGiven bool) error {
 		return configErrorf("--keys and --insecure-any-key contradict each other: give one of them")
 	case c.HTTPS != "" && c.TLS == "":
 		return configErrorf("--https needs a certificate: name its directory with --tls")
+	case c.PeerCerts != "" && c.PeerTLS == "":
+		return configErrorf("--peer-certs needs a private key: name its directory with --peer-tls")
 	case c.HTTP == "" && c.TLS == "":
 		return configErrorf("--http is empty and TLS is off, so the API would be unreachable: use host:port or :port")
 	case c.MaxConnections < 0:
@@ -131,13 +136,13 @@ func (c *Config) openSecrets(lenient bool) (*secrets, error) {
 		}
 	}
 	if c.TLS != "" {
-		s.api = certs.New(c.TLS, "")
+		s.api = c.identityIn(c.TLS, "")
 		if err := s.add("tls", s.api.Reload, s.api.Files()...); err != nil {
 			return nil, fmt.Errorf("--tls: %w", err)
 		}
 	}
 	if c.PeerTLS != "" {
-		s.peers = certs.New(c.PeerTLS, c.NodeID)
+		s.peers = c.identityIn(c.PeerTLS, c.NodeID)
 		if err := s.add("peer-tls", s.peers.Reload, s.peers.Files()...); err != nil {
 			return nil, fmt.Errorf("--peer-tls: %w", err)
 		}
@@ -155,6 +160,14 @@ func (c *Config) openSecrets(lenient bool) (*secrets, error) {
 		}
 	}
 	return s, nil
+}
+
+// identityIn returns the identity whose private key is in dir.
+func (c *Security) identityIn(dir, node string) *certs.Identity {
+	if dir == c.PeerTLS {
+		return certs.NewApart(cmp.Or(c.PeerCerts, dir), dir, node)
+	}
+	return certs.New(dir, node)
 }
 
 // keyFile returns a reloader that replaces the API keys with those in a file.

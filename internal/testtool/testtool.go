@@ -1,8 +1,9 @@
 // Package testtool is how every test asks for a program that a machine may lack.
 //
 // A test that asks for an unavailable tool is skipped, with a reason that says how to get the
-// tool. For root on Debian, this package first installs it. Shell and Python tests ask through
-// the command in ./need.
+// tool. For root on Debian, this package first installs it. Tools that Debian lacks come from
+// conda-forge, if micromamba is available. Shell and Python tests ask through the command in
+// ./need.
 //
 // make test runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C
 // compiler and the standard utilities in PATH. A test that uses another program without asking
@@ -26,6 +27,7 @@ type Tool struct {
 	Name   string // the program's usual name
 	Debian string // the package that root on Debian installs, if any
 
+	conda     string                            // the conda-forge package that micromamba installs, if any
 	elsewhere []string                          // other names of the program, or glob patterns of absolute paths
 	advice    string                            // how to get a tool that is never installed automatically
 	check     func(path string) (string, error) // tries the program, and returns the path to use
@@ -97,6 +99,10 @@ func (tool Tool) find() (string, error) {
 	switch {
 	case err == nil:
 		return path, nil
+	case tool.conda != "" && lookPath(Micromamba.Name) != "":
+		return tool.fromConda()
+	case tool.conda != "":
+		return "", fmt.Errorf("%w: install it, or install micromamba, with which the tests get it from conda-forge", err)
 	case tool.Debian == "":
 		return "", fmt.Errorf("%w: %s", err, tool.advice)
 	case os.Getuid() != 0 || lookPath("apt-get") == "":
@@ -109,6 +115,24 @@ func (tool Tool) find() (string, error) {
 		return "", fmt.Errorf("%w, and installing %s failed: %v\n%s", err, tool.Debian, failed, out)
 	}
 	return tool.locate()
+}
+
+// fromConda returns the tool's path in the user's cache, after installing it there if necessary.
+func (tool Tool) fromConda() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	prefix := filepath.Join(cache, "spoolraft-test-tools", tool.conda)
+	path := filepath.Join(prefix, "bin", tool.Name)
+	if lookPath(path) != "" {
+		return path, nil
+	}
+	out, err := command(lookPath(Micromamba.Name), "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", tool.conda).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s is missing, and installing %s failed: %v\n%s", tool.Name, tool.conda, err, out)
+	}
+	return path, nil
 }
 
 // installScript installs a Debian package. A policy-rc.d that exits with 101 prevents the

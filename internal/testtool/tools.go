@@ -25,6 +25,14 @@ var (
 	Redis          = Tool{Name: "redis-server", Debian: "redis-server"}
 	SystemdAnalyze = Tool{Name: "systemd-analyze", advice: "install systemd"}
 
+	Etcd                  = Tool{Name: "etcd", conda: "etcd"}
+	Helm                  = Tool{Name: "helm", conda: "kubernetes-helm"}
+	KubeAPIServer         = Tool{Name: "kube-apiserver", conda: "kubernetes-server"}
+	KubeControllerManager = Tool{Name: "kube-controller-manager", conda: "kubernetes-server"}
+	Kubectl               = Tool{Name: "kubectl", conda: "kubernetes-client"}
+	Rclone                = Tool{Name: "rclone", Debian: "rclone"}
+	SeaweedFS             = Tool{Name: "weed", conda: "seaweedfs"}
+
 	// Python is an interpreter that can create virtual environments.
 	Python = Tool{Name: "python3", Debian: "python3-venv", check: interpreter}
 	// PostgreSQL is the server program. initdb and pg_ctl are in the same directory.
@@ -49,6 +57,7 @@ var (
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
+	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, Rclone, SeaweedFS,
 	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 

@@ -24,6 +24,9 @@ const pageTimeout = 5 * time.Minute
 // pagePorts are the addresses that pages may use, each without its last digit.
 var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
 
+// pageMachines is the network of the machines on which a page runs nodes with their default ports.
+const pageMachines = "10.0.1."
+
 // TestPages runs every page under docs/ that has a console block, unless it names another
 // test that runs it.
 func TestPages(t *testing.T) {
@@ -73,13 +76,14 @@ func runPage(t *testing.T, binary, page string) {
 	shell := exec.CommandContext(ctx, "bash")
 	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // SIGTERM lets the shell kill its jobs.
 	shell.Dir = work
-	shell.Env = append(os.Environ(), "REPO="+repo, "XDG_CONFIG_HOME="+work, "TMPDIR="+t.TempDir(),
+	shell.Env = append(os.Environ(), "REPO="+repo, "XDG_CONFIG_HOME="+work, "TMPDIR="+t.TempDir(), "SPOOLER_API=", "SPOOLER_KEY=",
 		"GOENV="+strings.TrimSpace(string(goEnv)),
 		"PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	var ports []string
 	for _, prefix := range pagePorts {
 		ports = append(ports, prefix, reservePorts(t))
 	}
+	ports = append(ports, pageMachines, parts.LoopbackNetwork())
 	parts.RunPage(t, shell, filepath.Join(repo, page), 1, strings.NewReplacer(ports...))
 	if !t.Failed() {
 		return

@@ -36,7 +36,7 @@ TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-conta
 export GOFLAGS += -trimpath -ldflags=-w
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,7 +73,7 @@ test-race: out/test
 
 test-norace: out/test
 	$(call GOTEST,norace) -timeout 20m $(SEQUENTIAL) ./httpapi # here, every response is validated against the OpenAPI document
-	$(call GOTEST,deploy,test/deploy) ./...
+	$(call GOTEST,deploy,test/deploy) -count=1 ./... # the cache would miss a change to the chart or the server
 	$(call GOTEST,compare,test/compare) ./...
 
 test-containers: out/test
@@ -119,6 +119,14 @@ test-kafka: ## Consume Kafka topics into queues for SOAK (5m), while nodes and b
 
 test-compose: ## Run three containers through kills, pauses and partitions; needs Docker with Compose
 	SPOOLRAFT_TEST_COMPOSE=1 $(GO) test -count=1 -v -timeout 20m ./test/compose
+
+test-kubernetes: ## Give the chart and its page to a real Kubernetes API server on loopback; needs micromamba, or Helm and Kubernetes' programs
+	$(GO) -C test/deploy test -count=1 -v -tags apiserver -run TestAPIServer .
+
+manifest: ## Generate deploy/kubernetes.yaml from the Helm chart; needs Helm or micromamba
+	@mkdir -p out
+	helm=$$($(NEED) helm) && [ -n "$$helm" ] && HELM=$$helm tools/render-manifest.sh > out/kubernetes.yaml
+	mv out/kubernetes.yaml deploy/kubernetes.yaml
 
 test-restore: ## Back up, verify and restore 1 GiB inside the image, in containers with 128 MiB of memory; needs Docker
 	SPOOLRAFT_TEST_COMPOSE=1 $(GO) test -count=1 -v -timeout 20m -run '^TestRestoreInImage$$' ./test/compose -backup-mib 1024

@@ -1,35 +1,10 @@
-# A three-node cluster with encrypted peer traffic. Create the secrets first: "spoolraft",
-# and one with the certificate of each pod. See docs/operations/kubernetes.md.
-
-# Clients connect to http://spoolraft:8080, which routes to ready nodes only.
-apiVersion: v1
-kind: Service
-metadata:
-  name: spoolraft
-  labels: {app.kubernetes.io/name: spoolraft}
-spec:
-  selector: {app.kubernetes.io/name: spoolraft}
-  ports:
-    - {name: http, port: 8080, targetPort: http}
+# A three-node cluster with encrypted peer traffic. Create the secrets and set your image
+# first. See docs/operations/kubernetes.md.
+#
+# "make manifest" generates this file from the chart in deploy/helm.
 ---
-# Nodes discover each other through this service before any of them is ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: spoolraft-nodes
-  labels: {app.kubernetes.io/name: spoolraft}
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: spoolraft}
-  ports:
-    - {name: peer, port: 7000}
-    - {name: gossip, port: 7946}
-    - {name: gossip-udp, port: 7946, protocol: UDP}
----
-# Only nodes can reach the peer and gossip ports. The API port is open; add "from" to
-# restrict it. Egress allows only other nodes and DNS, so add channel backends, Kafka,
-# Redis and the trace collector if you use them.
+# Only nodes can reach the peer and gossip ports. Egress allows only other nodes and DNS, so
+# add channel backends, Kafka, Redis and the trace collector if you use them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -41,6 +16,7 @@ spec:
   ingress:
     - ports:
         - {port: http}
+        - {port: sqs}
     - from:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: spoolraft}
@@ -70,6 +46,33 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: spoolraft}
 ---
+# Clients connect to this service, which routes to ready nodes only.
+apiVersion: v1
+kind: Service
+metadata:
+  name: spoolraft
+  labels: {app.kubernetes.io/name: spoolraft}
+spec:
+  selector: {app.kubernetes.io/name: spoolraft}
+  ports:
+    - {name: http, port: 8080, targetPort: http}
+    - {name: sqs, port: 9324, targetPort: sqs} # used if SPOOLRAFT_SQS is set
+---
+# Nodes discover each other through this service before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: spoolraft-nodes
+  labels: {app.kubernetes.io/name: spoolraft}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: spoolraft}
+  ports:
+    - {name: peer, port: 7000}
+    - {name: gossip, port: 7946}
+    - {name: gossip-udp, port: 7946, protocol: UDP}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -82,6 +85,9 @@ spec:
   replicas: 3
   # No node becomes ready alone. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
   selector:
     matchLabels: {app.kubernetes.io/name: spoolraft}
   template:
@@ -91,8 +97,8 @@ spec:
       # Service links would add SPOOLRAFT_ variables, which the node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # A graceful shutdown waits for channel deliveries. Allow 60 s more than the longest timeout_ms.
-      terminationGracePeriodSeconds: 90
+      # A graceful shutdown waits for channel deliveries. Allow 65 s more than the longest timeout_ms.
+      terminationGracePeriodSeconds: 95
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -114,7 +120,8 @@ spec:
                   matchLabels: {app.kubernetes.io/name: spoolraft}
       containers:
         - name: spoolraft
-          image: spoolraft:latest # replace with the name in your registry
+          image: "spoolraft:your-version"
+          args: [serve]
           env:
             - name: SPOOLRAFT_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -123,37 +130,45 @@ spec:
             - name: SPOOLRAFT_JOIN
               value: spoolraft-0.spoolraft-nodes:7946,spoolraft-1.spoolraft-nodes:7946,spoolraft-2.spoolraft-nodes:7946
             - {name: SPOOLRAFT_EXPECT, value: "3"}
+            - {name: SPOOLRAFT_DATA, value: /data}
             - {name: SPOOLRAFT_KEYS, value: /etc/spoolraft/keys}
             - {name: SPOOLRAFT_GOSSIP_KEYS, value: /etc/spoolraft/gossip.keys}
             - {name: SPOOLRAFT_PEER_TLS, value: /etc/spoolraft-tls}
-            # These quotas fit the memory and storage below. They apply at bootstrap
-            # only; change them later with "spoolraft spool update".
+            - {name: SPOOLRAFT_PEER_CERTS, value: /etc/spoolraft-certs/$(SPOOLRAFT_NODE_ID)}
+            # These quotas apply at bootstrap only; change them later with "spoolraft spool update".
             - {name: SPOOLRAFT_MAX_MESSAGES, value: "1000000"}
             - {name: SPOOLRAFT_MAX_DATA_BYTES, value: "500000000"}
             - {name: SPOOLRAFT_MAX_DEDUP_KEYS, value: "5000000"}
           ports:
             - {name: http, containerPort: 8080}
+            - {name: sqs, containerPort: 9324}
             - {name: peer, containerPort: 7000}
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
           # A node loads its snapshot before it responds, which is slow with a large backlog.
           startupProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: http, scheme: HTTP}
             periodSeconds: 5
             failureThreshold: 120
           livenessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # A node is ready once it serves and votes, and a rolling update waits for that.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
+          # The node keeps serving until the service has stopped routing to it.
+          lifecycle:
+            preStop: {sleep: {seconds: 5}}
           resources:
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -161,8 +176,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/spoolraft, readOnly: true}
-            # Each pod mounts only its own certificate.
+            # Each pod mounts only its own private key. Kubernetes never updates such a mount,
+            # so the node reads its certificate from a second volume, which has no keys.
             - {name: certificates, mountPath: /etc/spoolraft-tls, subPathExpr: $(SPOOLRAFT_NODE_ID), readOnly: true}
+            - {name: public-certificates, mountPath: /etc/spoolraft-certs, readOnly: true}
       volumes:
         - name: secrets
           secret: {secretName: spoolraft, defaultMode: 0440}
@@ -187,6 +204,24 @@ spec:
                   items:
                     - {key: tls.crt, path: spoolraft-2/tls.crt}
                     - {key: tls.key, path: spoolraft-2/tls.key}
+                    - {key: ca.crt, path: spoolraft-2/ca.crt}
+        - name: public-certificates
+          projected:
+            sources:
+              - secret:
+                  name: spoolraft-0
+                  items:
+                    - {key: tls.crt, path: spoolraft-0/tls.crt}
+                    - {key: ca.crt, path: spoolraft-0/ca.crt}
+              - secret:
+                  name: spoolraft-1
+                  items:
+                    - {key: tls.crt, path: spoolraft-1/tls.crt}
+                    - {key: ca.crt, path: spoolraft-1/ca.crt}
+              - secret:
+                  name: spoolraft-2
+                  items:
+                    - {key: tls.crt, path: spoolraft-2/tls.crt}
                     - {key: ca.crt, path: spoolraft-2/ca.crt}
   volumeClaimTemplates:
     - metadata:

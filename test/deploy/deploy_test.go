@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,11 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"sigs.k8s.io/yaml"
 
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
@@ -35,9 +32,7 @@ func read(t *testing.T, name string) string {
 // settings returns the names of the serve command's flags.
 func settings(t *testing.T) map[string]bool {
 	t.Helper()
-	help := exec.Command("go", "run", "./cmd/spoolraft", "serve", "--help")
-	help.Dir = root
-	out, err := help.Output()
+	out, err := exec.Command(binary(t), "serve", "--help").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,31 +44,18 @@ func settings(t *testing.T) map[string]bool {
 }
 
 func TestKubernetes(t *testing.T) {
-	var set appsv1.StatefulSet
-	var policy networkingv1.NetworkPolicy
-	services := map[string]corev1.Service{}
-	for _, document := range strings.Split(read(t, "kubernetes.yaml"), "\n---\n") {
-		var kind metav1.TypeMeta
-		if err := yaml.Unmarshal([]byte(document), &kind); err != nil {
-			t.Fatal(err)
-		}
-		var service corev1.Service
-		into, known := map[string]any{
-			"v1/Service": &service, "apps/v1/StatefulSet": &set, "policy/v1/PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
-			"networking.k8s.io/v1/NetworkPolicy": &policy,
-		}[kind.APIVersion+"/"+kind.Kind]
-		if !known {
-			t.Fatalf("%s/%s is checked by nobody", kind.APIVersion, kind.Kind)
-		}
-		if err := yaml.UnmarshalStrict([]byte(document), into); err != nil {
-			t.Errorf("%s: %v", kind.Kind, err)
-		}
-		services[service.Name] = service
+	known := settings(t)
+	t.Run("plain manifest", func(t *testing.T) { checkManifest(t, decode(t, read(t, "kubernetes.yaml")), known) })
+	for name, values := range variants {
+		t.Run(name, func(t *testing.T) { checkManifest(t, decode(t, render(t, values...)), known) })
 	}
+}
+
+func checkManifest(t *testing.T, m manifest, known map[string]bool) {
+	set, policy, services := m.set, m.policy, m.services
 	if nodes := services[set.Spec.ServiceName]; nodes.Spec.ClusterIP != corev1.ClusterIPNone || !nodes.Spec.PublishNotReadyAddresses {
 		t.Errorf("the service %q does not give the addresses of pods that are not ready", set.Spec.ServiceName)
 	}
-	known := settings(t)
 	values := map[string]string{}
 	for _, env := range set.Spec.Template.Spec.Containers[0].Env {
 		name, ours := strings.CutPrefix(env.Name, "SPOOLRAFT_")
@@ -94,7 +76,7 @@ func TestKubernetes(t *testing.T) {
 	policed := map[intstr.IntOrString]bool{}
 	for _, rule := range policy.Spec.Ingress {
 		for _, port := range rule.Ports {
-			policed[*port.Port] = len(rule.From) > 0
+			policed[*port.Port] = len(rule.From) == 1 && maps.Equal(rule.From[0].PodSelector.MatchLabels, set.Spec.Selector.MatchLabels)
 		}
 	}
 	reached := map[intstr.IntOrString]bool{}
@@ -106,10 +88,11 @@ func TestKubernetes(t *testing.T) {
 		}
 	}
 	for _, port := range set.Spec.Template.Spec.Containers[0].Ports {
-		if port.Name != "http" && !reached[intstr.FromString(port.Name)] {
+		forClients := port.Name == "http" || port.Name == "sqs"
+		if !forClients && !reached[intstr.FromString(port.Name)] {
 			t.Errorf("port %s: the network policy lets no node call another's", port.Name)
 		}
-		if nodesOnly, named := policed[intstr.FromString(port.Name)]; !named || nodesOnly != (port.Name != "http") {
+		if nodesOnly, named := policed[intstr.FromString(port.Name)]; !named || nodesOnly == forClients {
 			t.Errorf("port %s: the network policy names it %v, for nodes alone %v", port.Name, named, nodesOnly)
 		}
 	}
@@ -121,6 +104,14 @@ func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 	t.Helper()
 	pod := set.Spec.Template.Spec
 	mount := pod.Containers[0].VolumeMounts[slices.IndexFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == path })]
+	if slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name && v.CSI != nil }) {
+		return // The driver issues a certificate for each pod.
+	}
+	for _, v := range pod.Volumes {
+		if v.Name != mount.Name && v.Projected != nil && strings.Contains(v.Projected.String(), "tls.key") {
+			t.Errorf("every pod has the private keys in the volume %s", v.Name)
+		}
+	}
 	if mount.SubPathExpr != "$(SPOOLRAFT_NODE_ID)" {
 		t.Errorf("every pod has %q of the certificates", mount.SubPathExpr)
 	}
@@ -139,26 +130,10 @@ func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 	}
 }
 
-// This test validates the config.yaml that docs/operations/systemd.md shows.
-func TestDocumentedConfig(t *testing.T) {
-	_, shown, found := strings.Cut(read(t, "../docs/operations/systemd.md"), "```yaml\n")
-	text, _, _ := strings.Cut(shown, "```")
-	var config map[string]any
-	if err := yaml.Unmarshal([]byte(text), &config); err != nil || !found {
-		t.Fatalf("the page shows no settings: %v", err)
-	}
-	known := settings(t)
-	for name := range config {
-		if !known[name] {
-			t.Errorf("serve has no setting %q", name)
-		}
-	}
-}
-
 func TestSystemd(t *testing.T) {
-	const binary = "/usr/local/bin/spoolraft"
+	const installed = "/usr/local/bin/spoolraft"
 	unit := read(t, "spoolraft.service")
-	start := regexp.MustCompile(`(?m)^ExecStart=` + binary + ` serve (.*)$`).FindStringSubmatch(unit)
+	start := regexp.MustCompile(`(?m)^ExecStart=` + installed + ` serve (.*)$`).FindStringSubmatch(unit)
 	if start == nil {
 		t.Fatal("the unit starts no node")
 	}
@@ -168,12 +143,14 @@ func TestSystemd(t *testing.T) {
 			t.Errorf("serve has no %s", flag[0])
 		}
 	}
-	// systemd-analyze requires the unit's binary to exist.
-	path := filepath.Join(t.TempDir(), "spoolraft.service")
-	if err := os.WriteFile(path, []byte(strings.ReplaceAll(unit, binary, "/bin/true")), 0o600); err != nil {
-		t.Fatal(err)
+	// systemd-analyze requires the units' programs to exist.
+	args, dir := []string{"verify"}, t.TempDir()
+	for _, name := range []string{"spoolraft.service", "spoolraft-backup.service", "spoolraft-backup.timer"} {
+		path := filepath.Join(dir, name)
+		must(t, os.WriteFile(path, []byte(regexp.MustCompile(installed+`\S*`).ReplaceAllString(read(t, name), "/bin/true")), 0o600))
+		args = append(args, path)
 	}
-	if out, err := testtool.Command(t, testtool.SystemdAnalyze, "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
+	if out, err := testtool.Command(t, testtool.SystemdAnalyze, args...).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

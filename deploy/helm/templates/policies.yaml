@@ -1,0 +1,51 @@
+# Only nodes can reach the peer and gossip ports. Egress allows only other nodes and DNS, so
+# add channel backends, Kafka, Redis and the trace collector if you use them.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  podSelector:
+    matchLabels: {{ include "spoolraft.labels" . }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports:
+        - {port: http}
+        - {port: sqs}
+      {{- with .Values.networkPolicy.clients }}
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: {{ $.Release.Name }}-backup}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    - from:
+        - podSelector:
+            matchLabels: {{ include "spoolraft.labels" . }}
+      ports:
+        - {port: peer}
+        - {port: gossip}
+        - {port: gossip-udp, protocol: UDP}
+  egress:
+    - to:
+        - podSelector:
+            matchLabels: {{ include "spoolraft.labels" . }}
+      ports:
+        - {port: peer}
+        - {port: gossip}
+        - {port: gossip-udp, protocol: UDP}
+    - ports:
+        - {port: 53}
+        - {port: 53, protocol: UDP}
+    {{- with .Values.networkPolicy.egress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+---
+# A drain waits until the cluster can tolerate the loss of another node.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "spoolraft.labels" . }}

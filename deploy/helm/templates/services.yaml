@@ -1,0 +1,26 @@
+# Clients connect to this service, which routes to ready nodes only.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ include "spoolraft.labels" . }}
+spec:
+  selector: {{ include "spoolraft.labels" . }}
+  ports:
+    - {name: {{ include "spoolraft.scheme" . }}, port: {{ include "spoolraft.port" . }}, targetPort: http}
+    - {name: sqs, port: 9324, targetPort: sqs} # used if SPOOLRAFT_SQS is set
+---
+# Nodes discover each other through this service before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-nodes
+  labels: {{ include "spoolraft.labels" . }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ include "spoolraft.labels" . }}
+  ports:
+    - {name: peer, port: 7000}
+    - {name: gossip, port: 7946}
+    - {name: gossip-udp, port: 7946, protocol: UDP}

@@ -1,0 +1,127 @@
+//go:build apiserver
+
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+// controlPlane is etcd, an API server and the controllers that create pods. It has no nodes, so
+// no pod runs.
+type controlPlane struct{ env []string }
+
+func startControlPlane(t *testing.T) controlPlane {
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	output(t, exec.Command(binary(t), "cert", "dev", dir, "--node", "server"))
+	etcd, peer, port := "http://"+parts.FreeAddress(t), "http://"+parts.FreeAddress(t), freePort(t)
+	must(t, os.WriteFile(in("tokens"), []byte("token,admin,admin,system:masters\n"), 0o600))
+	must(t, os.WriteFile(in("kubeconfig"), fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+		"clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:%s", "certificate-authority": %q}}],
+		"users": [{"name": "test", "user": {"token": "token"}}],
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, port, in("ca.crt")), 0o600))
+	background(t, testtool.Command(t, testtool.Etcd, "--data-dir", in("etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer))
+	background(t, testtool.Command(t, testtool.KubeAPIServer, "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
+		"--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.96.0.0/16",
+		"--tls-cert-file", in("server/tls.crt"), "--tls-private-key-file", in("server/tls.key"), "--token-auth-file", in("tokens"), "--authorization-mode", "RBAC",
+		"--service-account-issuer", "test", "--service-account-key-file", in("ca.key"), "--service-account-signing-key-file", in("ca.key")))
+	c := controlPlane{append(testtool.Unhidden(), "KUBECONFIG="+in("kubeconfig"), "KUBECACHEDIR="+in("cache"), "XDG_CONFIG_HOME="+dir, "XDG_CACHE_HOME="+dir)}
+	await.UntilState(t, "the API server", func() (bool, string) {
+		out, err := c.command(t, testtool.Kubectl, "get", "namespace", "default").CombinedOutput()
+		return err == nil, string(out)
+	})
+	background(t, testtool.Command(t, testtool.KubeControllerManager, "--kubeconfig", in("kubeconfig"), "--secure-port", "0", "--leader-elect=false",
+		"--flex-volume-plugin-dir", dir, "--controllers", "statefulset,serviceaccount"))
+	return c
+}
+
+func (c controlPlane) command(t *testing.T, tool testtool.Tool, args ...string) *exec.Cmd {
+	cmd := testtool.Command(t, tool, args...)
+	cmd.Env = c.env
+	return cmd
+}
+
+// kubectl runs a command that must succeed without warnings.
+func (c controlPlane) kubectl(t *testing.T, stdin, line string) string {
+	t.Helper()
+	return output(t, withInput(stdin, c.command(t, testtool.Kubectl, strings.Fields("--warnings-as-errors "+line)...)))
+}
+
+// restrict creates a namespace that admits only pods of the strictest security standard.
+func (c controlPlane) restrict(t *testing.T, namespace string) {
+	c.kubectl(t, "", "create namespace "+namespace)
+	c.kubectl(t, "", "label namespace "+namespace+" pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
+}
+
+// awaitPods waits until the pods' containers have these arguments.
+func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
+	t.Helper()
+	await.UntilState(t, "pods that run "+want, func() (bool, string) {
+		got := c.kubectl(t, "", "get pods -n "+namespace+" -o jsonpath={.items[*].spec.containers[0].args[0]}")
+		return got == want, got
+	})
+}
+
+// standIn defines a resource of the Prometheus Operator, without its schema.
+const standIn = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "%[2]s.monitoring.coreos.com"},
+	"spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": %[1]q, "plural": %[2]q}, "versions": [{"name": "v1",
+	"served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`
+
+func TestAPIServer(t *testing.T) {
+	c := startControlPlane(t)
+	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
+		c.kubectl(t, fmt.Sprintf(standIn, kind, strings.ToLower(kind)+"s"), "create -f -")
+	}
+	c.kubectl(t, "", "wait --for condition=established crd --all")
+
+	t.Run("every variant", func(t *testing.T) {
+		for name, values := range variants {
+			namespace := "variant-" + strings.ReplaceAll(name, " ", "-")
+			c.restrict(t, namespace)
+			c.kubectl(t, render(t, values...), "apply --validate=strict -f - -n "+namespace)
+			set := decode(t, render(t, values...)).set.Spec
+			c.awaitPods(t, namespace, strings.Join(slices.Repeat(set.Template.Spec.Containers[0].Args, int(*set.Replicas)), " "))
+		}
+	})
+
+	t.Run("over the manifest of each release", func(t *testing.T) {
+		parts.NeedRelease(t)
+		for _, release := range []string{parts.FirstRelease, parts.SecondRelease, parts.ThirdRelease} {
+			namespace := "release-" + release[:7]
+			c.restrict(t, namespace)
+			c.kubectl(t, output(t, exec.Command("git", "show", release+":deploy/kubernetes.yaml")), "apply -f - -n "+namespace)
+			c.kubectl(t, "", "wait --for create pod/spoolraft-2 --timeout 2m -n "+namespace)
+			c.kubectl(t, read(t, "kubernetes.yaml"), "apply -f - -n "+namespace)
+			c.kubectl(t, "", "delete pods --all -n "+namespace)
+			c.awaitPods(t, namespace, "serve serve serve")
+			if claims := c.kubectl(t, "", "get pvc -o jsonpath={.items[*].metadata.name} -n "+namespace); claims != "data-spoolraft-0 data-spoolraft-1 data-spoolraft-2" {
+				t.Errorf("%s has the volume claims %s", namespace, claims)
+			}
+		}
+	})
+
+	t.Run("the manual", func(t *testing.T) {
+		repo, err := filepath.Abs(root)
+		must(t, err)
+		shell := exec.Command("bash")
+		shell.Dir, shell.Env = t.TempDir(), append(slices.Clone(c.env), "REPO="+repo, "PATH="+binaryDir+":"+testtool.Dir(t, testtool.Kubectl)+":"+os.Getenv("PATH"))
+		parts.RunPage(t, shell, filepath.Join(repo, "docs/operations/kubernetes.md"), 5, strings.NewReplacer())
+		c.awaitPods(t, "default", "serve serve serve")
+		for _, step := range []struct{ value, pods string }{{"maintenance=true", "idle idle idle"}, {"dataDirectory=/data/2", "serve serve serve"}} {
+			output(t, c.command(t, testtool.Helm, append([]string{"upgrade", "spoolraft", chart}, setFlags(step.value)...)...))
+			c.kubectl(t, "", "delete pods -l app.kubernetes.io/name=spoolraft")
+			c.awaitPods(t, "default", step.pods)
+		}
+	})
+}

@@ -122,8 +122,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	}
 	q.insert(r.Number, x, r.Tenant, r.Payload, r.Placed, r.Origin)
 	if r.TurnMs != 0 {
-		id, _ := q.tenants.ids.Get(r.Tenant)
-		q.tenants.postpone(id, r.TurnMs)
+		q.tenants.restoreTurn(r.Tenant, r.TurnMs)
 	}
 	q.addBirth(r.Number, r.Birth)
 	q.keepID(r.Number, r.KeptID)

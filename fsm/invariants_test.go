@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -79,12 +80,15 @@ func (a *auditor) look(atMs int64) view {
 		if i := slices.IndexFunc(jobs, func(j fsm.Job) bool { return j.Status == fsm.JobRunning }); i >= 0 {
 			v.running[q.Name] = jobs[i]
 		}
+		groups := map[string]bool{"": true}
 		for _, x := range image.Read(fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: q.Name, Limit: 1000}).Messages {
 			handle := fsm.Token{Sort: fsm.Handle, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
 			got := image.Read(fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: handle})
 			a.require(2, got.Load() == nil && got.Code == fsm.CodeOK, "message %v cannot be read", x.ID)
 			v.messages[x.ID] = seenMessage{x, q.Name, content{got.Payload, got.Envelope, got.Trace}, got.StableID}
+			groups[got.Envelope.Group()] = true
 		}
+		a.require(2, q.Stats.Groups == uint64(len(groups)-1), "the envelopes name other groups than the %d that queue %s has", q.Stats.Groups, q.Name)
 		t := q.Stats.Totals
 		a.require(1, t.Added == q.Stats.Total+t.Acked+t.Discarded+t.Expired, "queue %s has %d messages after %+v", q.Name, q.Stats.Total, t)
 	}
@@ -423,6 +427,16 @@ func (a *auditor) command() fsm.Command {
 	return c
 }
 
+// countAndDiscard acts like an operator who counts the messages in one state and discards them at
+// once. The operator's clock is ahead of log time, so some delays have ended only in the count.
+func (a *auditor) countAndDiscard() {
+	count := a.look(a.view.atMs + oneOf[int64](a.T, "ahead", 2_000, 62_000))
+	a.counts = append(a.counts, count)
+	order := &fsm.JobOrder{Action: fsm.ActionDiscard, State: oneOf(a.T, "state", fsm.StateDelayed, fsm.StateFailed), AsOf: count.queues["a"].Stats.AsOf}
+	a.step(a.view.atMs, fsm.Command{Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: "a", Name: "count" + strconv.Itoa(len(a.counts)), JobOrder: order})
+	a.step(a.view.atMs, fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "a", Count: 1_000})
+}
+
 // drain acks everything that can be received. Every deliverable message must be received.
 func (a *auditor) drain(queue string) {
 	nowMs := a.view.atMs
@@ -459,13 +473,15 @@ func audit(t *rapid.T, tenants bool) {
 		a.step(1_000_000, c)
 	}
 	for range 80 {
-		switch oneOf(t, "step", "command", "command", "command", "command", "command", "command", "command", "time", "count", "restart") {
+		switch oneOf(t, "step", "command", "command", "command", "command", "command", "command", "command", "time", "count", "job", "restart") {
 		case "command":
 			a.step(a.view.atMs, a.command())
 		case "time":
 			a.step(clock(t, a.author.preview, a.view.atMs))
 		case "count": // a reader's clock can be ahead of log time
 			a.counts = append(a.counts, a.look(a.view.atMs+oneOf[int64](t, "ahead", 0, 0, 2_000, 6_000)))
+		case "job":
+			a.countAndDiscard()
 		case "restart":
 			a.machine.take(a.machine.restored(t))
 		}

@@ -194,6 +194,11 @@ func (q *queue) insert(number uint64, x message, tenant, text string, placed *Pl
 
 // replace stores x in place of old, and returns the message as it was stored.
 func (q *queue) replace(number uint64, old, x message) message {
+	return q.replaceGranted(number, old, x, 0)
+}
+
+// replaceGranted is like replace. If the change is a grant, grantedMs is its time.
+func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) message {
 	x = q.kept(old, x)
 	q.unindex(number, old)
 	q.messages.replace(number, old, x)
@@ -201,7 +206,7 @@ func (q *queue) replace(number uint64, old, x message) message {
 		q.groups.replace(number, &old, &x)
 	}
 	if x.tenant != 0 {
-		q.tenants.replace(number, &old, &x)
+		q.tenants.replace(number, &old, &x, grantedMs)
 	}
 	if x.state != StatePending {
 		q.keyed.remove(number)
@@ -210,14 +215,18 @@ func (q *queue) replace(number uint64, old, x message) message {
 	return x
 }
 
-// change is like replace, for a change by a command rather than an expiry. It counts the
-// change, so that jobs can tell whether it came after their [Point].
+// change is like replace, for a change by a command rather than an expiry.
 func (q *queue) change(number uint64, old, x message) {
+	q.countChange(&x)
+	q.replace(number, old, x)
+}
+
+// countChange lets jobs tell whether a message has changed after their [Point].
+func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
 		x.change = q.changes
 	}
-	q.replace(number, old, x)
 }
 
 // remove deletes a message. Its successor in a group can be ready from atMs on.

@@ -130,7 +130,7 @@ func TestManyTenantsAreLikeTheModel(t *testing.T) {
 	}
 }
 
-// The rest of this file extends the auditor with the rules for tenants in DESIGN.md.
+// The rest of this file extends the auditor with the rules in TENANTS.md.
 
 func (a *auditor) requireRule(rule int, holds bool, format string, args ...any) {
 	if !holds {

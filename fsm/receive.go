@@ -135,12 +135,11 @@ func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bo
 	if q.rules >= DeliveryOptions {
 		q.lastReceiveMs, after.firstReceivedMs = nowMs, cmp.Or(x.firstReceivedMs, nowMs)
 	}
-	q.change(number, x, after)
-	if x.tenant != 0 {
-		q.tenants.postpone(x.tenant, nowMs)
-	} else if q.rules >= Tenants {
+	if x.tenant == 0 && q.rules >= Tenants {
 		q.unnamedGrantMs = nowMs
 	}
+	q.countChange(&after)
+	q.replaceGranted(number, x, after, nowMs)
 	return q.delivery(number, &after)
 }
 

@@ -94,12 +94,13 @@ func (s *tenants) freeID() tenantID {
 	return s.lastID
 }
 
-// replace records a message's new state.
-func (s *tenants) replace(number uint64, old, x *message) {
+// replace records a message's new state. If the change is a grant, grantedMs is its time.
+func (s *tenants) replace(number uint64, old, x *message, grantedMs int64) {
 	was := s.get(x.tenant)
 	t := was
 	s.leave(&t, number, old)
 	s.enter(&t, number, x)
+	t.postpone(grantedMs)
 	s.store(&was, &t)
 }
 
@@ -114,10 +115,18 @@ func (s *tenants) remove(number uint64, x *message) {
 
 // postpone keeps a tenant's turn from coming before the time of a grant. The record needs no
 // other memory of the grant, because a message that starts to wait later is not visible earlier.
-func (s *tenants) postpone(id tenantID, grantedMs int64) {
-	if was := s.get(id); was.waiting > 0 && was.turnMs < grantedMs {
+func (t *tenant) postpone(grantedMs int64) {
+	if t.waiting > 0 {
+		t.turnMs = max(t.turnMs, grantedMs)
+	}
+}
+
+// restoreTurn gives a tenant the turn time that saved returned.
+func (s *tenants) restoreTurn(name string, turnMs int64) {
+	if id, ok := s.ids.Get(name); ok {
+		was := s.get(id)
 		t := was
-		t.turnMs = grantedMs
+		t.postpone(turnMs)
 		s.store(&was, &t)
 	}
 }

@@ -2,8 +2,9 @@ package fsm_test
 
 import (
 	"fmt"
-	"strconv"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -30,25 +31,38 @@ func TestTenantsLeaveNothingBehind(t *testing.T) {
 	}
 }
 
-// BenchmarkReceiveBehindLimited measures cycles beside a limited tenant. Its backlog must not matter.
-func BenchmarkReceiveBehindLimited(b *testing.B) {
+// timeReceives reports the median time of a receive and an ack, which other work on the machine
+// hardly affects. Each iteration sends 50 messages, and then times the removal of as many.
+func (l *load) timeReceives(b *testing.B, next func(int) fsm.Command) {
+	const n = 50
+	var times []time.Duration
+	for b.Loop() {
+		l.each(n, next)
+		start := time.Now()
+		for range n {
+			l.apply(withLease(fsm.OpAck, l.apply(recv("q"))[0]))
+		}
+		times = append(times, time.Since(start)/n)
+	}
+	slices.Sort(times)
+	b.ReportMetric(float64(times[len(times)/2]), "ns/op")
+}
+
+// BenchmarkTenantBehindLimited serves one tenant beside a limited one, whose backlog must not matter.
+func BenchmarkTenantBehindLimited(b *testing.B) {
 	for _, n := range []int{100_000, 1_000_000, 10_000_000} {
-		b.Run("backlog="+strconv.Itoa(n), func(b *testing.B) {
+		b.Run(fmt.Sprint("backlog=", n), func(b *testing.B) {
 			l := newLoad(b)
 			l.fillTenants(n, 1)
 			l.apply(limitTenants("q", 1), fsm.Command{Op: fsm.OpReceive, Queue: "q", HasLease: true, LeaseSeconds: 86_400})
-			l.spill()
-			c := sendAs("free")
-			for b.Loop() {
-				l.cycle(c)
-			}
+			l.timeReceives(b, func(int) fsm.Command { return sendAs("free") })
 		})
 	}
 }
 
-// BenchmarkReceiveAmongTenants measures a receive and an ack in a backlog that tenants share
-// equally. With 0 tenants, the messages have none. The sends that refill the backlog are not timed.
-func BenchmarkReceiveAmongTenants(b *testing.B) {
+// BenchmarkTenantAmongMany serves a backlog that tenants share equally. With 0 tenants, the
+// messages have none.
+func BenchmarkTenantAmongMany(b *testing.B) {
 	for _, tt := range []struct{ messages, tenants int }{{1_000_000, 0}, {1_000_000, 100}, {1_000_000, 100_000}, {100_000, 100_000}, {1_000_000, 1_000_000}} {
 		b.Run(fmt.Sprintf("messages=%d,tenants=%d", tt.messages, tt.tenants), func(b *testing.B) {
 			l := newLoad(b)
@@ -61,14 +75,7 @@ func BenchmarkReceiveAmongTenants(b *testing.B) {
 				return sendAs(tenantNumber(sent % tt.tenants))
 			}
 			l.each(tt.messages, next)
-			for i := 1; b.Loop(); i++ {
-				l.apply(withLease(fsm.OpAck, l.apply(recv("q"))[0]))
-				if i%10_000 == 0 {
-					b.StopTimer()
-					l.each(10_000, next)
-					b.StartTimer()
-				}
-			}
+			l.timeReceives(b, next)
 		})
 	}
 }

@@ -1,6 +1,6 @@
 package fsm
 
-// This file decides which tenant a receive serves. See "Tenants" in DESIGN.md.
+// This file decides which tenant a receive serves. TENANTS.md explains the rule.
 
 // turn is a tenant's claim to the next grant. Among the turns whose time has come, the lowest wins.
 type turn struct {

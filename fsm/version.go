@@ -78,9 +78,6 @@ const (
 	// Topics adds topics, their subscriptions, and publishing.
 	Topics Version = 28
 
-	// BackupKeys adds the API key scope backup. An earlier node would reject such a key.
-	BackupKeys Version = 28
-
 	// Tenants adds [Envelope.Tenant], [Settings.TenantConcurrency], [Job.Tenant] and [QueryTenants].
 	Tenants Version = 28
 )

@@ -13,6 +13,7 @@ const (
 	likeModel = "TestDeliveryIsLikeTheModel"
 	moves     = "TestMovesAreLikeTheModel"
 	topics    = "TestTopicsAreLikeTheModel"
+	tenants   = "TestTenantRules"
 	released  = "TestGoldenSession26"
 )
 
@@ -30,7 +31,7 @@ var bugs = []bug{
 	{"envelope-lost-on-disk", auditor, "invariant 2:", "place.go", "d.placed.layout.split(text)", "OLD; if BUG { d.Envelope = Envelope{} }"},
 	{"leased-successor-granted", auditor, "invariant 3:", "group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"},
 	{"zero-lease-granted-twice", "TestALeaseOfZeroGrantsOncePerReceive", "received", "receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled},
-	{"move-forgets-the-group", auditor, "invariant", "job.go", "q.remove(number, x, nowMs)", "OLD; if BUG { x.group = nil }"},
+	{"move-forgets-the-group", auditor, "invariant 2: the envelopes name other groups", "job.go", "q.remove(number, x, nowMs)", "OLD; if BUG { x.group = nil }"},
 	{"per-group-exceeded", auditor, "invariant 4:", "receive.go", "run < c.PerGroup", "(OLD || BUG)"},
 	{"send-after-a-refusal", auditor, "invariant 5:", "ordered.go", "r.Sent = sent", "OLD; if BUG { m.send(sp, &sends[len(sends)-1]) }"},
 	{"backoff-too-short", auditor, "invariant 6:", "retry.go", "return int64(half + jitter%(half+1))", "if BUG { return int64(jitter % half) }; OLD"},
@@ -68,14 +69,29 @@ var bugs = []bug{
 
 	{"recovery-saves-only-the-head", "TestARestartOfRetentionCoversTheGroup", "received", "retention.go", "group == nil ||", "BUG || OLD"},
 	{"job-takes-a-later-change", auditor, "uncounted message", "job.go", "x.change > j.AsOf.Changes", disabled},
-	{"job-ignores-the-readers-clock", "TestACountAheadOfLogTime", "job_test.go", "job.go", "j.State != StateDelayed ||", "BUG || OLD"},
-	{"repeated-attempt-dropped", likeModel, "want", "attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"},
+	{"job-ignores-the-readers-clock", auditor, "uncounted message", "job.go", "j.State != StateDelayed ||", "BUG || OLD"},
+	{"repeated-attempt-dropped", likeModel, `got  {"Code":1,"ID"`, "attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"},
 	{"collision-forgotten", "TestAttemptsAreStoredWhenInDoubt", "stored", "attempts.go", "q.invocations.set(first, q.invocations.get(first)|collided)", unless},
 	{"late-ack-after-a-second-receive", "TestALateAckDeletesUntilTheNextReceive", "code", "settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"},
 	{"purge-depends-on-the-sweep", "TestAPurgeKeepsOnlyTheQueue", "stats", "queues.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"},
 	{"metadata-overwritten", likeModel, "want", "queues.go", "c.Metadata.Revision != q.metadata.Revision", disabled},
 	{"first-receive-overwritten", likeModel, "FirstReceivedAtMs", "receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"},
 	{"gap-reported-as-gone", "TestIDsInAGapAreNotReportedAsGone", "found", "succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"},
+
+	// These follow the rules of TENANTS.md.
+	{"busier-tenant-served-first", tenants, "tenant rule 1:", "turn.go", "!ok || named.key().less(unnamed.key())", "BUG || OLD"},
+	{"group-run-exceeds-the-limit", tenants, "tenant rule 2:", "receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"},
+	{"late-renewal-exceeds-the-limit", "TestALateRenewalNeedsAFreeSlot", "code 0, want 20", "settle.go", "m.hasFreeSlot(sp, q, x.tenant)", "BUG || OLD"},
+	{"delayed-tenant-hides-others", tenants, "tenant rule 3:", "turn.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"},
+	{"tenant-ignores-visibility-order", tenants, "tenant rule 4:", "tenant.go", "lessTimed(at, t.candidate)", "OLD || BUG && at.atMs == t.candidate.atMs"},
+	{"grant-noted-before-adoption", "TestGoldenSession27", "is released and must not change", "receive.go", "q.rules >= Tenants", "(BUG || OLD)"},
+	{"served-tenant-keeps-its-turn", "TestOneConsumerServesTenantsInRotation", "the rotation is", "tenant.go", "t.postpone(grantedMs)", unless},
+	{"tenant-outlives-its-messages", tenants, "tenant rule 7:", "tenant.go", "t.waiting+t.pending+t.failed == 0", disabled},
+	{"move-forgets-the-tenant", tenants, "tenant rule 8:", "job.go", "q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`},
+	{"turns-depend-on-the-sweep", "TestTenantsAreLikeTheModel", "sweeps", "turn.go", "ok && q.gone(x, nowMs)", disabled},
+	{"snapshot-without-turn-times", "TestTenantsAreLikeTheModel", "the saved hash", "builder.go", "r.TurnMs != 0", disabled},
+	{"limited-tenants-wake-consumers", tenants, "invariant 10:", "turn.go", "limit == 0 {", "BUG || OLD"},
+	{"expiry-frees-a-slot-unnoticed", "TestAFreeSlotWakesConsumers", "sleep through the free slot", "machine.go", "q.settings.TenantConcurrency > 0", disabled},
 
 	// These follow the invariants of topics in DESIGN.md.
 	{"copy-for-an-excluded-queue", topics, "Targets", "publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", "!BUG && OLD"},

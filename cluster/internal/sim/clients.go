@@ -35,7 +35,7 @@ func (r *run) ensureQueues() error {
 	return nil
 }
 
-// clients are the producers, consumers and publishers between two checks.
+// clients are the producers, consumers, publishers and workers between two checks.
 type clients struct {
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -47,6 +47,7 @@ func startClients(r *run) *clients {
 		slices.Repeat([]func(*client){(*client).produce}, r.Producers),
 		slices.Repeat([]func(*client){(*client).consume}, r.Consumers),
 		slices.Repeat([]func(*client){(*client).publish}, r.Publishers),
+		slices.Repeat([]func(*client){(*client).workForTenants}, r.TenantWorkers),
 	)
 	if r.Publishers > 0 {
 		roles = append(roles, (*client).resubscribe)

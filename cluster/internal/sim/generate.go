@@ -31,6 +31,7 @@ func Generate(seed uint64) Schedule {
 	}
 	if g.Spill == 0 { // Damage to payload files spares only the last copies of the producers' messages.
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
+		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
 	}
 	for g.planned < plannedTime {
 		g.round()

@@ -33,7 +33,8 @@ func (r *run) settle() bool {
 		r.eventually(r.ensureQueues) &&
 		r.eventually(r.ensureTopic) &&
 		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
-		r.eventually(r.converged)
+		r.eventually(r.converged) &&
+		r.checkTenants()
 	r.enlargeDisk()
 	var names []string
 	for _, m := range r.where(func(*machine) bool { return true }) {

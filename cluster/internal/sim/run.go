@@ -23,6 +23,8 @@ const (
 	ruleRouting  rule = "routing"  // A publish obeys the subscriptions and filters that are in force.
 	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and none follows its ack.
 	ruleReads    rule = "reads"    // Reads and sends are linearizable.
+	ruleSlots    rule = "slots"    // No tenant has more leases than its limit.
+	ruleWakes    rule = "wakes"    // A long poll is served when its tenant's slot becomes free.
 	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
 	ruleTime     rule = "time"     // Log time stays near the true time.
 	ruleStates   rule = "states"   // Nodes have the same state at the same index.
@@ -60,6 +62,7 @@ type run struct {
 	hub      *discovery.Hub
 	ledger   *ledger
 	fanout   *fanoutLedger
+	slots    *slots // replaced at each check, while the clients pause
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -70,6 +73,7 @@ type run struct {
 
 	// Only the current step uses these.
 	clients *clients
+	blocked *blockedPoll
 	it      *machine // the subject of the latest step
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.

@@ -28,18 +28,19 @@ type Schedule struct {
 
 // Setup describes the cluster and its workload.
 type Setup struct {
-	Seed       uint64        // decides the delays, the workload, and which node is "any" or a "follower"
-	Voters     int           // the number of voters at the start
-	Link       time.Duration // the minimum network latency; the maximum is twice that
-	Fsync      time.Duration // the average duration of an fsync
-	Producers  int
-	Consumers  int
-	Publishers int           // They publish to a topic while another client changes its subscriptions.
-	Think      time.Duration // the longest pause between two requests of a client
-	Payload    int           // the largest size, in bytes
-	Spill      int64         // how many bytes of payloads a node keeps in memory; 0 means all
-	Bolt       bool          // The log is in Bolt instead of the WAL.
-	FreeMiB    uint64        // the free space of each disk; below 2,048, a leader keeps no extra log for absent nodes
+	Seed          uint64        // decides the delays, the workload, and which node is "any" or a "follower"
+	Voters        int           // the number of voters at the start
+	Link          time.Duration // the minimum network latency; the maximum is twice that
+	Fsync         time.Duration // the average duration of an fsync
+	Producers     int
+	Consumers     int
+	Publishers    int           // They publish to a topic while another client changes its subscriptions.
+	TenantWorkers int           // They send and receive in a queue that limits its tenants.
+	Think         time.Duration // the longest pause between two requests of a client
+	Payload       int           // the largest size, in bytes
+	Spill         int64         // how many bytes of payloads a node keeps in memory; 0 means all
+	Bolt          bool          // The log is in Bolt instead of the WAL.
+	FreeMiB       uint64        // the free space of each disk; below 2,048, a leader keeps no extra log for absent nodes
 }
 
 // flags sets the defaults, and returns the flags that change them.
@@ -53,6 +54,7 @@ func (s *Setup) flags() *flag.FlagSet {
 	f.IntVar(&s.Producers, "producers", 2, "")
 	f.IntVar(&s.Consumers, "consumers", 1, "")
 	f.IntVar(&s.Publishers, "publishers", 0, "")
+	f.IntVar(&s.TenantWorkers, "tenant-workers", 0, "")
 	f.DurationVar(&s.Think, "think", 200*time.Millisecond, "")
 	f.IntVar(&s.Payload, "payload", 200, "")
 	f.Int64Var(&s.Spill, "spill", 0, "")
@@ -84,8 +86,8 @@ func (s Step) String() string {
 // String returns the text that [Parse] reads.
 func (s Schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -publishers %d -think %v -payload %d -spill %d -free-mib %d -bolt=%v\n",
-		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Publishers, s.Think, s.Payload, s.Spill, s.FreeMiB, s.Bolt)
+	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -publishers %d -tenant-workers %d -think %v -payload %d -spill %d -free-mib %d -bolt=%v\n",
+		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Publishers, s.TenantWorkers, s.Think, s.Payload, s.Spill, s.FreeMiB, s.Bolt)
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)
 	}

@@ -1,0 +1,174 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// The queues with tenants have their own spool, so that the other clients do not notice them.
+const (
+	tenantSpool  = "tenants"
+	sharedQueue  = "shared"  // Workers compete for its slots.
+	blockedQueue = "blocked" // Its only slot stays taken from one check to the next.
+
+	sharedLimit = 2
+	// wakeTime is how soon a healthy cluster must serve a long poll after a slot has become free.
+	wakeTime = 5 * time.Second
+)
+
+func tenantSend(queue, tenant string) fsm.Command {
+	envelope, err := fsm.Envelope{}.WithTenant(tenant)
+	if err != nil {
+		panic(err)
+	}
+	return fsm.Command{Op: fsm.OpSend, Spool: tenantSpool, Queue: queue, Envelope: envelope}
+}
+
+func tenantSettlement(op fsm.Op, id fsm.MessageID, moves uint32) fsm.Command {
+	return fsm.Command{Op: op, Spool: tenantSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: id.Queue, Message: id.Message, Moves: moves}}
+}
+
+// slots records the leases that workers hold. A lease counts from its response until its settlement
+// is sent or its deadline passes, because the cluster certainly counts it for that long.
+type slots struct {
+	mu   sync.Mutex
+	held map[string][]*slot // by tenant
+}
+
+type slot struct{ fromMs, untilMs int64 }
+
+// take records a lease, and returns how many leases of the tenant were live at its latest grant.
+func (s *slots) take(tenant string, taken *slot) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	held, latestMs := append(s.held[tenant], taken), taken.fromMs
+	for _, other := range held {
+		latestMs = max(latestMs, other.fromMs)
+	}
+	s.held[tenant] = slices.DeleteFunc(held, func(other *slot) bool { return other.untilMs <= latestMs })
+	return len(s.held[tenant])
+}
+
+func (s *slots) free(tenant string, freed *slot) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held[tenant] = slices.DeleteFunc(s.held[tenant], func(other *slot) bool { return other == freed })
+}
+
+// workForTenants sends a message and receives a few. After a while, it settles most of them and lets
+// the other leases expire.
+func (c *client) workForTenants() {
+	out := c.do(tenantSend(sharedQueue, oneOf(c.dice, "large", "large", "large", "small", "")),
+		fsm.Command{Op: fsm.OpReceiveMany, Spool: tenantSpool, Queue: sharedQueue, Count: uint32(1 + c.dice.below(4)), MaxBytes: 1 << 20})[1]
+	if out.Err != nil || out.Result.Code != fsm.CodeOK {
+		return
+	}
+	held := make([]slot, len(out.Result.Deliveries))
+	for i, d := range out.Result.Deliveries {
+		held[i] = slot{out.Result.AtMs, d.LeaseExpiresAtMs}
+		if n := c.run.slots.take(d.Envelope.Tenant(), &held[i]); n > sharedLimit {
+			c.run.violate(ruleSlots, "with %v, the tenant %q has %d leases, but its limit is %d", d.ID, d.Envelope.Tenant(), n, sharedLimit)
+		}
+	}
+	time.Sleep(c.dice.upTo(2 * c.run.Think))
+	for i, d := range out.Result.Deliveries {
+		if !c.dice.oneIn(20) {
+			c.run.slots.free(d.Envelope.Tenant(), &held[i])
+			c.do(tenantSettlement(oneOf(c.dice, fsm.OpAck, fsm.OpAck, fsm.OpAck, fsm.OpRelease), d.ID, d.Moves))
+		}
+	}
+}
+
+// blockedPoll is a long poll that waits through all faults for the slot of a lease that never expires.
+type blockedPoll struct {
+	holder fsm.Result
+	wakes  atomic.Int64
+	served chan struct{}
+}
+
+// checkTenants ends a check. It frees the long poll that the last check blocked, and blocks a new one.
+func (r *run) checkTenants() bool {
+	return r.TenantWorkers == 0 || (r.blocked == nil || r.freePoll()) && r.eventually(r.blockPoll) && r.eventually(r.converged)
+}
+
+// blockPoll takes the only slot of a tenant with two messages, and starts a long poll for the other.
+// It also empties the shared queue, so that the state stays small.
+func (r *run) blockPoll() error {
+	create := func(queue string, s fsm.Settings) fsm.Command {
+		return fsm.Command{Op: fsm.OpCreateQueue, Spool: tenantSpool, Queue: queue, Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout | fsm.FieldTenantConcurrency, To: s}}
+	}
+	c, tenant := &client{run: r}, oneOf(r.dice, "acme", "")
+	var out fsm.Outcome
+	for _, command := range []fsm.Command{
+		{Op: fsm.OpCreateSpool, Spool: tenantSpool},
+		create(sharedQueue, fsm.Settings{LeaseTimeoutSeconds: leaseSeconds, TenantConcurrency: sharedLimit}),
+		create(blockedQueue, fsm.Settings{TenantConcurrency: 1}),
+		{Op: fsm.OpPurge, Spool: tenantSpool, Queue: sharedQueue}, {Op: fsm.OpPurge, Spool: tenantSpool, Queue: blockedQueue},
+		tenantSend(blockedQueue, tenant), tenantSend(blockedQueue, tenant),
+		{Op: fsm.OpReceive, Spool: tenantSpool, Queue: blockedQueue},
+	} {
+		if out = c.do(command)[0]; out.Err != nil || !slices.Contains([]fsm.Code{fsm.CodeOK, fsm.CodeSpoolExists, fsm.CodeQueueExists}, out.Result.Code) {
+			return fmt.Errorf("the queues with tenants cannot be set up: code %d (error: %v)", out.Result.Code, out.Err)
+		}
+	}
+	r.slots, r.blocked = &slots{held: map[string][]*slot{}}, &blockedPoll{holder: out.Result, served: make(chan struct{})}
+	go c.poll(r.blocked)
+	return nil
+}
+
+// poll waits until it is granted a message. It has no timeout, so it notices a lost wake-up.
+func (c *client) poll(p *blockedPoll) {
+	for leave := func() {}; ; {
+		out := c.do(fsm.Command{Op: fsm.OpReceive, Spool: tenantSpool, Queue: blockedQueue})[0]
+		leave()
+		switch leave = func() {}; {
+		case out.Err != nil:
+			time.Sleep(retryPause)
+		case out.Result.Code == fsm.CodeOK:
+			close(p.served)
+			return
+		default:
+			woken := make(chan struct{})
+			leave = c.last.Await(tenantSpool, blockedQueue, sync.OnceFunc(func() { close(woken) }))
+			select {
+			case <-woken:
+				p.wakes.Add(1)
+			case <-c.last.ended:
+			}
+		}
+	}
+}
+
+// freePoll requires the long poll to sleep while the slot is taken, and to be served once it is free.
+func (r *run) freePoll() bool {
+	p, c := r.blocked, &client{run: r}
+	asleep := r.eventually(func() error {
+		before := p.wakes.Load()
+		if r.wait(time.Second); p.wakes.Load() > before {
+			return errors.New("a long poll keeps waking up, although its tenant is limited")
+		}
+		return nil
+	})
+	select {
+	case <-p.served:
+		r.violate(ruleSlots, "a long poll was granted a message while the only slot was taken")
+	default:
+	}
+	ack := tenantSettlement(fsm.OpAck, p.holder.ID, p.holder.Moves)
+	if !asleep || !r.eventually(func() error { return c.do(ack)[0].Err }) {
+		return false
+	}
+	select {
+	case <-p.served:
+		return true
+	case <-time.After(wakeTime):
+		r.violate(ruleWakes, "a long poll still waits %v after its tenant's slot became free", wakeTime)
+		return false
+	}
+}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+func TestTenantCommands(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.prints("queue create q --tenant-concurrency 1", "Tenant limit 1 in flight")
+	s.ok("queue create parked")
+	s.exits(ExitDone, "", "z1\nz2\nz3\n", "send q --lines --tenant zeta")
+	s.ok("send q a1 --tenant a'$x")
+	s.ok("send q none")
+	s.exits(ExitUsage, "tenant", "", "send q x --tenant a --group g")
+	s.exits(ExitUsage, "set them in each item", "", "send q --batch --tenant a")
+
+	if out := s.ok("queue tenants q"); !strings.HasPrefix(strings.Split(out, "\n")[1], "zeta") {
+		t.Errorf("the largest backlog is not first:\n%s", out)
+	}
+	s.exits(ExitDone, "--by-name", "", "queue tenants q --limit 1")
+	s.exits(ExitDone, `--after 'a'\''$x'`, "", "queue tenants q --by-name --limit 1")
+	s.prints("recv q", "Tenant zeta")
+	s.prints("queue tenants q --by-name --after b", "zeta 2 1 0 yes")
+	s.prints("queue get q", "Tenants 2")
+
+	s.exits(ExitUsage, "must not be empty", "", "queue purge q --tenant", "")
+	s.exits(ExitDone, "any leased messages of the tenant stay in q", "", "queue move q --to parked --tenant zeta")
+	s.holds("parked", "z2", "z3")
+	s.prints("queue purge q --tenant zeta", "TENANT", "zeta")
+	s.holds("q", "a1", "none")
+
+	s.ok("send q second")
+	s.exits(ExitDone, "at most 1 messages of each tenant", "", "recv q --count 3 --wait 0")
+}
+
+// If the key ignored the tenant, removing one tenant's item from a file would give its key to
+// another tenant's equal item, which would then be dropped as a duplicate.
+func TestImportKeysIncludeTheTenant(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q --dedup-window 1h")
+	for _, tenant := range []string{"a", "b", "b"} {
+		s.exits(ExitDone, "", `{"payload": "x", "tenant": "`+tenant+`"}`, "send q --batch --dedup-key import")
+	}
+	if got := s.messages("peek q --count 9"); len(got) != 2 || got[0].Tenant != "a" || got[1].Tenant != "b" {
+		t.Errorf("the queue holds %+v", got)
+	}
+}
+
+func TestWorkPassesTenantAndTopic(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for _, line := range []string{"queue create q", "topic create t", "topic subscribe t q"} {
+		s.ok(line)
+	}
+	id := strings.Fields(s.ok("publish t x --tenant $HOME"))[0]
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var out bytes.Buffer
+	ended := make(chan int, 1)
+	args := append(s.args("work q"), "--", "sh", "-c", `echo "$SPOOLER_TENANT $SPOOLER_TOPIC $SPOOLER_PUBLISH_ID"`)
+	go func() { ended <- Run(ctx, args, nil, &out, io.Discard) }()
+	s.await("q", func(c client.Counts) bool { return c.AckedTotal == 1 })
+	stop()
+	if code, want := <-ended, "$HOME t "+id+"\n"; code != ExitDone || out.String() != want {
+		t.Errorf("exit code %d and output %q, want %q", code, &out, want)
+	}
+}

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+func TestTopicCommands(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create all")
+	s.ok("queue create large")
+	s.prints("topic create orders --dedup-window 1h", "Dedup window 1h", "Require match no")
+	s.exits(ExitRefused, "run: spoolraft topic update orders", "", "topic create orders")
+	s.prints("publish orders early", "published to 0 queues")
+	s.ok("topic subscribe orders all")
+	const filter = `{"total":[{"numeric":[">=",100]}]}`
+	s.prints("topic subscribe orders large --filter-on payload --filter "+filter, "large active 0 0 0 plain payload "+filter)
+
+	// None of these mistakes may replace the filter.
+	s.exits(ExitUsage, "must be JSON", "", "topic subscribe orders large --filter {total:[1]}")
+	s.exits(ExitUsage, "must not be empty", "", "topic subscribe orders large --filter", "")
+	s.exits(ExitUsage, "requires --filter", "", "topic subscribe orders large --filter-on payload")
+	s.exits(ExitRefused, "numerc", "", `topic subscribe orders large --filter {"total":[{"numerc":1}]}`)
+
+	s.prints(`publish orders {"total":100} --dedup-key a`, "published to 2 queues")
+	s.prints(`publish orders {"total":100} --dedup-key a`, "already there")
+	if out := s.ok("publish orders --json", ""); !strings.Contains(out, `"copies":1`) {
+		t.Errorf("publishing an empty payload printed %q", out)
+	}
+	s.exits(ExitUsage, "unknown flag: --handle", "", "publish orders x --handle")
+	s.holds("all", `{"total":100}`, "")
+	s.holds("large", `{"total":100}`)
+	s.prints("topic get orders", "Published 3, of which 1 reached no queue", "large active 1 1 0")
+	s.prints("topic list", "orders 2 1h no 3 1")
+	if got := runAlone("", []string{"__complete", "publish", "--api", s.url, "--key", "k", "or"}); got.stdout != "orders\n:4\n" {
+		t.Errorf("completion returned %+v", got)
+	}
+
+	s.ok("topic unsubscribe orders all")
+	s.prints("topic update orders --require-match", "Require match yes")
+	s.exits(ExitRefused, "no_subscription", "", "publish orders small")
+	s.ok("topic delete orders")
+	s.exits(ExitRefused, "topic_not_found", "", "topic get orders")
+}
+
+func TestPublishRetriesAndImports(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for _, line := range []string{"queue create q", "queue create other", "topic create t", "topic subscribe t q"} {
+		s.ok(line)
+	}
+	s.prints("faults add drop --operation publish --topic t --count 2", "topic:t")
+	s.exits(ExitUnknown, "Use --dedup-key", "", "publish t unkeyed")
+	s.exits(ExitDone, "sending again with the same key", "", "publish t keyed --dedup-key k")
+	s.exits(ExitDone, "", "a\n", "publish t --lines --dedup-key import")
+	s.exits(ExitDone, "", "b\na\n", "publish t --lines --dedup-key import")
+	s.holds("q", "unkeyed", "keyed", "a", "b")
+
+	first := s.messages("peek q")[0]
+	if first.Topic != "t" || first.PublishID == "" {
+		t.Errorf("peek printed %+v", first)
+	}
+	s.prints("peek q", "Topic t Publish ID "+first.PublishID)
+	s.exits(ExitDone, "", s.ok("peek q --json"), "send other --batch")
+	s.holds("other", "unkeyed")
+}
+
+func TestFilterTextKeepsEscapedBackslashes(t *testing.T) {
+	if got, want := filterText([]byte(`{"a": ["\u003c\\u003c"]}`)), `{"a":["<\\u003c"]}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestBenchPublishes(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create a")
+	s.ok("queue create b")
+	for _, mode := range []string{"send", "send-batch"} {
+		before := s.counts("a").Total
+		got := runAlone("", []string{"bench", mode, "--publish", "--queues=a,b", "--nodes", s.url, "--key=k", "--clients=1", "--batch=3", "--rate=20", "--warmup=0s", "--duration=100ms"})
+		if a, b := s.counts("a").Total, s.counts("b").Total; got.code != ExitDone || !strings.Contains(got.stdout, "copies/s") || a == before || a != b {
+			t.Errorf("%s stored %d and %d copies: %+v", mode, a, b, got)
+		}
+	}
+	if page, err := s.api.Topics(t.Context(), client.List{}); err != nil || len(page.Items) > 0 {
+		t.Errorf("bench left topics behind: %+v, %v", page, err)
+	}
+}

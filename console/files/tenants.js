@@ -25,10 +25,9 @@ function tenantRow({ name }) {
   };
 }
 
-/** Says whether any tenant waits without being served, including tenants that the table leaves out. */
+/** Describes the longest wait of a tenant that is not being served, even if the table leaves that tenant out. */
 const waitOf = ({ quietSince }) => quietSince
-  ? `A tenant with nothing in flight has waited ${span(secondsSince(quietSince))} for a consumer.`
-  : 'Every tenant with a visible message has a message in flight.';
+  ? `A tenant with nothing in flight has waited ${span(secondsSince(quietSince))} for a consumer.` : '';
 
 /** The tenants with the largest backlogs. The panel is hidden, and makes no request, while the queue has no named tenant. */
 export function tenantPanel(queue, signal) {

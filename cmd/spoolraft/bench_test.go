@@ -22,6 +22,7 @@ func TestBench(t *testing.T) {
 	for _, mode := range [][]string{
 		{"send"}, {"send", "--keyed=false", "--rate=200", "--new-queues=3"}, {"send-batch", "--batch=20"}, {"send-batch", "--batch=20", "--json-batch"},
 		{"cycle"}, {"cycle", "--groups=4"}, {"cycle", "--rate=50"}, {"wait", "--rate=50"},
+		{"cycle", "--tenants=4"},
 	} {
 		page := filepath.Join(dir, strings.Join(mode, "")+".html")
 		await.UntilState(t, fmt.Sprintf("%v without a failure, as while one node leads", mode), func() (bool, string) {

@@ -106,6 +106,7 @@ func TestTheChartRejectsMistakes(t *testing.T) {
 	for value, want := range map[string]string{
 		"image=": "fixed tag", "image=spoolraft": "fixed tag", "image=spoolraft:latest": "fixed tag", "image=registry:5000/spoolraft": "fixed tag",
 		"replicas=2": "replicas", "replica=5": "replica", "dataDirectory=/restored": "dataDirectory", "backup.too=s3:backups": "too",
+		"quotas.messages=null": "messages",
 	} {
 		if out, err := template(t, value).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v\n%s", value, err, out)

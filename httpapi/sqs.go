@@ -38,8 +38,14 @@ type sqsAPI struct {
 var opSQSUnknown = operation{name: "sqs_unknown", body: bodySQS}
 
 var (
-	sqsScopes = [...]Scope{sqs.Send: ScopeSend, sqs.Receive: ScopeReceive, sqs.Move: ScopeSend | ScopeReceive, sqs.Look: ScopeRead, sqs.Admin: ScopeAdmin}
-	capital   = regexp.MustCompile("[A-Z]")
+	// sqsScopes gives the fields scope and orScope of an action's operation.
+	sqsScopes = [...]struct{ all, orAny Scope }{
+		sqs.Send: {all: ScopeSend}, sqs.Receive: {all: ScopeReceive}, sqs.Move: {all: ScopeSend | ScopeReceive}, sqs.Admin: {all: ScopeAdmin},
+		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // Producers and workers look up their queues before they start.
+		sqs.EnsureTopic:        {ScopeAdmin, ScopeSend | ScopeReceive},
+		sqs.EnsureSubscription: {ScopeAdmin, ScopeReceive},
+	}
+	capital = regexp.MustCompile("[A-Z]")
 )
 
 func (s *Server) enableSQS(config *SQSConfig) error {
@@ -52,24 +58,31 @@ func (s *Server) enableSQS(config *SQSConfig) error {
 			Help: "SQS sends that were stored although an earlier request had the same invocation id, content and attempt number.",
 		}),
 	}
-	for i := range sqs.Actions {
-		action := &sqs.Actions[i]
-		op := &operation{
-			name:   "sqs" + strings.ToLower(capital.ReplaceAllString(action.Name, "_$0")),
-			method: http.MethodPost, path: "AmazonSQS." + action.Name, scope: sqsScopes[action.Access], body: bodySQS,
-		}
-		s.sqs.operations[action] = op
-		s.metrics.add(op)
-		if strings.HasSuffix(action.Name, "Batch") {
-			s.metrics.items.WithLabelValues(op.name, problemUnconfirmed.label())
+	for _, actions := range [...][]sqs.Action{sqs.Actions, sqs.OtherActions} {
+		for i := range actions {
+			s.addSQSOperation(&actions[i])
 		}
 	}
 	s.metrics.add(&opSQSUnknown)
 	return s.registry.Register(s.sqs.collisions)
 }
 
+func (s *Server) addSQSOperation(action *sqs.Action) {
+	service, scopes := action.Service.String(), sqsScopes[action.Access]
+	op := &operation{
+		name:   service + strings.ToLower(capital.ReplaceAllString(action.Name, "_$0")),
+		method: http.MethodPost, path: "Amazon" + strings.ToUpper(service) + "." + action.Name,
+		scope: scopes.all, orScope: scopes.orAny, body: bodySQS,
+	}
+	s.sqs.operations[action] = op
+	s.metrics.add(op)
+	if strings.HasSuffix(action.Name, "Batch") {
+		s.metrics.items.WithLabelValues(op.name, problemUnconfirmed.label())
+	}
+}
+
 // SQSHandler returns the handler of the Amazon SQS API, which needs a listener of its own. It
-// returns nil unless [Config.SQS] is set.
+// also serves SNS and the action GetCallerIdentity of STS. It is nil unless [Config.SQS] is set.
 func (s *Server) SQSHandler() http.Handler {
 	if s.sqs == nil {
 		return nil
@@ -87,7 +100,7 @@ func (s *Server) SQSHandler() http.Handler {
 func (c *request) runSQS() *problem {
 	sqsCall := c.sqs
 	if sqsCall.Protocol == wire.JSON {
-		c.identifySQS(wire.Target(c.r))
+		c.identifySQS(wire.SQS, wire.Target(c.r))
 	}
 	if p := c.rejectSpare(); p != nil {
 		return p
@@ -97,6 +110,9 @@ func (c *request) runSQS() *problem {
 		return problemMethod
 	}
 	signature, p := c.identifySQSCaller()
+	// Until the body is decoded, only the signature shows which service's errors the client expects.
+	protocol := sqsCall.Protocol
+	sqsCall.Protocol = protocol.For(wire.ServiceNamed(signature.Service))
 	if p != nil {
 		return p
 	}
@@ -107,9 +123,13 @@ func (c *request) runSQS() *problem {
 	if p := c.verifySQSCaller(&signature, body); p != nil {
 		return p
 	}
-	malformed := sqsCall.Request.Decode(sqsCall.Protocol, c.r, body)
-	if sqsCall.Protocol != wire.JSON {
-		c.identifySQS(sqsCall.Request.Action)
+	malformed := sqsCall.Request.Decode(protocol, c.r, body)
+	service := sqsCall.Request.Service
+	if sqsCall.Protocol = protocol.For(service); protocol != wire.JSON {
+		c.identifySQS(service, sqsCall.Request.Action)
+	}
+	if p := signature.checkService(service); p != nil {
+		return p
 	}
 	switch name := sqsCall.Request.Action; {
 	case sqsCall.Action != nil:
@@ -130,11 +150,12 @@ func (c *request) runSQS() *problem {
 var (
 	errNoSQSAction = wire.UnknownOperation.Errorf("The request names no action. This port serves the Amazon SQS API: use an AWS SDK, or send the parameter Action.")
 	errSQSUpgrade  = wire.ServiceUnavailable.Errorf("The SQS API is unavailable until this node has joined its cluster and all nodes have been upgraded. The request was not applied.")
+	errSNSUpgrade  = wire.ServiceUnavailable.Errorf("The SNS API is unavailable until this node has joined its cluster and all nodes have been upgraded. The request was not applied.")
 )
 
 // identifySQS sets the operation, and starts its span.
-func (c *request) identifySQS(name string) {
-	if c.sqs.Action = sqs.ActionNamed(name); c.sqs.Action != nil {
+func (c *request) identifySQS(service wire.Service, name string) {
+	if c.sqs.Action = sqs.ActionNamed(service, name); c.sqs.Action != nil {
 		c.op = c.s.sqs.operations[c.sqs.Action]
 		c.startSpan()
 	}
@@ -142,7 +163,10 @@ func (c *request) identifySQS(name string) {
 
 func (c *request) performSQS() *problem {
 	sqsCall := c.sqs
-	if sqsCall.Rules = c.s.delivery.Rules(); sqsCall.Rules < fsm.DeliveryOptions || !c.loadSealer() {
+	switch sqsCall.Rules = c.s.delivery.Rules(); {
+	case sqsCall.Action.Service == wire.SNS && sqsCall.Rules < fsm.Topics:
+		return problemOfSQS(errSNSUpgrade)
+	case sqsCall.Rules < fsm.DeliveryOptions || !c.loadSealer():
 		return problemOfSQS(errSQSUpgrade)
 	}
 	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
@@ -161,6 +185,7 @@ func (c *request) performSQS() *problem {
 // recordSQS passes what the adapter did on to the logs and metrics.
 func (c *request) recordSQS(r *sqs.Report) {
 	c.spool, c.queue, c.messageID, c.document, c.job, c.items = r.Spool, r.Queue, r.MessageID, r.JobID, r.Job, len(r.Items)
+	c.topic = r.Topic
 	for _, outcome := range r.Items {
 		c.s.metrics.items.WithLabelValues(c.op.name, outcome).Inc()
 	}
@@ -194,6 +219,8 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 		}
 		c.items = len(r.Deliveries)
 		c.sqs.WriteMessages(r.Deliveries)
+		// Escapes can make the response several times as large as the messages that were reserved.
+		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(c.sqs.Response.Len())))
 		if err := c.respondSQS(); err != nil {
 			return err
 		}
@@ -220,6 +247,7 @@ func (c *request) rejectSQS(p *problem) {
 		e = sqsErrorOf(p)
 	}
 	protocol := c.sqs.Protocol
+	e = e.In(protocol)
 	_ = c.respondBody(e.Status, protocol.ContentType(), input.AsString(e.Encode(protocol, c.w.Header(), c.id)))
 }
 

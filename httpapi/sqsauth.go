@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
@@ -23,6 +24,14 @@ var (
 type sqsSignature struct {
 	sigv4.Claim
 	secret *sigv4.Secret
+}
+
+// checkService rejects a verified signature that was made for another service.
+func (s *sqsSignature) checkService(service wire.Service) *problem {
+	if s.secret == nil || s.Service == service.String() {
+		return nil
+	}
+	return problemOfSignature(wire.SignatureDoesNotMatch, errors.New("the credential must be scoped to the service "+service.String()))
 }
 
 // identifySQSCaller finds the API key that a request claims to come from. A session token is
@@ -83,10 +92,6 @@ func (c *request) authorizeSQS() *problem {
 	if p != nil {
 		return p
 	}
-	caller.Name, caller.Spools = k.Label, k.Spools
-	need := c.op.scope
-	if need == ScopeRead && k.Scopes&(ScopeSend|ScopeReceive) != 0 {
-		need = 0 // Producers and workers look up their queues before they start.
-	}
-	return c.permit(k, need)
+	caller.Name, caller.Spools, caller.Admin = k.Label, k.Spools, k.Scopes&ScopeAdmin != 0
+	return c.permit(k, c.op.scope)
 }

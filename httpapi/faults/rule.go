@@ -119,7 +119,7 @@ func (r *rule) awaitsResponse(t target) bool {
 func (r *rule) fires(t target) bool {
 	key := r.keyOf(t)
 	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
-		r.Spool != "" && r.Spool != t.spool ||
+		r.Spool != "" && !t.isIn(r.Spool) ||
 		r.Queue != "" && r.Queue != t.queue ||
 		r.Topic != "" && r.Topic != t.topic ||
 		r.Fault == fault409 && (t.key == "" || t.sqs) || // SQS has no such response

@@ -32,14 +32,18 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 // receive attempt id, or else by the SDK's invocation id.
 func sqsTargetOf(r *http.Request, body []byte) target {
 	call := sqs.Call{HTTP: r, Protocol: wire.ProtocolOf(r)}
-	_ = call.Request.Decode(call.Protocol, r, body) // the API reports the error
-	t := target{sqs: true, protocol: call.Protocol}
-	action := sqs.ActionNamed(call.Request.Action)
+	_ = call.Request.Decode(call.Protocol, r, body) // The API reports the error.
+	t := target{sqs: true, protocol: call.Protocol.For(call.Request.Service)}
+	action := sqs.ActionNamed(call.Request.Service, call.Request.Action)
 	if action == nil {
 		return t
 	}
 	t.operation = *operationNamed(action.Native)
-	t.spool, t.queue = call.Subject()
+	if action.Service == wire.SQS {
+		t.spool, t.queue = call.Subject()
+	} else {
+		t.spool, t.topic = call.TopicSubject()
+	}
 	invocation := r.Header.Get(wire.HeaderInvocation)
 	if t.operation.keyed() {
 		t.key = cmp.Or(call.Request.MessageDeduplicationID.Value, invocation)
@@ -47,6 +51,11 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 		t.attempt = cmp.Or(call.Request.ReceiveRequestAttemptID.Value, call.Request.ReceiptHandle, invocation)
 	}
 	return t
+}
+
+// isIn reports whether the request is for a spool. An ARN has the spool's account, not its name.
+func (t target) isIn(spool string) bool {
+	return t.spool == spool || t.sqs && sqs.IsAccountOf(spool, t.spool)
 }
 
 // emptyReceive reports whether the response to a receive has no message and no error.
@@ -58,7 +67,7 @@ func (t target) emptyReceive(a *heldResponse) bool {
 }
 
 func respondLikeSQS(w http.ResponseWriter, protocol wire.Protocol, e *wire.Error, requestID string) {
-	h := w.Header()
+	h, e := w.Header(), e.In(protocol)
 	body := e.Encode(protocol, h, requestID)
 	h.Set(wire.HeaderRequestID, requestID)
 	h.Set("Content-Type", protocol.ContentType())

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 )
 
 func TestEverySQSActionHasAnOperation(t *testing.T) {
-	for _, action := range sqs.Actions {
+	for _, action := range slices.Concat(sqs.Actions, sqs.OtherActions) {
 		if operationNamed(action.Native) == nil {
 			t.Errorf("%s stands for the unknown operation %s", action.Name, action.Native)
 		}

@@ -7,24 +7,31 @@ type Access uint8
 
 // The permissions.
 const (
-	Send    Access = iota + 1
-	Receive        // the scope receive
-	Move           // the scopes send and receive
-	Look           // any of the scopes read, send and receive
-	Admin
+	Anyone  Access = iota // Every API key has it.
+	Send                  // It needs the scope send.
+	Receive               // It needs the scope receive.
+	Move                  // It needs the scopes send and receive.
+	Look                  // It needs one of the scopes read, send and receive.
+	Admin                 // It needs the scope admin.
+	// EnsureTopic and EnsureSubscription need the scope admin to create something. Frameworks
+	// repeat these actions at every start, so if nothing is missing, send or receive is enough
+	// for a topic, and receive is enough for a subscription.
+	EnsureTopic
+	EnsureSubscription
 )
 
 // Action is one operation of the API.
 type Action struct {
+	Service wire.Service
 	Name    string
-	Native  string // the corresponding operation of /v1, by which fault rules select it
+	Native  string // Fault rules select the action by the name of this operation of /v1.
 	Access  Access
 	subject subject
-	result  bool // the response has members
+	result  bool // The response has a result element.
 	run     func(*Call) *wire.Error
 }
 
-// subject says how a request names its queue.
+// subject says how a request names its queue or topic.
 type subject uint8
 
 const (
@@ -33,9 +40,14 @@ const (
 	byARN
 	byTask
 	noQueue
+	byTopicName
+	byTopicARN
+	byResourceARN
+	bySubscriptionARN
+	noTopic
 )
 
-// Actions lists every action.
+// Actions lists every action of SQS.
 var Actions = []Action{
 	{Name: "SendMessage", Native: "send", Access: Send, result: true, run: sendMessage},
 	{Name: "SendMessageBatch", Native: "send_batch", Access: Send, result: true, run: sendMessageBatch},
@@ -66,11 +78,40 @@ var Actions = []Action{
 	{Name: "RemovePermission", Native: "queue_update", Access: Admin, run: rejectPermission},
 }
 
-// ActionNamed returns the action with this name, or nil.
-func ActionNamed(name string) *Action {
-	for i := range Actions {
-		if Actions[i].Name == name {
-			return &Actions[i]
+// OtherActions lists every action of SNS and STS.
+var OtherActions = []Action{
+	{Service: wire.SNS, Name: "Publish", Native: "publish", Access: Send, subject: byTopicARN, result: true, run: publishMessage},
+	{Service: wire.SNS, Name: "PublishBatch", Native: "publish_batch", Access: Send, subject: byTopicARN, result: true, run: publishBatch},
+
+	{Service: wire.SNS, Name: "CreateTopic", Native: "topic_create", Access: EnsureTopic, subject: byTopicName, result: true, run: createTopic},
+	{Service: wire.SNS, Name: "DeleteTopic", Native: "topic_delete", Access: Admin, subject: byTopicARN, run: deleteTopic},
+	{Service: wire.SNS, Name: "GetTopicAttributes", Native: "topic_get", Access: Look, subject: byTopicARN, result: true, run: getTopicAttributes},
+	{Service: wire.SNS, Name: "SetTopicAttributes", Native: "topic_update", Access: Admin, subject: byTopicARN, run: setTopicAttributes},
+	{Service: wire.SNS, Name: "ListTopics", Native: "topics_list", Access: Look, subject: noTopic, result: true, run: listTopics},
+
+	{Service: wire.SNS, Name: "Subscribe", Native: "subscribe", Access: EnsureSubscription, subject: byTopicARN, result: true, run: subscribe},
+	{Service: wire.SNS, Name: "Unsubscribe", Native: "unsubscribe", Access: Admin, subject: bySubscriptionARN, run: unsubscribe},
+	{Service: wire.SNS, Name: "GetSubscriptionAttributes", Native: "topic_get", Access: Look, subject: bySubscriptionARN, result: true, run: getSubscriptionAttributes},
+	{Service: wire.SNS, Name: "SetSubscriptionAttributes", Native: "subscribe", Access: Admin, subject: bySubscriptionARN, run: setSubscriptionAttributes},
+	{Service: wire.SNS, Name: "ListSubscriptions", Native: "topics_list", Access: Look, subject: noTopic, result: true, run: listSubscriptions},
+	{Service: wire.SNS, Name: "ListSubscriptionsByTopic", Native: "topic_get", Access: Look, subject: byTopicARN, result: true, run: listSubscriptionsByTopic},
+
+	{Service: wire.SNS, Name: "TagResource", Native: "topic_update", Access: Admin, subject: byResourceARN, result: true, run: tagTopic},
+	{Service: wire.SNS, Name: "UntagResource", Native: "topic_update", Access: Admin, subject: byResourceARN, result: true, run: untagTopic},
+	{Service: wire.SNS, Name: "ListTagsForResource", Native: "topic_get", Access: Look, subject: byResourceARN, result: true, run: listTopicTags},
+
+	{Service: wire.STS, Name: "GetCallerIdentity", Native: "key_get", subject: noTopic, result: true, run: getCallerIdentity},
+}
+
+// ActionNamed returns the action of a service with this name, or nil.
+func ActionNamed(service wire.Service, name string) *Action {
+	actions := Actions
+	if service != wire.SQS {
+		actions = OtherActions
+	}
+	for i := range actions {
+		if a := &actions[i]; a.Name == name && a.Service == service {
+			return a
 		}
 	}
 	return nil

@@ -219,10 +219,14 @@ func sameAttribute(name, a, b string) bool {
 		other, _ := parseRedrive(b)
 		return ok && policy.target() == other.target() && policy.receives == other.receives
 	case strings.HasSuffix(name, "Policy"):
-		var x, y any
-		return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
+		return sameJSON(a, b)
 	}
 	return false
+}
+
+func sameJSON(a, b string) bool {
+	var x, y any
+	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
 }
 
 var nameAttributes = wire.Name{JSON: "Attributes", Element: "Attribute", Key: "Name"}

@@ -114,7 +114,7 @@ func (c *Call) writeBatch(items []item, details func(*item)) {
 	w.Objects(wire.Name{JSON: "Failed", Element: "BatchResultErrorEntry"}, len(failed), func(i int) {
 		w.Text("Id", failed[i].ID)
 		w.Bool("SenderFault", failed[i].err.SenderFault())
-		w.Text("Code", failed[i].err.Code)
+		w.Text("Code", failed[i].err.In(c.Protocol).Code)
 		w.Text("Message", failed[i].err.Message)
 	})
 }

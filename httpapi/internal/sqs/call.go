@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"net/http"
@@ -34,7 +35,8 @@ type Adapter struct {
 type Caller struct {
 	Digest [sha256.Size]byte
 	Name   string
-	Spools []string // nil: all
+	Spools []string // If it is nil, the key may use all spools.
+	Admin  bool     // The key has the scope admin.
 }
 
 // Call is one authenticated request.
@@ -61,6 +63,7 @@ type Call struct {
 type Report struct {
 	Spool      string
 	Queue      string
+	Topic      string
 	MessageID  fsm.MessageID
 	JobID      string
 	Job        *fsm.JobOrder
@@ -80,19 +83,33 @@ func (a *Adapter) Run(ctx context.Context, c *Call) *wire.Error {
 	c.adapter, c.ctx = a, ctx
 	err := c.locate()
 	// The names outlive the request in spans and among waiters, and must not keep its body alive.
-	c.Spool, c.Queue = strings.Clone(c.Spool), strings.Clone(c.Queue)
-	if err != nil {
-		return err
+	c.Spool, c.Queue, c.Topic = strings.Clone(c.Spool), strings.Clone(c.Queue), strings.Clone(c.Topic)
+	if err == nil {
+		c.Response.Begin(c.Protocol, c.Action.Name, c.Action.result)
+		err = c.Action.run(c)
 	}
-	c.Response.Begin(c.Protocol, c.Action.Name, c.Action.result)
-	return c.Action.run(c)
+	if c.Action.subject == byResourceARN {
+		return asTaggedResource(err)
+	}
+	return err
 }
 
-// do proposes a command for the call's queue. The result is also valid after a refusal.
+// fifo reports whether the call is for a FIFO topic or, if it has no topic, a FIFO queue.
+func (c *Call) fifo() bool { return isFIFO(cmp.Or(c.Topic, c.Queue)) }
+
+// errorOf is [ErrorOf], except that SNS cannot report a missing spool as a missing queue.
+func (c *Call) errorOf(r *fsm.Result, err error) *wire.Error {
+	if err == nil && r.Code == fsm.CodeSpoolNotFound && c.Action.Service == wire.SNS {
+		return errNoSpool
+	}
+	return ErrorOf(r, err)
+}
+
+// do proposes a command for the call's queue or topic. The result is also valid after a rejection.
 func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
-	command.Spool, command.Queue = c.Spool, c.Queue
+	command.Spool, command.Queue, command.Topic = c.Spool, c.Queue, c.Topic
 	result, err := c.adapter.Broker.Do(c.ctx, command)
-	return result, ErrorOf(&result, err)
+	return result, c.errorOf(&result, err)
 }
 
 // read runs a linearizable query in the call's spool.
@@ -104,5 +121,5 @@ func (c *Call) readIn(spool string, q fsm.Query) (fsm.Answer, *wire.Error) {
 	if err != nil {
 		return answer, wire.Unavailable(fsm.CauseOf(err))
 	}
-	return answer, ErrorOf(&fsm.Result{Code: answer.Code}, nil)
+	return answer, c.errorOf(&fsm.Result{Code: answer.Code}, nil)
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// protocolData is what SQS keeps with a message beyond its native group and attributes. It is
-// stored as a sequence of fields, each a tag, a varint length and a value.
+// protocolData is what the adapter keeps with a message beyond its native group and attributes.
+// It is stored as a sequence of fields, each a tag, a varint length and a value.
 type protocolData struct {
 	sender      string
 	traceHeader string
 	dedupID     string
-	group       string            // in a standard queue, where it must not order messages
-	types       map[string]string // by attribute name, unless the type is String
+	subject     string
+	group       string            // This is the MessageGroupId of a standard queue's message from before tenants.
+	types       map[string]string // The key is an attribute's name. An attribute that is not listed is a String.
 }
 
 // The tags are part of the stored format. Readers skip those that they do not know.
@@ -26,7 +27,8 @@ const (
 	tagTraceHeader = 't'
 	tagDedupID     = 'd'
 	tagGroup       = 'g'
-	tagType        = 'a' // an attribute's name, a space and its data type
+	tagSubject     = 'j'
+	tagType        = 'a' // The value is an attribute's name, a space and its data type. Filters read it too.
 )
 
 func appendTagged(b []byte, tag byte, value string) []byte {
@@ -36,14 +38,22 @@ func appendTagged(b []byte, tag byte, value string) []byte {
 	return append(binary.AppendUvarint(append(b, tag), uint64(len(value))), value...)
 }
 
-// envelopeOf returns the envelope of a valid message. d has what the entry alone does not determine.
-func envelopeOf(e *wire.Entry, fifo bool, d protocolData) (fsm.Envelope, error) {
-	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, d.sender), tagDedupID, d.dedupID)
-	group := e.MessageGroupID.Value
-	if !fifo {
-		data, group = appendTagged(data, tagGroup, group), ""
+// envelopeOf returns the envelope of a valid message.
+//
+// Outside FIFO queues and topics, the MessageGroupId is the tenant. Until the cluster has adopted
+// tenants it would reject such a message, so the id is only stored and returned.
+func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Error) {
+	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, c.Caller.Name), tagDedupID, dedupID)
+	var group, tenant string
+	switch id := e.MessageGroupID.Value; {
+	case c.fifo():
+		group = id
+	case c.Rules >= fsm.Tenants:
+		tenant = id
+	default:
+		data = appendTagged(data, tagGroup, id)
 	}
-	data = appendTagged(data, tagTraceHeader, d.traceHeader)
+	data = appendTagged(appendTagged(data, tagTraceHeader, c.traceHeader(e)), tagSubject, e.Subject.Value)
 	var native map[string]string
 	if len(e.MessageAttributes) > 0 {
 		native = make(map[string]string, len(e.MessageAttributes))
@@ -51,15 +61,22 @@ func envelopeOf(e *wire.Entry, fifo bool, d protocolData) (fsm.Envelope, error) 
 	for i := range e.MessageAttributes {
 		a := &e.MessageAttributes[i]
 		native[a.Name] = cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString([]byte(a.BinaryValue)))
-		if a.DataType != typeString {
+		// Without its type, a topic's filters would also treat the String "5" as a number.
+		if a.DataType != typeString || c.Topic != "" && strings.IndexAny(a.StringValue, "-0123456789") == 0 {
 			data = appendTagged(data, tagType, a.Name+" "+a.DataType)
 		}
 	}
 	envelope, err := fsm.NewEnvelope(group, native)
-	if len(data) > 0 {
+	if err == nil {
+		envelope, err = envelope.WithTenant(tenant)
+	}
+	switch {
+	case err != nil:
+		return envelope, invalid("The message is invalid: %v", err)
+	case len(data) > 0:
 		envelope = envelope.WithProtocolData(string(data))
 	}
-	return envelope, err
+	return envelope, nil
 }
 
 func parseProtocolData(text string) (d protocolData) {
@@ -78,6 +95,8 @@ func parseProtocolData(text string) (d protocolData) {
 			d.traceHeader = value
 		case tagDedupID:
 			d.dedupID = value
+		case tagSubject:
+			d.subject = value
 		case tagGroup:
 			d.group = value
 		case tagType:

@@ -13,7 +13,17 @@ var (
 	errBadHandle    = wire.ReceiptHandleIsInvalid.Errorf("The receipt handle is malformed, or belongs to another queue. Nothing was changed. Send it exactly as you received it.")
 	errNoTask       = wire.ResourceNotFound.Errorf("The task does not exist or is no longer running. Nothing was changed.")
 	errConflict     = wire.ServiceUnavailable.Errorf("Other requests keep changing this queue. The request was not applied. Retry it.")
+	errBadToken     = invalid("The NextToken is not one that a previous response returned")
+
+	errNoTopic        = wire.NotFound.Errorf("The topic does not exist. Nothing was changed. Create it first, or check its name and its spool or account.")
+	errNoSpool        = wire.NotFound.Errorf("The spool does not exist. Nothing was changed. Create it first, or check the account in the ARN.")
+	errNoSubscription = wire.SubscriptionNotFound.Errorf("The subscription does not exist. Nothing was changed. List the topic's subscriptions to find their ARNs.")
+	errTopicConflict  = wire.ServiceUnavailable.Errorf("Other requests keep changing this topic. The request was not applied. Retry it.")
 )
+
+func errNeedsAdmin(missing string) *wire.Error {
+	return wire.AccessDenied.Errorf("The %s does not exist, and this API key lacks the scope admin to create it. Nothing was changed. Create it beforehand with another API key.", missing)
+}
 
 // invalid returns an InvalidParameterValue. The fact is a sentence without its period.
 func invalid(fact string, args ...any) *wire.Error {
@@ -45,6 +55,16 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 		return nil
 	case fsm.CodeQueueNotFound, fsm.CodeSpoolNotFound, fsm.CodeQueueDeleting:
 		return errNoQueue
+	case fsm.CodeTopicNotFound:
+		return errNoTopic
+	case fsm.CodeTopicLimit:
+		return wire.TopicLimitExceeded.Errorf("The cluster has reached its limit of %d topics, so the topic was not created. Delete one that is no longer needed.", r.Max)
+	case fsm.CodeSubscriptionLimit:
+		return wire.SubscriptionLimitExceeded.Errorf("The topic has reached its limit of %d subscriptions, so the queue was not subscribed. Remove one that is no longer needed.", r.Max)
+	case fsm.CodeNoSubscription:
+		return invalid("The topic has the setting requireMatch, and no active subscription matches the message")
+	case fsm.CodeCopiesTooLarge:
+		return invalid("The copies of the message together exceed %d bytes; reduce its size or the number of matching subscriptions", r.Max)
 	case fsm.CodeSpoolSuspended:
 		return wire.AccessDenied.Errorf("The spool is suspended. Nothing was changed, and its messages are kept. Ask the server's administrator to resume the spool.")
 	case fsm.CodeSpoolFull:
@@ -60,7 +80,7 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	case fsm.CodeJobNotFound:
 		return errNoTask
 	case fsm.CodeDedupDisabled:
-		return invalid("This FIFO queue has no deduplication window; set its dedupWindowSeconds through the native API")
+		return invalid("This FIFO queue or topic has no deduplication window; set its dedupWindowSeconds through the native API")
 	case fsm.CodeReceiveKeySpent:
 		return invalid("The ReceiveRequestAttemptId was already used, and its messages were deleted or are visible again; receive with a new id")
 	case fsm.CodeInvalidToken:

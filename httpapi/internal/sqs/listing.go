@@ -21,7 +21,7 @@ func listQueues(c *Call) *wire.Error {
 	if base, _, _ := strings.Cut(prefix, "."); validWord(base) {
 		query.Match = "^" + regexp.QuoteMeta(base)
 	}
-	return c.writeQueueURLs("QueueUrls", query, func(q *fsm.QueueStats) bool { return strings.HasPrefix(queueName(q.Name), prefix) })
+	return c.writeQueueURLs("QueueUrls", query, func(q *fsm.QueueStats) bool { return strings.HasPrefix(awsName(q.Name), prefix) })
 }
 
 func listDeadLetterSourceQueues(c *Call) *wire.Error {
@@ -40,15 +40,12 @@ func (c *Call) writeQueueURLs(member string, query fsm.Query, match func(*fsm.Qu
 	if err := checkRange("MaxResults", r.MaxResults, 1, maxPage); err != nil {
 		return err
 	}
-	if r.NextToken != "" {
-		decoded, err := base64.RawURLEncoding.DecodeString(r.NextToken)
-		var marked bool
-		if query.After, marked = strings.CutPrefix(string(decoded), tokenMark); err != nil || !marked || !fsm.ValidName(query.After) {
-			return invalid("The NextToken is not one that a previous response returned")
-		}
+	var err *wire.Error
+	if query.After, err = c.pageStart(fsm.ValidName); err != nil {
+		return err
 	}
 	limit := r.MaxResults.Or(maxPage)
-	names, err := c.findQueues(query, limit+1, func(q *fsm.QueueStats) bool { return nativeName(queueName(q.Name)) != "" && match(q) })
+	names, err := c.findQueues(query, limit+1, func(q *fsm.QueueStats) bool { return nativeName(awsName(q.Name)) != "" && match(q) })
 	if err != nil {
 		return err
 	}
@@ -58,9 +55,27 @@ func (c *Call) writeQueueURLs(member string, query fsm.Query, match func(*fsm.Qu
 	}
 	c.Response.Texts(wire.Name{JSON: member, Element: "QueueUrl"}, urls)
 	if len(names) > limit && r.MaxResults.Set {
-		c.Response.Text("NextToken", base64.RawURLEncoding.EncodeToString([]byte(tokenMark+names[limit-1])))
+		c.Response.Text("NextToken", tokenAfter(names[limit-1]))
 	}
 	return nil
+}
+
+// tokenAfter returns the NextToken of a page that ends with this native name.
+func tokenAfter(name string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(tokenMark + name))
+}
+
+// pageStart returns the name in the request's NextToken, or "" for the first page.
+func (c *Call) pageStart(valid func(name string) bool) (after string, err *wire.Error) {
+	if c.Request.NextToken == "" {
+		return "", nil
+	}
+	decoded, malformed := base64.RawURLEncoding.DecodeString(c.Request.NextToken)
+	after, marked := strings.CutPrefix(string(decoded), tokenMark)
+	if malformed != nil || !marked || !valid(after) {
+		return "", errBadToken
+	}
+	return after, nil
 }
 
 // findQueues returns the native names of the spool's matching queues. It stops reading once it

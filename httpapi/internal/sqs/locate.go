@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// locate sets the call's spool and queue, and checks that the caller may use the spool.
+// locate sets the call's spool and its queue or topic, and checks that the caller may use the spool.
 func (c *Call) locate() *wire.Error {
 	c.Spool = fsm.DefaultSpool
 	if own := c.Caller.Spools; len(own) > 0 && !slices.Contains(own, c.Spool) {
@@ -24,6 +24,12 @@ func (c *Call) locate() *wire.Error {
 		err = c.locateARN(r.SourceArn)
 	case byTask:
 		err = c.locateTask()
+	case byTopicName:
+		err = c.locateTopicName()
+	case byTopicARN, byResourceARN:
+		err = c.locateTopic()
+	case bySubscriptionARN:
+		err = c.locateSubscription()
 	}
 	if err == nil && c.Caller.Spools != nil && !slices.Contains(c.Caller.Spools, c.Spool) {
 		return errForeignSpool
@@ -112,7 +118,7 @@ func (c *Call) locateARN(arn string) (err *wire.Error) {
 // also the usual made-up one, so it stands for that spool only if the queue exists there.
 func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	switch {
-	case isAccountOf(c.Spool, account):
+	case IsAccountOf(c.Spool, account):
 		return c.Spool, nil
 	case account == defaultAccount:
 		spool = fsm.DefaultSpool
@@ -150,7 +156,7 @@ func (c *Call) enterAccount(account string) (err *wire.Error) {
 		c.Spool, err = c.findSpool(account)
 		return err
 	}
-	i := slices.IndexFunc(c.Caller.Spools, func(spool string) bool { return isAccountOf(spool, account) })
+	i := slices.IndexFunc(c.Caller.Spools, func(spool string) bool { return IsAccountOf(spool, account) })
 	if i < 0 {
 		return errForeignSpool
 	}
@@ -169,7 +175,7 @@ func (c *Call) findSpool(account string) (string, *wire.Error) {
 			return "", err
 		}
 		for i := range answer.Spools {
-			if query.After = answer.Spools[i].Name; isAccountOf(query.After, account) {
+			if query.After = answer.Spools[i].Name; IsAccountOf(query.After, account) {
 				c.adapter.spools.Store(strings.Clone(account), query.After)
 				return query.After, nil
 			}

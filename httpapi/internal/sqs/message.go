@@ -46,26 +46,35 @@ func checkContent(e *wire.Entry, maxBytes int) *wire.Error {
 	case !wire.ValidText(e.MessageBody):
 		return wire.InvalidMessageContents.Errorf("The message body has invalid characters, so it was not stored. " +
 			"It must be UTF-8 text of #x9, #xA, #xD, #x20 to #xD7FF, #xE000 to #xFFFD and #x10000 to #x10FFFF. Encode other data in base64.")
-	case len(e.MessageAttributes) > maxAttributes:
-		return invalid("The message has %d attributes, but at most %d are allowed", len(e.MessageAttributes), maxAttributes)
 	}
-	for i := range e.MessageAttributes {
-		a := &e.MessageAttributes[i]
-		if !validAttributeName(a.Name) {
-			return invalid("The message attribute name %s is invalid: it must be 1 to %d letters, digits, underscores, hyphens and single inner periods, and must not start with the reserved AWS. or Amazon. prefix",
-				wire.Quote(a.Name), maxAttributeNameLength)
-		}
-		if i > 0 && a.Name == e.MessageAttributes[i-1].Name {
-			return invalid("The message attribute %s is given more than once", wire.Quote(a.Name))
-		}
-		if err := checkAttributeValue(a); err != nil {
-			return err
-		}
+	if err := checkAttributes(e.MessageAttributes, maxAttributes); err != nil {
+		return err
 	}
 	for i := range e.MessageSystemAttributes {
 		a := &e.MessageSystemAttributes[i]
 		if i > 0 || a.Name != attrTraceHeader || a.DataType != typeString || len(a.StringValue) > maxTraceHeaderBytes {
 			return invalid("The only message system attribute is %s, a String of at most %d bytes", attrTraceHeader, maxTraceHeaderBytes)
+		}
+		if err := checkAttributeValue(a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkAttributes checks the sorted attributes of a message.
+func checkAttributes(attributes []wire.Attribute, limit int) *wire.Error {
+	if len(attributes) > limit {
+		return invalid("The message has %d attributes, but at most %d are allowed", len(attributes), limit)
+	}
+	for i := range attributes {
+		a := &attributes[i]
+		if !validAttributeName(a.Name) {
+			return invalid("The message attribute name %s is invalid: it must be 1 to %d letters, digits, underscores, hyphens and single inner periods, and must not start with the reserved AWS. or Amazon. prefix",
+				wire.Quote(a.Name), maxAttributeNameLength)
+		}
+		if i > 0 && a.Name == attributes[i-1].Name {
+			return invalid("The message attribute %s is given more than once", wire.Quote(a.Name))
 		}
 		if err := checkAttributeValue(a); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
 const (
@@ -37,8 +38,8 @@ func nativeName(name string) string {
 	return name
 }
 
-// queueName returns the SQS name of a native queue, which may not be a valid one.
-func queueName(native string) string {
+// awsName returns the name that AWS clients use for a native queue or topic. It may be invalid.
+func awsName(native string) string {
 	if base, fifo := strings.CutSuffix(native, nativeFIFOSuffix); fifo {
 		return base + fifoSuffix
 	}
@@ -69,7 +70,7 @@ func (c *Call) queueURL(native string) string {
 	if spool == fsm.DefaultSpool {
 		spool = defaultAccount
 	}
-	return base + "/" + spool + "/" + queueName(native)
+	return base + "/" + spool + "/" + awsName(native)
 }
 
 // parseQueueURL reads a URL, a path or a bare name. The spool is "" if there is none.
@@ -90,27 +91,35 @@ func parseQueueURL(text string) (spool, name string, ok bool) {
 }
 
 // arn returns the ARN of a queue in the call's spool.
-func (c *Call) arn(native string) string {
+func (c *Call) arn(native string) string { return c.arnIn(wire.SQS, native) }
+
+func (c *Call) arnIn(service wire.Service, native string) string {
 	region := c.Region
 	if !validWord(region) {
 		region = defaultRegion
 	}
-	return "arn:aws:sqs:" + region + ":" + accountOf(c.Spool) + ":" + queueName(native)
+	return "arn:aws:" + service.String() + ":" + region + ":" + accountOf(c.Spool) + ":" + awsName(native)
 }
 
 // parseARN returns the account and the native name of a queue's ARN. The name is "" if the
 // ARN is invalid.
 func parseARN(arn string) (account, native string) {
-	parts := strings.SplitN(arn, ":", 6)
-	if len(parts) != 6 || parts[0] != "arn" || parts[2] != "sqs" {
-		return "", ""
-	}
-	return parts[4], nativeName(parts[5])
+	account, name := splitARN(wire.SQS, arn)
+	return account, nativeName(name)
 }
 
-// isAccountOf reports whether a part of an ARN or a URL stands for a spool. Some clients copy it
+// splitARN returns empty strings unless the text is an ARN of the service.
+func splitARN(service wire.Service, arn string) (account, resource string) {
+	parts := strings.SplitN(arn, ":", 6)
+	if len(parts) != 6 || parts[0] != "arn" || parts[2] != service.String() {
+		return "", ""
+	}
+	return parts[4], parts[5]
+}
+
+// IsAccountOf reports whether a part of an ARN or a URL stands for a spool. Some clients copy it
 // from one into the other, so it may be the spool's account or its name.
-func isAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
+func IsAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
 // Subject returns the spool and the native queue name that a request seems to be about, without
 // knowing its API key. The queue is "" if the request names none.

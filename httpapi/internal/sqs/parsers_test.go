@@ -16,7 +16,7 @@ func TestNames(t *testing.T) {
 		"a-B_1": "a-B_1", "a.fifo": "a:fifo", longest: longest, longest[5:] + ".fifo": longest[5:] + ":fifo",
 		"": "", ".fifo": "", "a.b": "", "a:fifo": "", "a.fifo.fifo": "", "é": "", longest + "q": "", longest[4:] + ".fifo": "",
 	} {
-		if got := nativeName(name); got != want || want != "" && queueName(got) != name {
+		if got := nativeName(name); got != want || want != "" && awsName(got) != name {
 			t.Errorf("%q is %q, want %q", name, got, want)
 		}
 	}
@@ -111,15 +111,18 @@ func TestContentHashCoversEveryParameter(t *testing.T) {
 
 // TestProtocolDataIsStable guards the format of stored messages.
 func TestProtocolDataIsStable(t *testing.T) {
-	const stored = "s\x03opsd\x01dg\x01gt\x01ta\x08n Number"
-	e, err := envelopeOf(&wire.Entry{
-		MessageGroupID:    wire.Optional[string]{Value: "g", Set: true},
-		MessageAttributes: []wire.Attribute{{Name: "n", DataType: "Number", StringValue: "1"}, {Name: "s", DataType: "String", StringValue: "x"}},
-	}, false, protocolData{sender: "ops", dedupID: "d", traceHeader: "t"})
+	const stored = "s\x03opsd\x01dg\x01gt\x01tj\x01ja\x08n Number"
+	c := &Call{Caller: Caller{Name: "ops"}, HTTP: &http.Request{}, Rules: fsm.Tenants - 1}
+	e, err := c.envelopeOf(&wire.Entry{
+		Subject:                 wire.Optional[string]{Value: "j", Set: true},
+		MessageSystemAttributes: []wire.Attribute{{StringValue: "t"}},
+		MessageGroupID:          wire.Optional[string]{Value: "g", Set: true},
+		MessageAttributes:       []wire.Attribute{{Name: "n", DataType: "Number", StringValue: "1"}, {Name: "s", DataType: "String", StringValue: "x"}},
+	}, "d")
 	if err != nil || e.ProtocolData() != stored || e.Group() != "" {
 		t.Errorf("stored %q in group %q, %v", e.ProtocolData(), e.Group(), err)
 	}
-	want := protocolData{sender: "ops", traceHeader: "t", dedupID: "d", group: "g", types: map[string]string{"n": "Number"}}
+	want := protocolData{sender: "ops", traceHeader: "t", dedupID: "d", subject: "j", group: "g", types: map[string]string{"n": "Number"}}
 	if got := parseProtocolData("?\x05later" + stored); !reflect.DeepEqual(got, want) {
 		t.Errorf("read %+v", got)
 	}
@@ -139,7 +142,7 @@ func FuzzAttribute(f *testing.F) {
 			}
 			return
 		}
-		e, err := envelopeOf(&entry, false, protocolData{})
+		e, err := (&Call{HTTP: &http.Request{}}).envelopeOf(&entry, "")
 		data := parseProtocolData(e.ProtocolData())
 		if got, ok := data.attributeOf(name, e.Attributes()[name]); err != nil || !ok || got != sent {
 			t.Fatalf("received %+v, %v, %v", got, ok, err)

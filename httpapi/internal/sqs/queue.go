@@ -21,7 +21,8 @@ type queue struct {
 	meta   *metadata // shared; see [metadata.clone]
 }
 
-// metadata is what SQS needs of a queue beyond its native settings. It is stored as JSON.
+// metadata is what the adapter stores for a queue or topic beyond its native settings.
+// It is stored as JSON.
 type metadata struct {
 	Attributes     map[string]string `json:"attributes,omitempty"`
 	Tags           map[string]string `json:"tags,omitempty"`
@@ -49,7 +50,7 @@ func (m *metadata) encode(revision uint64) (*fsm.Metadata, *wire.Error) {
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	if encoder.Encode(m) != nil || text.Len() > fsm.MaxMetadataBytes {
-		return nil, invalid("The queue's tags and policies together exceed %d bytes", fsm.MaxMetadataBytes)
+		return nil, invalid("The tags and policies together exceed %d bytes", fsm.MaxMetadataBytes)
 	}
 	return &fsm.Metadata{Text: text.String(), Revision: revision}, nil
 }
@@ -104,11 +105,16 @@ func (c *Call) readStats() (queue, *wire.Error) {
 // plan calls prepare with the call's queue as this node knows it. That may be out of date, so
 // if the queue is missing or prepare rejects anything, it runs again after a linearizable read.
 func (c *Call) plan(prepare func(queue) (accepted bool)) *wire.Error {
-	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue})
+	return c.planFor(c.Queue, prepare)
+}
+
+// planFor is [Call.plan] for any queue of the call's spool.
+func (c *Call) planFor(name string, prepare func(queue) (accepted bool)) *wire.Error {
+	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: name})
 	if failed == nil && local.Code == fsm.CodeOK && prepare(c.queueOf(&local)) {
 		return nil
 	}
-	q, err := c.readQueue(c.Queue)
+	q, err := c.readQueue(name)
 	if err == nil {
 		prepare(q)
 	}
@@ -155,6 +161,9 @@ func (c *Call) catchUp() {
 	ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 	defer cancel()
 	query := fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}
+	if c.Topic != "" {
+		query = fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic}
+	}
 	committed, err := c.adapter.Broker.Read(ctx, query)
 	for err == nil && ctx.Err() == nil {
 		var local fsm.Answer

@@ -67,6 +67,10 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery) {
 func (c *Call) writeMessage(d *fsm.Delivery) {
 	w, data := &c.Response, parseProtocolData(d.Envelope.ProtocolData())
 	id, body := MessageID(cmp.Or(d.StableID, fsm.EarlierID(d.ID, d.Origin))), d.Payload
+	notifies := d.Publication != nil && d.Publication.SNSEnvelope
+	if notifies {
+		body = c.notificationOf(d, &data)
+	}
 	encoded := !wire.ValidText(body)
 	if encoded {
 		body = base64.StdEncoding.EncodeToString([]byte(body))
@@ -78,7 +82,7 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 	if len(c.Request.AttributeNames) > 0 {
 		w.Pairs(nameAttributes, c.systemAttributes(d, &data, id))
 	}
-	if len(c.Request.MessageAttributeNames) > 0 {
+	if len(c.Request.MessageAttributeNames) > 0 && !notifies { // A notification has the attributes in its body.
 		attributes := c.messageAttributes(d, &data, encoded)
 		w.OptionalText("MD5OfMessageAttributes", md5OfAttributes(attributes))
 		w.Attributes(wire.Name{JSON: "MessageAttributes", Element: "MessageAttribute", Key: "Name"}, attributes)
@@ -100,12 +104,12 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 		sentAtMs, firstAtMs, receives = o.CreatedAtMs, cmp.Or(o.FirstReceivedAtMs, firstAtMs), receives+int64(o.Receives)
 		add("DeadLetterQueueSourceArn", c.arn(o.Queue))
 	}
-	sender, group := data.sender, cmp.Or(d.Envelope.Group(), data.group)
+	sender, group := data.sender, cmp.Or(d.Envelope.Group(), d.Envelope.Tenant(), data.group)
 	if sender == "" {
 		sender = accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
-		group = cmp.Or(group, id)
+		group = cmp.Or(d.Envelope.Group(), id) // A tenant must not pass for a group, because it implies no order.
 		if d.Origin != nil {
 			data.dedupID = id // the queue where it failed would drop a copy with the first one
 		}

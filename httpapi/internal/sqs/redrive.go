@@ -73,7 +73,7 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	target, err := c.readQueue(name)
 	switch {
 	case err == errNoQueue, err == nil && target.State != fsm.QueueActive:
-		return invalid("The RedrivePolicy is invalid: the dead-letter queue %s does not exist in this spool", queueName(name))
+		return invalid("The RedrivePolicy is invalid: the dead-letter queue %s does not exist in this spool", awsName(name))
 	case err != nil:
 		return err
 	case isFIFO(name) != isFIFO(c.Queue):
@@ -155,5 +155,5 @@ func (c *Call) checkAllowedBy(target queue) *wire.Error {
 			return err
 		}
 	}
-	return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", queueName(target.Name))
+	return invalid("The RedrivePolicy is invalid: the RedriveAllowPolicy of %s does not allow this queue", awsName(target.Name))
 }

@@ -34,7 +34,7 @@ func invocationOf(h http.Header) (id string, attempt uint8) {
 	return ids[0], attempt
 }
 
-// markAttempt gives the sends to a standard queue the keys by which the state machine
+// markAttempt gives the sends to a standard queue or topic the keys by which the state machine
 // recognizes an SDK's retry, and reports whether it did.
 //
 // Invocation ids can repeat, so a key also covers the API key and the whole request, and the
@@ -47,6 +47,9 @@ func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	content := contentHash(items)
 	prefix := appendField(make([]byte, 0, 256), retryDomain)
 	prefix = appendField(appendField(appendField(prefix, string(c.Caller.Digest[:])), id), string(content[:]))
+	for i := 0; c.Topic != "" && i < len(items); i++ {
+		prefix = appendField(appendField(prefix, items[i].Subject.Value), items[i].MessageStructure)
+	}
 	for i := range items {
 		sum := sha256.Sum256(appendField(prefix, items[i].ID))
 		commands[i].Keyed, commands[i].Key, commands[i].Attempt = true, fsm.Fingerprint(sum[:]), attempt
@@ -54,7 +57,8 @@ func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	return true
 }
 
-// contentHash covers every message parameter of a request, unambiguously.
+// contentHash covers every message parameter of an SQS request. Each field has a length, so
+// different requests never give the hash the same input.
 func contentHash(items []item) [sha256.Size]byte {
 	b := make([]byte, 0, 1024)
 	for i := range items {

@@ -81,7 +81,15 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 	if slices.ContainsFunc(items, func(it item) bool { return it.err == errNoDedupID }) {
 		return false, errNoDedupID // AWS rejects the whole batch
 	}
-	keyed = isFIFO(c.Queue) || c.markAttempt(items, commands)
+	keyed = c.store(items, commands)
+	c.identify(items, planned)
+	return keyed, nil
+}
+
+// store proposes the commands of the valid items and records the outcome of each. It reports
+// whether they have deduplication keys.
+func (c *Call) store(items []item, commands []fsm.Command) (keyed bool) {
+	keyed = c.fifo() || c.markAttempt(items, commands)
 	valid := commands[:0]
 	for i := range items {
 		if items[i].err == nil {
@@ -95,14 +103,13 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 			outcomes = outcomes[1:]
 		}
 	}
-	c.identify(items, planned)
-	return keyed, nil
+	return keyed
 }
 
-// proposeSends proposes the sends to a FIFO queue as one command. The cluster then cannot reject a
+// proposeSends proposes the sends to a FIFO queue or topic as one command. The cluster then cannot reject a
 // message and store its successor, and it keeps the first message of each deduplication id.
 func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
-	if !isFIFO(c.Queue) || len(sends) < 2 {
+	if !c.fifo() || len(sends) < 2 {
 		return c.propose(sends)
 	}
 	whole := c.propose([]fsm.Command{fsm.SendInOrder(sends)})[0]
@@ -126,16 +133,23 @@ func (c *Call) identify(items []item, q queue) {
 		case it.err != nil:
 		case err != nil && err != errNoQueue:
 			it.err = wire.ErrUnconfirmed
-		case it.id.Queue == q.number:
-			it.stableID = q.ids.Of(it.id)
-		default: // the queue has been replaced
-			it.stableID = fsm.IDSpace{Offset: q.ids.Offset}.Of(it.id)
+		default:
+			it.stableID = stableID(q.ids, q.number, it.id)
 		}
 	}
 }
 
+// stableID returns the stable id of a message, given the id space and the number of the queue or
+// topic for which its send was planned.
+func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
+	if id.Queue != number { // Another request has replaced the queue or topic since.
+		ids = fsm.IDSpace{Offset: ids.Offset}
+	}
+	return ids.Of(id)
+}
+
 func (c *Call) recordSent(it *item, r *fsm.Result, err error) {
-	if it.proposed, it.err = true, ErrorOf(r, err); it.err != nil {
+	if it.proposed, it.err = true, c.errorOf(r, err); it.err != nil {
 		return
 	}
 	if it.id, it.duplicate = r.ID, r.Code == fsm.CodeDuplicate; it.duplicate {
@@ -166,18 +180,15 @@ func (c *Call) planSend(q queue, e *wire.Entry, command *fsm.Command) *wire.Erro
 		if dedupID, err = fifoDedupID(q, e); err != nil {
 			return err
 		}
-		command.Keyed, command.Key = true, fifoKey(q, e.MessageGroupID.Value, dedupID)
+		command.Keyed, command.Key = true, fifoKey(q.meta.DedupByGroup, e.MessageGroupID.Value, dedupID)
 	case e.MessageDeduplicationID.Set:
 		return invalid("The parameter MessageDeduplicationId is valid for FIFO queues only")
 	default:
 		delay = e.DelaySeconds.Or(delay)
 	}
-	envelope, err := envelopeOf(e, fifo, protocolData{sender: c.Caller.Name, dedupID: dedupID, traceHeader: c.traceHeader(e)})
-	if err != nil {
-		return invalid("The message is invalid: %v", err)
-	}
+	envelope, err := c.envelopeOf(e, dedupID)
 	command.Envelope, command.DelaySeconds = envelope, uint32(delay)
-	return nil
+	return err
 }
 
 // traceHeader returns a message's AWSTraceHeader, or else the X-Ray header of the request.
@@ -210,18 +221,23 @@ func fifoDedupID(q queue, e *wire.Entry) (string, *wire.Error) {
 	case e.MessageDeduplicationID.Set:
 		return e.MessageDeduplicationID.Value, checkID("MessageDeduplicationId", e.MessageDeduplicationID)
 	case q.meta.text(attrContentDedup) == "true":
-		sum := sha256.Sum256([]byte(e.MessageBody))
-		return hex.EncodeToString(sum[:]), nil
+		return contentDedupID(e), nil
 	}
 	return "", errNoDedupID
 }
 
+// contentDedupID returns the deduplication id that ContentBasedDeduplication gives a message.
+func contentDedupID(e *wire.Entry) string {
+	sum := sha256.Sum256([]byte(e.MessageBody))
+	return hex.EncodeToString(sum[:])
+}
+
 var errNoDedupID = invalid("Each message needs a MessageDeduplicationId, because the queue does not have ContentBasedDeduplication enabled")
 
-// fifoKey returns the key of a deduplication id. With the scope of the whole queue, it is the
+// fifoKey returns the key of a deduplication id. Unless ids count per group, it is the
 // key that the same string has in the native API.
-func fifoKey(q queue, group, dedupID string) fsm.Fingerprint {
-	if q.meta.DedupByGroup {
+func fifoKey(byGroup bool, group, dedupID string) fsm.Fingerprint {
+	if byGroup {
 		return fsm.FingerprintOf(string(appendField(nil, group)) + dedupID)
 	}
 	return fsm.FingerprintOf(dedupID)

@@ -9,16 +9,19 @@ import (
 
 const (
 	algorithm   = "AWS4-HMAC-SHA256"
-	service     = "sqs"
 	terminator  = "aws4_request"
 	headerDate  = "X-Amz-Date"
 	headerToken = "X-Amz-Security-Token"
 )
 
+// services lists the services to which a signature may be scoped.
+var services = [...]string{"sqs", "sns", "sts"}
+
 // Claim is what a request says about its sender. None of it is verified yet.
 type Claim struct {
 	AccessKeyID  string
 	Region       string
+	Service      string // The caller must check that the request is for this service.
 	SessionToken string
 
 	scope         string // DATE/REGION/SERVICE/aws4_request
@@ -87,11 +90,12 @@ func (c *Claim) parseURL(u *url.URL) error {
 
 func (c *Claim) complete(credential string) error {
 	if strings.Count(credential, "/") != 4 {
-		return errors.New("the credential must have the form ID/DATE/REGION/" + service + "/" + terminator)
+		return errors.New("the credential must have the form ID/DATE/REGION/SERVICE/" + terminator)
 	}
 	c.AccessKeyID, c.scope, _ = strings.Cut(credential, "/")
 	_, rest, _ := strings.Cut(c.scope, "/")
-	c.Region, _, _ = strings.Cut(rest, "/")
+	c.Region, rest, _ = strings.Cut(rest, "/")
+	c.Service, _, _ = strings.Cut(rest, "/")
 	if c.signedHeaders == "" || c.signature == "" || c.time == "" {
 		return errors.New("a signed request needs SignedHeaders, Signature and " + headerDate)
 	}

@@ -33,24 +33,25 @@ func sign(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// Secret is a secret access key with the signing key of its last valid request. It is safe
-// for concurrent use.
+// Secret is a secret access key that caches, for each service, the signing key of its last valid
+// request. It is safe for concurrent use.
 type Secret struct {
 	text string
-	last atomic.Pointer[signingKey]
+	last [len(services)]atomic.Pointer[signingKey]
 }
 
 // NewSecret returns the secret with this text.
 func NewSecret(text string) *Secret { return &Secret{text: text} }
 
-// signingKey is the key of one day and region.
+// signingKey is the key of one day, region and service.
 type signingKey struct {
 	scope string
 	macs  sync.Pool
 }
 
-func (s *Secret) signingKey(scope string) *signingKey {
-	if last := s.last.Load(); last != nil && last.scope == scope {
+// signingKey returns last if that has the scope, and derives a new key otherwise.
+func (s *Secret) signingKey(last *signingKey, scope string) *signingKey {
+	if last != nil && last.scope == scope {
 		return last
 	}
 	key := []byte("AWS4" + s.text)
@@ -58,13 +59,6 @@ func (s *Secret) signingKey(scope string) *signingKey {
 		key = sign(key, part)
 	}
 	return &signingKey{scope: strings.Clone(scope), macs: sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
-}
-
-// remember is called for valid requests only, so that forged ones cannot evict the key.
-func (s *Secret) remember(key *signingKey) {
-	if s.last.Load() != key {
-		s.last.Store(key)
-	}
 }
 
 func (k *signingKey) appendSignature(b, text []byte) []byte {

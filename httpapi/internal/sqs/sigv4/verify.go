@@ -47,8 +47,8 @@ func (c *Claim) Check(r *http.Request, now time.Time) error {
 		return fmt.Errorf("signature not yet current: it was made at %s, and the server's time is %s", c.time, now.UTC().Format(timeLayout))
 	case date != c.time[:dateLength]:
 		return errors.New("the date in the credential differs from " + headerDate)
-	case !strings.HasSuffix(c.scope, "/"+service+"/"+terminator):
-		return errors.New("the credential must be scoped to the service " + service)
+	case !slices.Contains(services[:], c.Service) || !strings.HasSuffix(c.scope, "/"+terminator):
+		return errors.New("the credential must be scoped to the service sqs, sns or sts")
 	}
 	return c.checkSignedHeaders(r)
 }
@@ -95,12 +95,16 @@ func (c *Claim) Verify(r *http.Request, body []byte, secret *Secret) error {
 	b = append(append(b[:0], algorithm+"\n"...), c.time...)
 	b = append(append(b, '\n'), c.scope...)
 	b = hex.AppendEncode(append(b, '\n'), sum[:])
-	key := secret.signingKey(c.scope)
+	last := &secret.last[slices.Index(services[:], c.Service)]
+	key := secret.signingKey(last.Load(), c.scope)
 	*buffer = key.appendSignature(b, b)
 	if !hmac.Equal((*buffer)[len(b):], signature[:]) {
 		return errMismatch
 	}
-	secret.remember(key)
+	// Only a valid request replaces the cached key, so that forged ones cannot evict it.
+	if last.Load() != key {
+		last.Store(key)
+	}
 	return nil
 }
 

@@ -92,12 +92,14 @@ func Quote(text string) string {
 func (k *Kind) SenderFault() bool { return k.Status < http.StatusInternalServerError }
 
 // Retried reports whether SDKs retry a request that fails in this way.
-func (k *Kind) Retried() bool { return !k.SenderFault() || k.Code == RequestThrottled.Code }
+func (k *Kind) Retried() bool {
+	return !k.SenderFault() || k.Code == RequestThrottled.Code || k.Code == throttling.Code
+}
 
 // retryAfterMs spreads an SDK's three attempts over enough time for an election.
 const retryAfterMs = "1000"
 
-// Encode adds the error's headers and returns its body.
+// Encode adds the error's headers and returns its body. Call it on the result of [Error.In].
 func (e *Error) Encode(p Protocol, header http.Header, requestID string) []byte {
 	fault := "Receiver"
 	if e.SenderFault() {

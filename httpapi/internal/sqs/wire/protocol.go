@@ -10,10 +10,14 @@ type Protocol uint8
 
 // The protocols.
 const (
-	Query       Protocol = iota // a form, answered in XML
-	QueryAsJSON                 // a form, answered with the structure of the XML as JSON
-	JSON                        // AWS JSON 1.0
+	Query       Protocol = iota // The request is a form, and the response is XML.
+	QueryAsJSON                 // The request is a form, and the response is JSON with the structure of that XML.
+	JSON                        // The request and the response are in AWS JSON 1.0.
+	SNSQuery                    // This is Query with the namespace, the lists and the error codes of SNS.
+	STSQuery                    // This is Query with the namespace of STS.
 )
+
+func (p Protocol) isXML() bool { return p != JSON && p != QueryAsJSON }
 
 // MaxBodyBytes is the largest request body. Escaping can turn each byte of a 1 MiB message
 // into six.
@@ -33,8 +37,8 @@ const (
 	targetPrefix = "AmazonSQS."
 )
 
-// ProtocolOf tells the protocol from the headers, so that a request can be rejected before
-// its body is read.
+// ProtocolOf determines the protocol from the headers, so that a request can be rejected before
+// its body is read. It assumes that the request is for SQS. See [Protocol.For].
 func ProtocolOf(r *http.Request) Protocol {
 	switch {
 	case isType(r.Header.Get("Content-Type"), typeJSON) && (r.Header[HeaderTarget] != nil || r.URL.RawQuery == ""):
@@ -52,7 +56,13 @@ func isType(header, mediaType string) bool {
 
 // ContentType returns the media type of the protocol's responses.
 func (p Protocol) ContentType() string {
-	return [...]string{Query: "text/xml", QueryAsJSON: "application/json", JSON: typeJSON}[p]
+	switch p {
+	case JSON:
+		return typeJSON
+	case QueryAsJSON:
+		return "application/json"
+	}
+	return "text/xml"
 }
 
 // Target returns the action that a JSON request names in its header, or "" if there is none.

@@ -30,13 +30,19 @@ func (d *decoder) decodeForm(r *Request, query string, body []byte) {
 				d.fail(errNotAForm)
 				return
 			}
+			if key == "Version" {
+				r.Service = serviceOfVersion[text]
+			}
 			f = append(f, Pair{key, text})
 		}
 	}
 	f.members(func(name string, v value) {
-		if name == "Action" {
+		switch {
+		case name == "Action":
 			r.Action = d.text(name, v)
-		} else {
+		case r.Service == SNS:
+			d.snsRequest(r, name, v)
+		default:
 			d.request(r, name, v)
 		}
 	})
@@ -82,11 +88,15 @@ func (f form) members(each func(string, value)) bool {
 }
 
 // list returns the items in the order of their numbers. AWS also accepts one item without a
-// number, and SDKs write an empty list as its name with an empty value.
+// number, and SDKs write an empty list as its name with an empty value. SNS puts the word "member"
+// or "entry" before each number.
 func (f form) list() []form {
 	byNumber := make(map[uint64]form)
 	for _, p := range f {
 		first, rest, _ := strings.Cut(p.Key, ".")
+		if first == "member" || first == "entry" {
+			first, rest, _ = strings.Cut(rest, ".")
+		}
 		if n, err := strconv.ParseUint(first, 10, 32); err == nil {
 			byNumber[n] = append(byNumber[n], Pair{rest, p.Value})
 		} else if p != (Pair{}) {
@@ -107,10 +117,14 @@ func (f form) items(each func(value)) bool {
 	return true
 }
 
-// pairs reads a list whose items have a Value and a Name, or for tags a Key.
+// pairs reads a list whose items have a Value and a Name, or for tags a Key. The attributes of
+// topics and subscriptions have a key and a value, in lower case.
 func (f form) pairs(each func(string, value)) bool {
 	for _, item := range f.list() {
 		parts := item.split()
+		if parts["key"] != nil {
+			parts["Key"], parts["Value"] = parts["key"], parts["value"]
+		}
 		name, nameOK := parts["Name"].text()
 		key, keyOK := parts["Key"].text()
 		if !nameOK || !keyOK || parts["Name"] == nil && parts["Key"] == nil {

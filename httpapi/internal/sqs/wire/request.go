@@ -15,8 +15,10 @@ const maxItems = 2000
 // Request holds the members of all actions. Its strings may share the memory of the body, and
 // need not be valid UTF-8.
 type Request struct {
-	Action string
-	Entry  // the members that a single request has in common with a batch entry
+	Action  string
+	Service Service // The parameter Version selects it.
+	Entry           // These are the members that a single request shares with a batch entry.
+	TopicMembers
 
 	QueueURL               string
 	QueueName              string
@@ -41,7 +43,7 @@ type Request struct {
 	MaxNumberOfMessagesPerSecond Optional[int]
 }
 
-// Entry describes one message to send, delete or change.
+// Entry describes one message to send, publish, delete or change.
 type Entry struct {
 	ID                      string
 	MessageBody             string
@@ -52,6 +54,8 @@ type Entry struct {
 	MessageDeduplicationID  Optional[string]
 	ReceiptHandle           string
 	VisibilityTimeout       Optional[int]
+	Subject                 Optional[string]
+	MessageStructure        string
 }
 
 // Optional is a member whose absence differs from its zero value.
@@ -133,7 +137,7 @@ func (d *decoder) request(r *Request, name string, v value) {
 	case "TagKeys", "TagKey":
 		r.TagKeys = d.texts(r.TagKeys, name, v)
 	case "Entries", "SendMessageBatchRequestEntry", "DeleteMessageBatchRequestEntry", "ChangeMessageVisibilityBatchRequestEntry":
-		d.entries(r, name, v)
+		d.entries(r, name, v, d.entry)
 	case "MessageAttributeNames", "MessageAttributeName":
 		r.MessageAttributeNames = d.texts(r.MessageAttributeNames, name, v)
 	case "MaxNumberOfMessages":
@@ -178,14 +182,14 @@ func (d *decoder) entry(e *Entry, name string, v value) {
 	}
 }
 
-func (d *decoder) entries(r *Request, name string, v value) {
+func (d *decoder) entries(r *Request, name string, v value, assign func(*Entry, string, value)) {
 	d.expect(name, "a list", v.items(func(item value) {
 		if len(r.Entries) == MaxBatchEntries {
 			d.fail(errTooManyEntries)
 			return
 		}
 		var e Entry
-		d.expect(name, "a list of objects", item.members(func(name string, v value) { d.entry(&e, name, v) }))
+		d.expect(name, "a list of objects", item.members(func(name string, v value) { assign(&e, name, v) }))
 		r.Entries = append(r.Entries, e)
 	}))
 }

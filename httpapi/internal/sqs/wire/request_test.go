@@ -166,6 +166,29 @@ func FuzzQuery(f *testing.F) {
 	})
 }
 
+// FuzzSNSQuery encodes a batch entry as the SDKs do, among any other parameters, and compares it
+// with what the decoder returns.
+func FuzzSNSQuery(f *testing.F) {
+	f.Add("a & b", "n.1", "Attributes.entry.1.key=k&Attributes.entry.1.value=&Tags=")
+	f.Add("\xff", "", "Tags.member.1.Key=k&TagKeys.member.1=k&Subject.member=")
+	f.Fuzz(func(t *testing.T, text, name, others string) {
+		const entry, attribute = "PublishBatchRequestEntries.member.1.", "MessageAttributes.entry.1."
+		body := others + "&" + url.Values{
+			"Version": {"2010-03-31"}, entry + "Message": {text}, entry + "Subject": {name},
+			entry + attribute + "Name": {name}, entry + attribute + "Value.StringValue": {text},
+		}.Encode()
+		r, err := decode(Query, "", body)
+		if err != nil {
+			checkError(t, err.In(SNSQuery))
+			return
+		}
+		want := []Entry{{MessageBody: text, Subject: Optional[string]{name, true}, MessageAttributes: []Attribute{{Name: name, StringValue: text}}}}
+		if unescaped, _ := url.QueryUnescape(others); !strings.Contains(unescaped, "Entries") && !reflect.DeepEqual(r.Entries, want) {
+			t.Fatalf("decoded %+v, want %+v", r.Entries, want)
+		}
+	})
+}
+
 func checkError(t *testing.T, err *Error) {
 	t.Helper()
 	if err.Status != http.StatusBadRequest || !ValidText(err.Message) {

@@ -13,7 +13,15 @@ import (
 
 const namespace = "http://queue.amazonaws.com/doc/2012-11-05/"
 
-// Response writes the result of an action. Empty lists and maps are omitted, as at AWS.
+// rootAttributes holds the end of the root element's opening tag for each XML protocol.
+var rootAttributes = [...]string{
+	Query:    `Response xmlns="` + namespace + `"`,
+	SNSQuery: `Response xmlns="http://sns.amazonaws.com/doc/2010-03-31/"`,
+	STSQuery: `Response xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`,
+}
+
+// Response writes the result of an action. As at AWS, SQS omits empty lists and maps, and
+// SNS includes them.
 type Response struct {
 	protocol Protocol
 	action   string
@@ -23,10 +31,10 @@ type Response struct {
 
 // Name holds the names of a list or map.
 type Name struct {
-	JSON    string
-	Element string // in the query protocol, which repeats it for each item
-	AsJSON  string // in [QueryAsJSON], if it differs from Element
-	Key     string // in the query protocol, the element that holds a map item's key
+	JSON    string // This is the name in [JSON], and the only one that [SNSQuery] uses.
+	Element string // [Query] repeats this element for each item.
+	AsJSON  string // This is the name in [QueryAsJSON], if it differs from Element.
+	Key     string // In [Query], this element holds the key of a map's item.
 }
 
 // Begin starts the response. The query protocol has no result element unless result is set.
@@ -43,6 +51,9 @@ func (w *Response) Begin(p Protocol, action string, result bool) {
 
 // Grow reserves room for n more bytes.
 func (w *Response) Grow(n int) { w.b = append(make([]byte, 0, len(w.b)+n), w.b...) }
+
+// Len returns the number of bytes that have been written.
+func (w *Response) Len() int { return len(w.b) }
 
 // Expansion returns the most bytes that one byte of valid text takes in a response.
 func (p Protocol) Expansion() int {
@@ -87,7 +98,7 @@ func (w *Response) End(requestID string) []byte {
 // Text writes a string, which must be valid UTF-8.
 func (w *Response) Text(name, text string) {
 	w.name(name, "")
-	if w.protocol == Query {
+	if w.protocol.isXML() {
 		w.b = appendXMLText(w.b, text)
 		w.close(name, "")
 	} else {
@@ -110,7 +121,7 @@ func (w *Response) Bool(name string, b bool) { w.literal(name, strconv.FormatBoo
 
 func (w *Response) literal(name, text string) {
 	w.name(name, "")
-	if w.b = append(w.b, text...); w.protocol == Query {
+	if w.b = append(w.b, text...); w.protocol.isXML() {
 		w.close(name, "")
 	}
 }
@@ -118,7 +129,7 @@ func (w *Response) literal(name, text string) {
 // Texts writes a list of strings.
 func (w *Response) Texts(name Name, texts []string) {
 	w.list(name, len(texts), func(i int) {
-		if w.protocol == Query {
+		if w.protocol.isXML() {
 			w.Text(name.Element, texts[i])
 		} else {
 			w.b = jsonscan.AppendText(w.b, texts[i])
@@ -128,8 +139,12 @@ func (w *Response) Texts(name Name, texts []string) {
 
 // Objects writes a list of n objects, whose members item writes.
 func (w *Response) Objects(name Name, n int, item func(i int)) {
+	if w.protocol == SNSQuery {
+		w.wrapped(name.JSON, "member", n, item)
+		return
+	}
 	w.list(name, n, func(i int) {
-		if w.protocol == Query {
+		if w.protocol.isXML() {
 			w.name(name.Element, "")
 		} else {
 			w.b = append(w.b, '{')
@@ -157,7 +172,12 @@ func (w *Response) Attributes(name Name, attributes []Attribute) {
 }
 
 func (w *Response) mapping(name Name, n int, key func(i int) string, value func(i int, member string)) {
-	if w.protocol != JSON {
+	if w.protocol == SNSQuery {
+		w.wrapped(name.JSON, "entry", n, func(i int) {
+			w.Text("key", key(i))
+			value(i, "value")
+		})
+	} else if w.protocol != JSON {
 		w.Objects(name, n, func(i int) {
 			w.Text(name.Key, key(i))
 			value(i, "Value")
@@ -169,6 +189,17 @@ func (w *Response) mapping(name Name, n int, key func(i int) string, value func(
 		}
 		w.close(name.JSON, "")
 	}
+}
+
+// wrapped writes a list or a map as SNS does, with one element around all its items.
+func (w *Response) wrapped(name, element string, n int, item func(i int)) {
+	w.open(name, "")
+	for i := range n {
+		w.open(element, "")
+		item(i)
+		w.close(element, "")
+	}
+	w.close(name, "")
 }
 
 func (w *Response) list(name Name, n int, item func(i int)) {
@@ -197,7 +228,7 @@ func (w *Response) list(name Name, n int, item func(i int)) {
 // name starts an XML element or a JSON member.
 func (w *Response) name(name, suffix string) {
 	switch {
-	case w.protocol == Query:
+	case w.protocol.isXML():
 		w.b = append(append(append(append(w.b, '<'), name...), suffix...), '>')
 		return
 	case len(w.b) == 0:
@@ -210,14 +241,14 @@ func (w *Response) name(name, suffix string) {
 
 // open starts an object.
 func (w *Response) open(name, suffix string) {
-	if w.name(name, suffix); w.protocol != Query {
+	if w.name(name, suffix); !w.protocol.isXML() {
 		w.b = append(w.b, '{')
 	}
 }
 
 // close ends an XML element or a JSON object.
 func (w *Response) close(name, suffix string) {
-	if w.protocol == Query {
+	if w.protocol.isXML() {
 		w.b = append(append(append(append(w.b, "</"...), name...), suffix...), '>')
 	} else {
 		w.b = append(w.b, '}')
@@ -225,9 +256,9 @@ func (w *Response) close(name, suffix string) {
 }
 
 func (w *Response) openRoot(name string) {
-	if w.protocol == Query {
+	if w.protocol.isXML() {
 		w.b = append(w.b, `<?xml version="1.0"?>`...)
-		w.name(name, `Response xmlns="`+namespace+`"`)
+		w.name(name, rootAttributes[w.protocol])
 	} else {
 		w.open(name, "Response")
 	}

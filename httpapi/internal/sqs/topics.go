@@ -1,0 +1,224 @@
+package sqs
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+)
+
+// topic is a native topic with its decoded metadata.
+type topic struct {
+	*fsm.TopicStats
+	meta *metadata // Other calls share it, so change only a clone.
+}
+
+func (c *Call) topicOf(a *fsm.Answer) topic {
+	stats := &a.Topics[0]
+	return topic{stats, c.adapter.metadata.decode(stats.Number, stats.Metadata.Text)}
+}
+
+// readTopic reads a topic of the call's spool linearizably, with its subscriptions.
+func (c *Call) readTopic(name string) (topic, *wire.Error) {
+	answer, err := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: name})
+	if err != nil {
+		return topic{}, err
+	}
+	return c.topicOf(&answer), nil
+}
+
+// changeTopic reads the call's topic and proposes the command that decide returns for it, if any.
+// It starts again if another request changed the topic in between. decide gets the zero topic if
+// none exists.
+func (c *Call) changeTopic(decide func(t topic) (*fsm.Command, *wire.Error)) (fsm.Result, *wire.Error) {
+	for c.hasTime() {
+		t, err := c.readTopic(c.Topic)
+		if err != nil && err != errNoTopic {
+			return fsm.Result{}, err
+		}
+		command, err := decide(t)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		var result fsm.Result
+		if command != nil {
+			result, err = c.do(command)
+		}
+		switch result.Code {
+		case fsm.CodeVersionConflict, fsm.CodeTopicReplaced, fsm.CodeTopicNotFound, fsm.CodeSubscriptionNotFound, fsm.CodeTopicExists, fsm.CodeDuplicate:
+			continue
+		case fsm.CodeOK:
+			if command != nil && err == nil {
+				c.catchUp()
+			}
+		}
+		return result, err
+	}
+	return fsm.Result{}, errTopicConflict
+}
+
+func (t topic) exists() bool { return t.TopicStats != nil }
+
+// updateTopic changes the metadata of the call's topic.
+func (c *Call) updateTopic(change func(next *metadata) *wire.Error) *wire.Error {
+	_, err := c.changeTopic(func(t topic) (*fsm.Command, *wire.Error) {
+		if !t.exists() {
+			return nil, errNoTopic
+		}
+		next := t.meta.clone()
+		if err := change(next); err != nil {
+			return nil, err
+		}
+		encoded, err := next.encode(t.Metadata.Revision)
+		return &fsm.Command{Op: fsm.OpUpdateTopic, UID: t.UID, Metadata: encoded}, err
+	})
+	return err
+}
+
+func createTopic(c *Call) *wire.Error {
+	given, err := c.givenTopicAttributes(c.Request.Attributes)
+	if err != nil {
+		return err
+	}
+	if _, ok := noPolicy.normalize(c.Request.DataProtectionPolicy); !ok {
+		return invalid("Data protection policies are not supported; omit DataProtectionPolicy")
+	}
+	meta := new(metadata).clone()
+	meta.set(given)
+	if err := addTopicTags(meta, c.Request.Tags); err != nil {
+		return err
+	}
+	_, err = c.changeTopic(func(t topic) (*fsm.Command, *wire.Error) {
+		switch {
+		case t.exists():
+			if name := firstDifference(given, c.attributesOfTopic(t)); name != "" {
+				return nil, invalid("The topic already exists with a different value for the attribute %s; use SetTopicAttributes to change it", name)
+			}
+			return nil, nil
+		case isFIFO(c.Topic) && given[attrFIFOTopic] != "true":
+			return nil, errTopicType
+		case !c.Caller.Admin:
+			return nil, errNeedsAdmin("topic")
+		}
+		encoded, err := meta.encode(0)
+		return &fsm.Command{Op: fsm.OpCreateTopic, Metadata: encoded}, err
+	})
+	if err == nil {
+		c.Response.Text("TopicArn", c.topicARN(c.Topic))
+	}
+	return err
+}
+
+func deleteTopic(c *Call) *wire.Error {
+	_, err := c.changeTopic(func(t topic) (*fsm.Command, *wire.Error) {
+		if !t.exists() {
+			return nil, nil
+		}
+		return &fsm.Command{Op: fsm.OpDeleteTopic, UID: t.UID}, nil
+	})
+	return err
+}
+
+// snsPage is the number of topics or subscriptions in one response.
+const snsPage = 100
+
+// eachTopic calls visit for the topics after the request's NextToken that have valid SNS names. If
+// visit reports that the page is full, eachTopic returns a token that starts the next page with
+// that topic.
+func (c *Call) eachTopic(visit func(*fsm.TopicStats) (full bool, err *wire.Error)) (nextToken string, err *wire.Error) {
+	query := fsm.Query{Kind: fsm.QueryTopics, Limit: snsPage + 1}
+	if query.After, err = c.pageStart(fsm.ValidTopicName); err != nil {
+		return "", err
+	}
+	for {
+		answer, err := c.read(query)
+		if err != nil {
+			return "", err
+		}
+		for i := range answer.Topics {
+			t := &answer.Topics[i]
+			if nativeTopicName(awsName(t.Name)) != "" {
+				if full, err := visit(t); full || err != nil {
+					return tokenAfter(query.After), err
+				}
+			}
+			query.After = t.Name
+		}
+		if !answer.More {
+			return "", nil
+		}
+	}
+}
+
+func listTopics(c *Call) *wire.Error {
+	var names []string
+	token, err := c.eachTopic(func(t *fsm.TopicStats) (bool, *wire.Error) {
+		if len(names) == snsPage {
+			return true, nil
+		}
+		names = append(names, t.Name)
+		return false, nil
+	})
+	if err == nil {
+		c.Response.Objects(wire.Name{JSON: "Topics"}, len(names), func(i int) { c.Response.Text("TopicArn", c.topicARN(names[i])) })
+		c.Response.OptionalText("NextToken", token)
+	}
+	return err
+}
+
+func addTopicTags(to *metadata, tags []wire.Pair) *wire.Error {
+	for i, tag := range tags[:min(len(tags), maxTags)] {
+		if slices.ContainsFunc(tags[:i], func(p wire.Pair) bool { return p.Key == tag.Key }) {
+			return invalid("The tag key %s is given more than once", wire.Quote(tag.Key))
+		}
+	}
+	err := addTags(to, tags)
+	if len(to.Tags) > maxTags {
+		return wire.TagLimitExceeded.Errorf("A topic can have at most %d tags. Nothing was changed.", maxTags)
+	}
+	return err
+}
+
+// asTaggedResource gives a missing topic the error code that the tag actions have for it.
+func asTaggedResource(err *wire.Error) *wire.Error {
+	if err != nil && err.Kind == wire.NotFound {
+		return &wire.Error{Kind: wire.TaggedResourceNotFound, Message: err.Message}
+	}
+	return err
+}
+
+func tagTopic(c *Call) *wire.Error {
+	return c.updateTopic(func(next *metadata) *wire.Error { return addTopicTags(next, c.Request.Tags) })
+}
+
+func untagTopic(c *Call) *wire.Error {
+	return c.updateTopic(func(next *metadata) *wire.Error {
+		for _, key := range c.Request.TagKeys {
+			delete(next.Tags, key)
+		}
+		return nil
+	})
+}
+
+func listTopicTags(c *Call) *wire.Error {
+	t, err := c.readTopic(c.Topic)
+	if err == nil {
+		tags := sortedPairs(t.meta.Tags)
+		c.Response.Objects(wire.Name{JSON: "Tags"}, len(tags), func(i int) {
+			c.Response.Text("Key", tags[i].Key)
+			c.Response.Text("Value", tags[i].Value)
+		})
+	}
+	return err
+}
+
+// getCallerIdentity is the only action of STS. Clients call it to learn the account in their ARNs.
+func getCallerIdentity(c *Call) *wire.Error {
+	account := accountOf(c.Spool)
+	name := cmp.Or(c.Caller.Name, account)
+	c.Response.Text("Arn", "arn:aws:iam::"+account+":user/"+name)
+	c.Response.Text("UserId", name)
+	c.Response.Text("Account", account)
+	return nil
+}

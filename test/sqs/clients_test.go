@@ -99,8 +99,7 @@ func (s *session) start(c client) *program {
 	s.Helper()
 	command := c.install(s.T)
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(isolated(s.T), "AWS_ENDPOINT_URL="+s.node.sqs, "AWS_REGION="+region, "AWS_DEFAULT_REGION="+region,
-		"AWS_ACCESS_KEY_ID="+s.credentials.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+s.credentials.SecretAccessKey)
+	cmd.Env = s.environment()
 	if !*allClients {
 		cmd.Env = append(cmd.Env, fmt.Sprint("AWS_MAX_ATTEMPTS=", maxAttempts))
 	}
@@ -122,6 +121,12 @@ func (s *session) start(c client) *program {
 		}
 	}()
 	return p
+}
+
+// environment makes the session's node the endpoint of every AWS service.
+func (s *session) environment() []string {
+	return append(isolated(s.T), "AWS_ENDPOINT_URL="+s.node.sqs, "AWS_REGION="+region, "AWS_DEFAULT_REGION="+region,
+		"AWS_ACCESS_KEY_ID="+s.credentials.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+s.credentials.SecretAccessKey)
 }
 
 // isolated returns an environment in which a client finds no AWS account. Its proxy
@@ -229,6 +234,13 @@ touch "$2/installed"`, testtool.Need(t, testtool.Python), dir, requirements)
 func python(requirements string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
 		return []string{filepath.Join(virtualenv(t, requirements), "python"), "clients/python/scenario.py"}
+	}
+}
+
+// pythonScript runs a script of clients/python with the current boto3.
+func pythonScript(name string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		return []string{filepath.Join(virtualenv(t, "requirements.txt"), "python"), "clients/python/" + name}
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestManual runs the examples of the SQS pages, with boto3 and the SDK for JavaScript installed.
+// TestManual runs the examples of the SQS and SNS pages, with boto3 and the SDK for JavaScript installed.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"guides/sqs.md", "reference/sqs.md"} {
+	for _, page := range []string{"guides/sqs.md", "guides/sns.md", "reference/sqs.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()

@@ -139,7 +139,7 @@ type (
 	object = map[string]any
 	list   = []any
 
-	action[In, Out any] = func(context.Context, In, ...func(*sqs.Options)) (Out, error)
+	action[In, Out, Options any] = func(context.Context, In, ...func(*Options)) (Out, error)
 )
 
 func toJSON(value any) string {
@@ -151,7 +151,7 @@ func toJSON(value any) string {
 }
 
 // do calls an action of the SDK, which must succeed.
-func do[In, Out any](t testing.TB, call action[In, Out], in In, options ...func(*sqs.Options)) Out {
+func do[In, Out, Options any](t testing.TB, call action[In, Out, Options], in In, options ...func(*Options)) Out {
 	t.Helper()
 	out, err := call(t.Context(), in, options...)
 	check(t, err)
@@ -159,7 +159,7 @@ func do[In, Out any](t testing.TB, call action[In, Out], in In, options ...func(
 }
 
 // refused calls an action of the SDK, which must fail with the given error.
-func refused[In, Out any](t testing.TB, want apiError, call action[In, Out], in In, options ...func(*sqs.Options)) {
+func refused[In, Out, Options any](t testing.TB, want apiError, call action[In, Out, Options], in In, options ...func(*Options)) {
 	t.Helper()
 	_, err := call(t.Context(), in, options...)
 	api, isAPI := errors.AsType[smithy.APIError](err)
@@ -384,24 +384,31 @@ func (s *session) elapse(d time.Duration) {
 // requires that the fault has occurred.
 func (q *queue) inject(fault string) (occurred func()) {
 	q.Helper()
+	return q.injectRule(object{"fault": fault, "spool": q.spool, "queue": q.nativeName()})
+}
+
+// injectRule is [queue.inject] for a rule with any fields.
+func (s *session) injectRule(fields object) (occurred func()) {
+	s.Helper()
+	fields["count"] = 1
 	var rule struct{ ID any }
-	q.node.v1(q, "POST", "/faults", toJSON(object{"fault": fault, "spool": q.spool, "queue": q.nativeName(), "count": 1})).decode(q, &rule)
+	s.node.v1(s, "POST", "/faults", toJSON(fields)).decode(s, &rule)
 	return func() {
-		q.Helper()
+		s.Helper()
 		var rules struct {
 			Items []struct {
 				ID       any
 				Injected int
 			}
 		}
-		q.node.v1(q, "GET", "/faults", "").decode(q, &rules)
+		s.node.v1(s, "GET", "/faults", "").decode(s, &rules)
 		injected := 0
 		for _, r := range rules.Items {
 			if r.ID == rule.ID {
 				injected = r.Injected
 			}
 		}
-		equal(q, "injected faults", injected, 1)
-		q.node.v1(q, "DELETE", fmt.Sprint("/faults/", rule.ID), "")
+		equal(s, "injected faults", injected, 1)
+		s.node.v1(s, "DELETE", fmt.Sprint("/faults/", rule.ID), "")
 	}
 }

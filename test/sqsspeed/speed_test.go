@@ -32,9 +32,9 @@ const apiKey = "benchmark-key-0123456789"
 
 // node holds the addresses of a node's two APIs, and the client that calls them.
 type node struct {
-	native, sqs string
-	http        *http.Client
-	signer      *parts.Signer
+	native, sqs       string
+	http              *http.Client
+	signer, snsSigner *parts.Signer
 }
 
 func startCluster(b *testing.B) []node {
@@ -56,6 +56,7 @@ func startCluster(b *testing.B) []node {
 	must(b, json.Unmarshal(body, &pair))
 	for i := range nodes {
 		nodes[i].signer = parts.NewSigner(pair.AccessKeyID, pair.SecretAccessKey, time.Now())
+		nodes[i].snsSigner = parts.NewSignerFor("sns", pair.AccessKeyID, pair.SecretAccessKey, time.Now())
 	}
 	return nodes
 }
@@ -92,17 +93,26 @@ func (n node) callNative(method, path, body string, header ...string) (http.Head
 	return n.do(r)
 }
 
-// callSQS sends the headers that an SDK sends, so that every send has a retry key.
 func (n node) callSQS(action, body string) ([]byte, error) {
+	return n.callAWS(n.signer, http.Header{"Content-Type": {"application/x-amz-json-1.0"}, "X-Amz-Target": {"AmazonSQS." + action}}, body)
+}
+
+// callSNS calls an action for the topic that has the queue's name.
+func (n node) callSNS(action, queue, parameters string) error {
+	body := "Action=" + action + "&Version=2010-03-31&TopicArn=arn%3Aaws%3Asns%3Aus-east-1%3A000000000000%3A" + queue + parameters
+	_, err := n.callAWS(n.snsSigner, http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, body)
+	return err
+}
+
+// callAWS adds the headers that an SDK sends, so that every send has a retry key.
+func (n node) callAWS(signer *parts.Signer, header http.Header, body string) ([]byte, error) {
 	r, err := http.NewRequest(http.MethodPost, n.sqs+"/", strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	r.Header = http.Header{
-		"Content-Type": {"application/x-amz-json-1.0"}, "X-Amz-Target": {"AmazonSQS." + action},
-		"Amz-Sdk-Invocation-Id": {newID()}, "Amz-Sdk-Request": {"attempt=1; max=3"},
-	}
-	n.signer.Sign(r, body)
+	header["Amz-Sdk-Invocation-Id"], header["Amz-Sdk-Request"] = []string{newID()}, []string{"attempt=1; max=3"}
+	r.Header = header
+	signer.Sign(r, body)
 	_, response, err := n.do(r)
 	return response, err
 }
@@ -139,6 +149,10 @@ func sqsSend(n node, queue, payload string) error {
 	return err
 }
 
+func snsPublish(n node, queue, payload string) error {
+	return n.callSNS("Publish", queue, "&Message="+payload)
+}
+
 func sqsCycle(n node, queue, payload string) error {
 	if err := sqsSend(n, queue, payload); err != nil {
 		return err
@@ -153,11 +167,14 @@ func sqsCycle(n node, queue, payload string) error {
 	return err
 }
 
-// rate runs a workload in a closed loop on a new queue, and returns its units per second.
+// rate runs a workload in a closed loop on a new queue, and returns its units per second. The queue
+// is the only subscriber of a new topic.
 func rate(b *testing.B, nodes []node, work workload, d time.Duration) float64 {
 	queue, payload := newID(), strings.Repeat("x", *size)
 	_, err := nodes[0].callSQS("CreateQueue", `{"QueueName":"`+queue+`"}`)
 	must(b, err)
+	must(b, nodes[0].callSNS("CreateTopic", queue, "&Name="+queue))
+	must(b, nodes[0].callSNS("Subscribe", queue, "&Protocol=sqs&Endpoint=arn:aws:sqs:us-east-1:000000000000:"+queue))
 	var done atomic.Int64
 	var running sync.WaitGroup
 	errs, start := make([]error, *clients), time.Now()
@@ -174,16 +191,23 @@ func rate(b *testing.B, nodes []node, work workload, d time.Duration) float64 {
 	must(b, errors.Join(errs...))
 	_, err = nodes[0].callSQS("DeleteQueue", `{"QueueUrl":"`+queue+`"}`)
 	must(b, err)
+	must(b, nodes[0].callSNS("DeleteTopic", queue, ""))
 	return perSecond
 }
 
-// BenchmarkAgainstNative alternates between the APIs, and reports medians over the rounds.
+// BenchmarkAgainstNative alternates between two APIs, and reports medians over the rounds. Its last
+// row compares Publish with SendMessage.
 func BenchmarkAgainstNative(b *testing.B) {
 	nodes := startCluster(b)
 	for _, test := range []struct {
 		name string
+		apis [2]string
 		work [2]workload
-	}{{"send", [2]workload{nativeSend, sqsSend}}, {"cycle", [2]workload{nativeCycle, sqsCycle}}} {
+	}{
+		{"send", [2]string{"v1", "sqs"}, [2]workload{nativeSend, sqsSend}},
+		{"cycle", [2]string{"v1", "sqs"}, [2]workload{nativeCycle, sqsCycle}},
+		{"publish", [2]string{"sqs", "sns"}, [2]workload{sqsSend, snsPublish}},
+	} {
 		b.Run(test.name, func(b *testing.B) {
 			for _, work := range test.work {
 				rate(b, nodes, work, *duration/4) // This warm-up opens the connections.
@@ -198,8 +222,8 @@ func BenchmarkAgainstNative(b *testing.B) {
 			}
 			median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(median(rates[0]), "v1/s")
-			b.ReportMetric(median(rates[1]), "sqs/s")
+			b.ReportMetric(median(rates[0]), test.apis[0]+"/s")
+			b.ReportMetric(median(rates[1]), test.apis[1]+"/s")
 			b.ReportMetric(median(ratios), "ratio")
 			b.ReportMetric(slices.Min(ratios), "min-ratio")
 			b.ReportMetric(slices.Max(ratios), "max-ratio")

@@ -2,10 +2,12 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { NotFoundException, SNS } from "@aws-sdk/client-sns";
 import { QueueDoesNotExist, SQS } from "@aws-sdk/client-sqs";
 import { Consumer } from "sqs-consumer";
 
 const sqs = new SQS({ endpoint: process.env.AWS_ENDPOINT_URL });
+const sns = new SNS({ endpoint: process.env.AWS_ENDPOINT_URL });
 const BODY = "Grüße <&> + 100%\r\n😀";
 
 /** @param {string} name */
@@ -118,8 +120,48 @@ async function work(QueueName) {
   return [...completed].sort().join(" ");
 }
 
+/** @param {string} Name */
+async function fanout(Name) {
+  const { TopicArn } = await sns.createTopic({ Name, Tags: [{ Key: "a", Value: "1" }] });
+  deepEqual((await sns.listTopics()).Topics, [{ TopicArn }]);
+  deepEqual((await sns.listTagsForResource({ ResourceArn: TopicArn })).Tags, [{ Key: "a", Value: "1" }]);
+  deepEqual((await sns.listSubscriptionsByTopic({ TopicArn })).Subscriptions, []);
+  const subscribe = async (QueueName, Attributes) => {
+    const { QueueUrl } = await sqs.createQueue({ QueueName });
+    await sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint: await attribute(QueueUrl, "QueueArn"), Attributes });
+    return QueueUrl;
+  };
+  const audit = await subscribe("audit", {});
+  const billing = await subscribe("billing", { RawMessageDelivery: "true", FilterPolicy: '{"amount": [120]}' });
+  equal((await sns.getTopicAttributes({ TopicArn })).Attributes.SubscriptionsConfirmed, "2");
+
+  const MessageAttributes = { amount: { DataType: "Number", StringValue: "120" } };
+  await sns.publish({ TopicArn, Message: BODY, MessageAttributes });
+  await sns.publish({ TopicArn, Message: "two" });
+  const [raw, ...others] = await receive(billing);
+  deepEqual([raw.Body, raw.MessageAttributes, others], [BODY, MessageAttributes, []]);
+  equal((await receive(audit)).map((m) => JSON.parse(m.Body).Message).join(), `${BODY},two`);
+  await sns.deleteTopic({ TopicArn });
+  await rejects(sns.publish({ TopicArn, Message: BODY }), NotFoundException);
+  return "fanned out";
+}
+
+/**
+ * @param {string} TopicArn
+ * @param {...string} bodies
+ */
+async function publish(TopicArn, ...bodies) {
+  if (bodies.length === 1) {
+    await sns.publish({ TopicArn, Message: bodies[0] });
+  } else {
+    const PublishBatchRequestEntries = bodies.map((Message, i) => ({ Id: `${i}`, Message }));
+    equal((await sns.publishBatch({ TopicArn, PublishBatchRequestEntries })).Successful.length, bodies.length);
+  }
+  return "published";
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
   const [command, ...parameters] = line.split(" ");
-  console.log(await { tour, send, work }[command](...parameters));
+  console.log(await { tour, send, work, fanout, publish }[command](...parameters));
 }
 process.exit();

@@ -50,6 +50,9 @@ public final class Scenario {
         case "tour" -> responses.println(tour(words.get(1)));
         case "send" -> responses.println(send(words.get(1), null, words.subList(2, words.size())));
         case "work" -> responses.println(Worker.work(words.get(1)));
+        case "fanout" -> responses.println(Publisher.fanOut(words.get(1)));
+        case "publish" ->
+            responses.println(Publisher.publish(words.get(1), words.subList(2, words.size())));
         default -> throw new IllegalArgumentException(words.get(0));
       }
     }

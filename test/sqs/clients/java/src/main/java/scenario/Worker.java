@@ -10,6 +10,7 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.context.ApplicationContext;
 import org.springframework.messaging.support.MessageBuilder;
 import software.amazon.awssdk.services.sqs.SqsAsyncClient;
 
@@ -28,15 +29,20 @@ class Worker {
     completed.add(body);
   }
 
-  static String work(String queue) {
-    var application = SpringApplication.run(Worker.class,
+  static ApplicationContext start(Class<?> configuration, String queue) {
+    return SpringApplication.run(configuration,
         "--queue=" + queue,
         "--spring.cloud.aws.sqs.endpoint=" + Scenario.ENDPOINT,
+        "--spring.cloud.aws.sns.endpoint=" + Scenario.ENDPOINT,
         "--spring.cloud.aws.region.static=" + System.getenv("AWS_REGION"),
         "--spring.cloud.aws.credentials.access-key=" + System.getenv("AWS_ACCESS_KEY_ID"),
         "--spring.cloud.aws.credentials.secret-key=" + System.getenv("AWS_SECRET_ACCESS_KEY"),
         "--spring.main.banner-mode=off",
         "--logging.level.root=warn");
+  }
+
+  static String work(String queue) {
+    var application = start(Worker.class, queue);
     var client = application.getBean(SqsAsyncClient.class).serviceClientConfiguration();
     Scenario.expect(client.endpointOverride(), Optional.of(Scenario.ENDPOINT));
     var template = application.getBean(SqsTemplate.class);

@@ -13,16 +13,16 @@ import (
 func TestJudge(t *testing.T) {
 	a, b, c := announced("a", nil), announced("b", nil), announced("c", nil)
 	all := []member.ID{a.ID(), b.ID(), c.ID()}
-	founded := func(p *discovery.Peer) { p.HasState, p.ClusterID = true, member.ClusterOf(all) }
+	bootstrapped := func(p *discovery.Peer) { p.HasState, p.ClusterID = true, member.ClusterOf(all) }
 	foreign := func(p *discovery.Peer) { p.HasState, p.ClusterID = true, "0123456789abcdef" }
 	namesake := func(change func(*discovery.Peer)) discovery.Peer {
 		return announced("a", func(p *discovery.Peer) { p.InstanceID = strings.Repeat("f", 16); change(p) })
 	}
 	tests := []struct {
-		name   string
-		others []discovery.Peer
-		found  bool
-		warn   bool
+		name       string
+		others     []discovery.Peer
+		bootstraps bool
+		warn       bool
 	}{
 		{"alone", nil, false, false},
 		{"two of three", []discovery.Peer{b}, false, false},
@@ -31,25 +31,25 @@ func TestJudge(t *testing.T) {
 		{"another expectation", []discovery.Peer{b, announced("c", func(p *discovery.Peer) { p.Expect = 5 })}, false, true},
 		{"another version", []discovery.Peer{b, announced("c", func(p *discovery.Peer) { p.Version++ })}, false, true},
 		{"a namesake", []discovery.Peer{b, namesake(func(*discovery.Peer) {})}, false, true},
-		{"founded by the others", []discovery.Peer{announced("b", founded), announced("c", founded)}, true, false},
-		{"founded by one, the other is still waiting", []discovery.Peer{announced("b", founded), c}, true, false},
-		{"founded by one, the other is away", []discovery.Peer{announced("b", founded)}, false, false},
+		{"bootstrapped by the others", []discovery.Peer{announced("b", bootstrapped), announced("c", bootstrapped)}, true, false},
+		{"bootstrapped by one, the other is still waiting", []discovery.Peer{announced("b", bootstrapped), c}, true, false},
+		{"bootstrapped by one, the other is away", []discovery.Peer{announced("b", bootstrapped)}, false, false},
 		{"a foreign cluster", []discovery.Peer{announced("b", foreign), announced("c", foreign)}, false, false},
 		{"a cluster that had a namesake", []discovery.Peer{announced("b", foreign), namesake(foreign)}, false, false},
 		{"a cluster and others that wait", []discovery.Peer{announced("b", foreign), c, announced("d", nil)}, false, false},
-		{"two clusters", []discovery.Peer{announced("b", foreign), announced("c", founded)}, false, true},
-		{"founded, and somebody else is waiting", []discovery.Peer{announced("b", founded), c, announced("d", nil)}, true, false},
+		{"two clusters", []discovery.Peer{announced("b", foreign), announced("c", bootstrapped)}, false, true},
+		{"bootstrapped, and another node is waiting", []discovery.Peer{announced("b", bootstrapped), c, announced("d", nil)}, true, false},
 	}
 	for _, tt := range tests {
 		v := judge(a, tt.others)
-		if (len(v.initialMembers) > 0) != tt.found || v.warn != tt.warn || (!tt.found && v.why == "" && v.join == "") {
+		if (len(v.initialMembers) > 0) != tt.bootstraps || v.warn != tt.warn || (!tt.bootstraps && v.why == "" && v.join == "") {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
-		if seen := len(tt.others) > 0 && tt.others[0].ClusterID != ""; (v.join != "") != (seen && !tt.found && !tt.warn) {
+		if seen := len(tt.others) > 0 && tt.others[0].ClusterID != ""; (v.join != "") != (seen && !tt.bootstraps && !tt.warn) {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
-		if tt.found && !slices.Equal(v.initialMembers, all) {
-			t.Errorf("%s: founders %v", tt.name, v.initialMembers)
+		if tt.bootstraps && !slices.Equal(v.initialMembers, all) {
+			t.Errorf("%s: initial members %v", tt.name, v.initialMembers)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func TestRelevantPeers(t *testing.T) {
 		{"one of two is meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", false))}, "bc"},
 		{"both are meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", true))}, "b, c of the cluster 1 and x of the cluster 2"},
 		{"none is meant", []discovery.Peer{announced("x", in("2", false)), announced("b", in("1", false))}, "b of the cluster 1 and x of the cluster 2"},
-		{"somebody waits to found another", []discovery.Peer{announced("b", in("1", false)), waits}, "b"},
+		{"a node waits to bootstrap another", []discovery.Peer{announced("b", in("1", false)), waits}, "b"},
 		{"no cluster yet", []discovery.Peer{announced("b", nil), waits}, "bw"},
 	} {
 		left, got := relevantPeers(announced("a", nil), tt.others)

@@ -124,14 +124,14 @@ func TestBatcherRefuses(t *testing.T) {
 	b.SetOpen(false)
 	b.Submit(o.item(0, keyed("q", "k", "")))
 	if o.got[0].Err != fsm.ErrNoLeader {
-		t.Errorf("without the lead: %+v", o.got[0])
+		t.Errorf("without leadership: %+v", o.got[0])
 	}
 	b.SetOpen(true)
 	queued := o.item(1, keyed("q", "k", ""))
 	b.Submit(queued)
 	b.SetOpen(false)
 	if o.got[1].Err != fsm.ErrNoLeader {
-		t.Errorf("queued when the lead was lost: %+v", o.got[1])
+		t.Errorf("queued when leadership was lost: %+v", o.got[1])
 	}
 	b.SetOpen(true)
 	b.cfg.CheckDisk = func() error { return ErrDiskFull }
@@ -211,7 +211,7 @@ func TestWellFormed(t *testing.T) {
 	} {
 		c := good
 		if spoil(&c); wellFormed(&c) {
-			t.Errorf("%s was taken", what)
+			t.Errorf("%s was accepted", what)
 		}
 	}
 }
@@ -227,18 +227,18 @@ func TestWellFormedCommandsRoundTrip(t *testing.T) {
 			}
 			b := fsm.Batch{NowMs: 1, Commands: []fsm.Command{c}}
 			if _, err := fsm.DecodeBatch(fsm.AppendBatch(nil, b)); err != nil {
-				t.Errorf("command %d with a name of %d bytes was taken, and does not come out of the log: %v", op, len(name), err)
+				t.Errorf("command %d with a name of %d bytes was accepted, and cannot be decoded from the log: %v", op, len(name), err)
 			}
 		}
 	}
 	if wellFormed(&fsm.Command{Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: "q", Name: "in"}) {
-		t.Error("a job that asks for nothing was taken")
+		t.Error("a job that asks for nothing was accepted")
 	}
 	claim := fsm.Command{Op: fsm.OpClaim, Name: "in"}
 	if !wellFormed(&claim) {
 		t.Error("a claim was refused")
 	}
 	if claim.Name = ""; wellFormed(&claim) {
-		t.Error("a claim without a channel was taken")
+		t.Error("a claim without a channel was accepted")
 	}
 }

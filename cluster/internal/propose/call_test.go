@@ -32,7 +32,7 @@ func TestWithdrawnIsNeverProposed(t *testing.T) {
 	c := offered(b, 0, nil, "k")
 	c.wait(ended())
 	if !errors.Is(c.outs[0].Err, fsm.ErrNotApplied) {
-		t.Fatalf("a queued command that was given up: %v", c.outs[0].Err)
+		t.Fatalf("a queued command that was abandoned: %v", c.outs[0].Err)
 	}
 	if items := b.queue.take().items; len(items) != 0 {
 		t.Error("a withdrawn command was taken")
@@ -47,7 +47,7 @@ func TestWithdrawnIsNeverProposed(t *testing.T) {
 	}
 	again.wait(ended())
 	if !errors.Is(again.outs[0].Err, fsm.ErrUnknown) {
-		t.Errorf("a command that was taken and given up: %v", again.outs[0].Err)
+		t.Errorf("a command that was taken and then abandoned: %v", again.outs[0].Err)
 	}
 	again.items[0].settle(fsm.Result{Code: fsm.CodeOK}, nil)
 	if r := <-late; r.Code != fsm.CodeOK {

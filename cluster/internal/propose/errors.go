@@ -23,7 +23,8 @@ var (
 )
 
 // VersionUndecided is an [fsm.BehindError] for which no member is known to run an older version.
-// It may end in a moment, when a member reports its version or the cluster adopts one.
+// The command is retried, because a member may soon report its version, or the cluster may adopt
+// one.
 type VersionUndecided struct{ *fsm.BehindError }
 
 // Unwrap returns the [fsm.BehindError].

@@ -124,10 +124,10 @@ func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
 		}
 		return fr
 	}
-	for _, told := range []peer.Process{{}, {LastFrame: peer.FrameTracedPropose - 1}} {
-		l.SetProcess(told)
+	for _, reported := range []peer.Process{{}, {LastFrame: peer.FrameTracedPropose - 1}} {
+		l.SetProcess(reported)
 		if fr := forward(); fr.Type != peer.FramePropose {
-			t.Errorf("a peer that told %+v gets a frame of type %d", told, fr.Type)
+			t.Errorf("a peer that reported %+v gets a frame of type %d", reported, fr.Type)
 		}
 	}
 	l.SetProcess(peer.Process{LastFrame: peer.FrameTracedPropose})

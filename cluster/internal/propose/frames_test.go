@@ -84,7 +84,7 @@ func TestProposals(t *testing.T) {
 	}
 	for end := range data {
 		if _, _, err := decodeProposal(data[:end]); err == nil {
-			t.Errorf("%d of %d bytes were taken", end, len(data))
+			t.Errorf("%d of %d bytes were accepted", end, len(data))
 		}
 	}
 	for what, bad := range map[string][]byte{
@@ -93,7 +93,7 @@ func TestProposals(t *testing.T) {
 		"more than in runs":  data[2:],
 	} {
 		if _, _, err := decodeProposal(bad); err == nil {
-			t.Errorf("%s: taken", what)
+			t.Errorf("%s: accepted", what)
 		}
 	}
 }

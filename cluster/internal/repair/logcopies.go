@@ -21,8 +21,8 @@ func (r *Repairer) NeedsEntries(first, last uint64) bool {
 	return needed
 }
 
-// spares returns this node's fallback for each payload that it could not read: a copy in the
-// log, or a guess.
+// spares returns this node's fallback for each payload that it could not read. That is a copy in
+// the log, or a guess, which matches only in length and checksum.
 func (r *Repairer) spares(want []fsm.Stored) []copyResponse {
 	state, identities := r.cfg.Replica.Shared().Image(), make([]backlog.Identity, len(want))
 	responses := make([]copyResponse, len(want))

@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file decides whether the leader sends a member an outline or the whole state.
+// This file decides whether the leader sends a member the whole state or an outline, which is a
+// snapshot without the payloads that are in files.
 
 // quorumSurvey counts the voters other than one that needs a snapshot. It includes the leader.
 type quorumSurvey struct {

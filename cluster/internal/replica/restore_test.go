@@ -41,18 +41,18 @@ func TestABrokenRestoreLeavesTheStateAsItWas(t *testing.T) {
 	for i, data := range broken {
 		r, was, fatal, err := restore(data)
 		if err == nil || fatal == nil {
-			t.Fatalf("broken snapshot %d: error %v, the node was given up with %v", i, err, fatal)
+			t.Fatalf("broken snapshot %d: error %v, the node failed with %v", i, err, fatal)
 		}
 		if r.m != was || r.m.Hash() != hash || r.index.Load() != was.AppliedIndex() {
 			t.Fatalf("broken snapshot %d changed the state", i)
 		}
 		if _, err := r.Snapshot(); err == nil {
-			t.Fatalf("a node that was given up over broken snapshot %d took one", i)
+			t.Fatalf("a node that failed on broken snapshot %d still took a snapshot", i)
 		}
 	}
 	r, _, fatal, err := restore(good)
 	if err != nil || fatal != nil || r.m.Hash() != testMachine(ours, 20).Hash() {
-		t.Errorf("a whole snapshot: error %v, given up with %v, digest %x", err, fatal, r.m.Hash())
+		t.Errorf("a whole snapshot: error %v, fatal error %v, digest %x", err, fatal, r.m.Hash())
 	}
 }
 

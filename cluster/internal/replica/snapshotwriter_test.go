@@ -40,7 +40,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	w := pace{dir, stop}.writer(sink)
 	defer w.close()
 	if w.file == nil {
-		t.Error("it does not find the file to flush")
+		t.Error("the writer does not find the file to fsync")
 	}
 	const write = pieceBytes / 4
 	want := bytes.Repeat([]byte("0123456789abcdef"), 3*pieceBytes/16)
@@ -61,5 +61,5 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 			return
 		}
 	}
-	t.Error("a node that stops goes on with its snapshot")
+	t.Error("a node that is stopping continues its snapshot")
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PayloadsPart is the inverse of the share of the node's memory that payloads may use before the
-// oldest spill to disk. While a snapshot is being written, its image can hold the same amount again.
+// Payloads may use 1/PayloadsPart of the node's memory before the oldest spill to disk. While a
+// snapshot is being written, its image can hold the same amount again.
 const PayloadsPart = 8
 
 const spillRetry = 10 * time.Second

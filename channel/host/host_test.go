@@ -418,6 +418,21 @@ func (x *topic) Replay(context.Context) channel.Replayed {
 }
 func (x *topic) Stop(context.Context) { close(x.stopped) }
 
+func TestRecordsKeepTheHeaderThatNamesTheirTenant(t *testing.T) {
+	t.Parallel()
+	n, started := newNode(t, false), make(chan channel.Intake, 1)
+	h := host.Start(host.Config{Node: n, Logger: slog.New(slog.DiscardHandler), Kafka: func(_ *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
+		started <- in
+		return &topic{in, make(chan struct{})}, nil
+	}})
+	defer h.Close(t.Context())
+	n.do(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in",
+		Payload: `{"steps": [{"enqueue": {"queue": "q", "tenant_from": "account"}}], "ingress": {"kafka": {"brokers": ["b:1"], "topic": "t", "group": "g"}}}`})
+	if got := (<-started).ForwardHeaders; !slices.Contains(got, "Account") {
+		t.Errorf("the ingress passes on only the headers %v", got)
+	}
+}
+
 func TestTokenURLObeysEgressRules(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.NotFoundHandler())

@@ -327,6 +327,26 @@ var featuresOf27 = features{
 
 var featuresOf28 = features{
 	"dead-lettering at expiry": changes(api.Settings{DeadLetterQueue: new("dead"), DeadLetterExpired: new(true)}),
+	"message tenant":           sends(api.Message{Tenant: "acme"}),
+	"tenant limit":             changes(api.Settings{TenantConcurrency: new(1000)}),
+	"job for a tenant":         opens(api.Job{ID: "tenant", Action: api.RecoverAll, Tenant: "acme"}),
+	"topic": func(t *testing.T, c *api.Client) error {
+		_, err := c.CreateTopic(t.Context(), "events", api.TopicSettings{})
+		return err
+	},
+	"publish": func(t *testing.T, c *api.Client) error {
+		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{}) // The publish must fail or succeed by itself.
+		_, err := c.Publish(t.Context(), "events", api.Message{})
+		return err
+	},
+	"channel that publishes": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutChannel(t.Context(), "publishing", []byte(`{"steps": [{"publish": {"topic": "events"}}]}`))
+		return err
+	},
+	"channel that names tenants": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutChannel(t.Context(), "fair", []byte(`{"steps": [{"enqueue": {"queue": "features", "tenant_from": "X-Account"}}]}`))
+		return err
+	},
 }
 
 func changes(s api.Settings) func(*testing.T, *api.Client) error {

@@ -87,13 +87,13 @@ func checkUnwrapped(r *bufio.Reader) error {
 	start, err := r.Peek(32)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return fmt.Errorf("cannot be read: %w", err)
+		return fmt.Errorf("it cannot be read: %w", err)
 	case len(start) == 0:
-		return errors.New("is empty: the command that should have written it has probably failed")
+		return errors.New("it is empty, so the command that should have written it has probably failed")
 	}
 	for _, w := range wrappers {
 		if bytes.HasPrefix(start, []byte(w.prefix)) {
-			return fmt.Errorf("is %s: pipe it through %s, and give - as the file name", w.what, w.undo)
+			return fmt.Errorf("it is %s. Pipe it through %s, and give - as the file name", w.what, w.undo)
 		}
 	}
 	return nil

@@ -61,7 +61,7 @@ func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (
 	defer source.Close()
 	buffered := bufio.NewReader(source)
 	if err := checkUnwrapped(buffered); err != nil {
-		return nil, snapshot.Summary{}, fmt.Errorf("%s %w", sourceName(path), err)
+		return nil, snapshot.Summary{}, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
 	}
 	limitMemory()
 	line := newProgressLine(c.ErrOrStderr())

@@ -43,7 +43,7 @@ Messages without a tenant are not listed.`,
 		switch {
 		case page.Next != "": // Senders choose tenant names, so the name is quoted for a shell.
 			more(c.ErrOrStderr(), "'"+strings.ReplaceAll(page.Next, "'", `'\''`)+"'")
-		case !byName && len(page.Items) == l.Limit:
+		case !byName && l.Limit > 0 && len(page.Items) == l.Limit:
 			fmt.Fprintln(c.ErrOrStderr(), "There may be more tenants. To page through all of them, add: --by-name")
 		}
 		return table(c.OutOrStdout(), rows)

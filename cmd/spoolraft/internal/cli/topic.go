@@ -187,11 +187,11 @@ See docs/guides/topics.md for the syntax of filters.`,
 		switch {
 		case filter == "" && o.FilterOn != "":
 			return usagef("--filter-on requires --filter")
-		case filter != "":
-			if err := json.Unmarshal([]byte(filter), &o.Filter); err != nil {
-				return usagef(`nothing was changed: --filter must be JSON in single quotes, such as '{"type": ["paid"]}' (%v)`, err)
-			}
+		case filter != "" && (!json.Valid([]byte(filter)) || !strings.HasPrefix(strings.TrimSpace(filter), "{")):
+			// This includes null, which jq prints for a missing value and the API takes for no filter.
+			return usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
+		o.Filter = json.RawMessage(filter)
 		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
 		if err != nil || r.json {
 			return r.printResponse(c, err)

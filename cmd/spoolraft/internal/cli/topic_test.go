@@ -20,7 +20,8 @@ func TestTopicCommands(t *testing.T) {
 	s.prints("topic subscribe orders large --filter-on payload --filter "+filter, "large active 0 0 0 plain payload "+filter)
 
 	// None of these mistakes may replace the filter.
-	s.exits(ExitUsage, "must be JSON", "", "topic subscribe orders large --filter {total:[1]}")
+	s.exits(ExitUsage, "must be a JSON object", "", "topic subscribe orders large --filter {total:[1]}")
+	s.exits(ExitUsage, "must be a JSON object", "", "topic subscribe orders large --filter null")
 	s.exits(ExitUsage, "must not be empty", "", "topic subscribe orders large --filter", "")
 	s.exits(ExitUsage, "requires --filter", "", "topic subscribe orders large --filter-on payload")
 	s.exits(ExitRefused, "numerc", "", `topic subscribe orders large --filter {"total":[{"numerc":1}]}`)

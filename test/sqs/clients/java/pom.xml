@@ -16,11 +16,9 @@
   <dependencies>
     <dependency><groupId>software.amazon.awssdk</groupId><artifactId>sqs</artifactId></dependency>
     <dependency><groupId>io.awspring.cloud</groupId><artifactId>spring-cloud-aws-starter-sqs</artifactId><version>4.1.0</version></dependency>
-    <dependency>
-      <groupId>io.awspring.cloud</groupId><artifactId>spring-cloud-aws-starter-sns</artifactId><version>4.1.0</version>
-      <!-- Only subscribers that SNS calls over HTTP need this library. -->
-      <exclusions><exclusion><groupId>software.amazon.awssdk</groupId><artifactId>sns-message-manager</artifactId></exclusion></exclusions>
-    </dependency>
+    <dependency><groupId>io.awspring.cloud</groupId><artifactId>spring-cloud-aws-starter-sns</artifactId><version>4.1.0</version></dependency>
+    <!-- The starter needs this library, and was built with this version of it. -->
+    <dependency><groupId>software.amazon.awssdk</groupId><artifactId>sns-message-manager</artifactId><version>2.47.4</version></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-jackson</artifactId><version>4.0.7</version></dependency>
   </dependencies>
   <build>

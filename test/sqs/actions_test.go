@@ -276,7 +276,7 @@ func TestAMessageOutlivesItsDeadLetterQueue(t *testing.T) {
 func TestWithoutARedrivePolicyAMessageIsRetriedForever(t *testing.T) {
 	q := connect(t).standard()
 	q.send("again")
-	q.exhaust("again", 12) // more than the native default
+	q.exhaust("again", 12) // The native API would stop retrying earlier by default.
 	equal(t, "receive count", q.next("again").Attributes["ApproximateReceiveCount"], "13")
 }
 
@@ -284,7 +284,7 @@ func TestAMoveTaskCanBeCancelled(t *testing.T) {
 	s := connect(t)
 	dead := s.standard()
 	q := s.standard("RedrivePolicy", dead.policy(1))
-	const backlog = 1000 // lasts longer than the test, at one message per second
+	const backlog = 1000 // At one message per second, the task outlasts the test.
 	s.node.v1(t, "POST", dead.nativePath()+"/send-batch", toJSON(object{"items": slices.Repeat(list{object{"payload": "m"}}, backlog)}), "Content-Type", "application/json")
 	start := &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn(), DestinationArn: q.arn(), MaxNumberOfMessagesPerSecond: new(int32(1))}
 	handle := do(t, s.StartMessageMoveTask, start).TaskHandle

@@ -25,7 +25,7 @@ func (s *session) submit(r *http.Request) response {
 	return available(s, func() *http.Request {
 		again := r.Clone(s.Context())
 		if r.GetBody != nil {
-			again.Body, _ = r.GetBody() // never fails for a body in memory
+			again.Body, _ = r.GetBody() // It cannot fail for a body in memory.
 		}
 		return again
 	})

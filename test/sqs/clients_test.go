@@ -33,9 +33,9 @@ type client struct {
 	install func(t *testing.T) []string
 	inCI    bool
 
-	fifo, moves bool // whether it knows FIFO queues and move tasks
-	worker      bool // whether it has the work command
-	sdk         bool // whether it is a current SDK with the send command
+	fifo, moves bool // The library supports FIFO queues, and move tasks.
+	worker      bool // The program has the command work.
+	sdk         bool // The library is a current SDK, and the program has the command send.
 }
 
 var clients = []client{
@@ -110,7 +110,7 @@ func (s *session) start(c client) *program {
 	check(s, err)
 	check(s, cmd.Start())
 	s.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its workers; it may have ended already
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // This also ends its workers. It fails if all have ended.
 		_ = cmd.Wait()
 	})
 	p := &program{s.T, commands, make(chan string, 100)}
@@ -166,7 +166,7 @@ func (p *program) expect(want string) {
 	p.t.Helper()
 	patience := 5 * time.Minute
 	if *allClients {
-		patience *= 4 // the AWS CLI starts a process for each of a tour's 30 requests
+		patience *= 4 // The AWS CLI starts a process for each of a tour's 30 requests.
 	}
 	select {
 	case got, running := <-p.responses:
@@ -190,7 +190,8 @@ func outDir(t *testing.T, name string) string {
 	return dir
 }
 
-var installations sync.Map // of functions that return an error, by script and arguments
+// installations maps a script with its arguments to a function that runs it once.
+var installations sync.Map
 
 // installOnce runs a shell script at most once for all tests. It tries again after a
 // failure, because registries fail now and then.

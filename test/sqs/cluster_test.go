@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	spoolraft string // the server and the CLI
+	spoolraft string // This is the path of the binary.
 
 	// shared is the cluster of every test that leaves the nodes running and uses its own queues.
 	shared struct {
@@ -70,7 +70,7 @@ func run(m *testing.M) (code int) {
 	return code
 }
 
-// wholeRun makes what a test starts last until all tests have ended.
+// wholeRun postpones a test's cleanup until all tests have ended.
 type wholeRun struct{ testing.TB }
 
 func (wholeRun) Cleanup(f func()) { shared.cleanups = append(shared.cleanups, f) }
@@ -92,8 +92,8 @@ type cluster struct {
 
 type node struct {
 	name     string
-	api, sqs string // the URLs of the two listeners
-	log      string // the path of its standard error
+	api, sqs string // These are the URLs of the two listeners.
+	log      string // This is the path of the file with the node's standard error.
 	args     []string
 	process  *exec.Cmd
 }
@@ -156,7 +156,7 @@ var routine = regexp.MustCompile(`"level":"(INFO|DEBUG)"|"msg":"(a fault rule|fa
 func (c *cluster) warnings() string {
 	var all []string
 	for _, n := range c.nodes {
-		text, _ := os.ReadFile(n.log) // a node that did not start has no log
+		text, _ := os.ReadFile(n.log) // A node that did not start has no log.
 		lines := slices.DeleteFunc(slices.Collect(strings.Lines(string(text))), func(line string) bool {
 			return routine.MatchString(line)
 		})
@@ -192,7 +192,7 @@ func (n *node) start(t testing.TB) {
 }
 
 func (n *node) kill() {
-	_ = n.process.Process.Kill() // it may have ended already
+	_ = n.process.Process.Kill() // The process may have ended already.
 	_ = n.process.Wait()
 }
 
@@ -267,7 +267,7 @@ func (r response) decode(t testing.TB, into any) {
 	}
 }
 
-// direct never uses a proxy.
+// direct is an HTTP client that never uses a proxy.
 var direct = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 
 func roundTrip(r *http.Request) (response, error) {

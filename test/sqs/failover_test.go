@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// startInvocations makes the first attempt of each case in invocations. The function
+// startInvocations makes the first attempt of each case in invocations. The returned function
 // makes the other attempts at a node, and checks what is stored.
 func (s *session) startInvocations() (finish func(*node)) {
 	otherKey := s.newKey("send")
@@ -75,7 +75,7 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	t.Parallel()
 	sdks := slices.DeleteFunc(chosenClients(), func(c client) bool { return !c.sdk })
 	for _, sdk := range sdks {
-		sdk.install(t) // before the roles are known, because it can take long
+		sdk.install(t) // Install first, because the leader could change during a long installation.
 	}
 	c := ownCluster(t, 3)
 	_, follower := c.roles(t)
@@ -106,7 +106,7 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	var leader *node
 	await.Until(t, "a leader other than the clients' node", func() bool {
 		if leader, _ = c.roles(t); leader == follower {
-			_, _ = roundTrip(leader.request(t, "POST", "/v1/cluster/transfer", "")) // the loop sees the result
+			_, _ = roundTrip(leader.request(t, "POST", "/v1/cluster/transfer", "")) // The next iteration checks the result.
 		}
 		return leader != follower
 	})
@@ -120,7 +120,7 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 		q.receive(10, "before", "during")
 	}
 	idle.send("after")
-	if got := woken(); got == nil { // the poll's 20 seconds may have ended first
+	if got := woken(); got == nil { // The poll's 20 seconds may have ended first.
 		idle.next("after")
 	}
 	for _, f := range flows {
@@ -137,7 +137,8 @@ type flow struct {
 	received      []string
 }
 
-// start sends until some more messages have followed the signal.
+// start runs the producer and the consumer. After the signal, the producer sends a given number
+// of further messages and stops.
 func (f *flow) start(signal <-chan struct{}, more int) {
 	ctx, cancel := context.WithCancel(f.Context())
 	f.stopConsumer = cancel

@@ -99,7 +99,7 @@ func TestFIFODeduplicationByGroup(t *testing.T) {
 	q.sendKeyed("3", "other", "bc")
 	q.sendKeyed("repeat", "a", "bc")
 	q.set("DeduplicationScope", "queue")
-	q.sendKeyed("4", "after", "bc") // the scope at creation stays in force
+	q.sendKeyed("4", "after", "bc") // The queue keeps the scope that it was created with.
 	q.receive(10, "1", "2", "3", "4")
 }
 
@@ -113,6 +113,6 @@ func TestFIFOAReceiveAttemptCanBeRepeated(t *testing.T) {
 	equal(t, "bodies", bodies(first), []string{"1", "2"})
 	equal(t, "the repeat at another node", do(t, q.at(q.cluster.nodes[0]).ReceiveMessage, in).Messages, first)
 	q.delete(first...)
-	q.delete(first...) // as after a lost response
+	q.delete(first...) // An SDK repeats the request like this after a lost response.
 	refused(t, invalidValue, q.ReceiveMessage, in)
 }

@@ -25,7 +25,7 @@ func TestManual(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()
 			shell := exec.CommandContext(ctx, "bash")
-			shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // lets the shell kill its jobs
+			shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // SIGTERM lets the shell kill its jobs.
 			shell.Dir = work
 			shell.Env = append(isolated(t), "PATH="+strings.Join(path, ":"), "TMPDIR="+t.TempDir(), "NODE_NO_WARNINGS=1")
 			var addresses []string

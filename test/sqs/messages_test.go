@@ -38,7 +38,7 @@ func TestOnlyRequestedAttributesAreReturned(t *testing.T) {
 	do(t, q.SendMessage, &sqs.SendMessageInput{QueueUrl: q.url, MessageBody: new("body"), MessageAttributes: all})
 	for requested, want := range map[string]string{
 		"": "", "unknown": "", "All": "a.x a.y ab größe", "*": "a.x a.y ab größe", ".*": "a.x a.y ab größe", "ab größe": "ab größe",
-		"a.*": "a.x a.y ab", // as at AWS, the dot is not part of the prefix
+		"a.*": "a.x a.y ab", // As at AWS, the dot is not part of the prefix.
 	} {
 		m := do(t, q.ReceiveMessage, &sqs.ReceiveMessageInput{QueueUrl: q.url, MessageAttributeNames: strings.Fields(requested), WaitTimeSeconds: 20}).Messages[0]
 		equal(t, "attributes for "+requested, strings.Join(keys(m.MessageAttributes), " "), want)

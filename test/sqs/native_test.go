@@ -73,7 +73,7 @@ func TestBothAPIsSeeTheSameSettings(t *testing.T) {
 	equal(t, "retention", attributes["MessageRetentionPeriod"], "700")
 	equal(t, "policy", attributes["RedrivePolicy"], dead.policy(7))
 
-	s.node.v1(t, "POST", q.nativePath()+"/send", "not delayed") // DelaySeconds applies only to SQS requests
+	s.node.v1(t, "POST", q.nativePath()+"/send", "not delayed") // DelaySeconds applies only to SQS requests.
 	q.receive(1)
 	s.node.v1(t, "PATCH", q.nativePath(), `{"paused": false}`)
 	q.receive(1, "not delayed")
@@ -92,7 +92,7 @@ func TestNativeQueuesServeSQSClients(t *testing.T) {
 	s.node.cli(t, adminKey, "queue", "create", "native:fifo", "--spool", s.spool)
 	q := &queue{s, "native.fifo", do(t, s.GetQueueUrl, &sqs.GetQueueUrlInput{QueueName: new("native.fifo")}).QueueUrl}
 	equal(t, "FifoQueue", q.attributes()["FifoQueue"], "true")
-	// Without a deduplication window, the queue could not keep the promise of FIFO.
+	// Without a deduplication window, a FIFO queue could not deduplicate, so it rejects sends.
 	refused(t, invalidValue, s.SendMessage, &sqs.SendMessageInput{QueueUrl: q.url, MessageBody: new("b"), MessageGroupId: new("g"), MessageDeduplicationId: new("id")})
 	s.node.v1(t, "PATCH", q.nativePath(), `{"dedupWindowSeconds": 300}`)
 	q.sendKeyed("kept", "g", "id")

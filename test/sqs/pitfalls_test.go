@@ -64,7 +64,7 @@ func TestPitfall05AttributesOfEachTypeHaveAnMD5(t *testing.T) {
 	q := connect(t).standard()
 	custom := messageAttributes{"s": textAttribute("String.name", "Zoë"), "n": textAttribute("Number.int", "7"), "B": binaryAttribute("Binary.png", 1, 2)}
 	for want, attributes := range map[string]messageAttributes{
-		"235c5c510d26fb653d073faed50ae77c": {"timestamp": textAttribute("Number", "1493147359900")}, // as AWS computes it
+		"235c5c510d26fb653d073faed50ae77c": {"timestamp": textAttribute("Number", "1493147359900")}, // AWS returned this checksum.
 		"a75af2162064b5620e337e05d8ca0cb3": {"n": textAttribute("Number", "1"), "b": binaryAttribute("Binary", 0, 0xff)},
 		attributesMD5(custom):              custom,
 	} {
@@ -237,7 +237,7 @@ func TestPitfall18ALongPollEndsWhenAMessageBecomesVisible(t *testing.T) {
 
 func TestPitfall19WaitTimeZeroIsAllowed(t *testing.T) {
 	q := connect(t).standard("ReceiveMessageWaitTimeSeconds", "20")
-	// If the queue's wait applied, this message would end it.
+	// If the receive wrongly used the queue's wait time, it would return this message.
 	do(t, q.SendMessage, &sqs.SendMessageInput{QueueUrl: q.url, MessageBody: new("late"), DelaySeconds: 19})
 	equal(t, "response", q.call(jsonRequest, "ReceiveMessage", object{"QueueUrl": q.url, "WaitTimeSeconds": 0}).fields(t), object{})
 }

@@ -17,13 +17,14 @@ import (
 func newInvocationID() string {
 	b := make([]byte, 16)
 	rand.Read(b)
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // a UUID of version 4
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // These bits mark a UUID of version 4.
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// attempt is one request of an SDK call that sends the body "same", unless it differs as given.
+// attempt is one request of an SDK call that sends the body "same". The field differs overrides
+// parameters of the request.
 type attempt struct {
-	header   string // amz-sdk-request
+	header   string // This is the value of amz-sdk-request.
 	differs  object
 	otherKey bool
 }
@@ -56,7 +57,7 @@ var invocations = map[string]struct {
 	"another API key":        {append(numbers(1), attempt{header: "attempt=2", otherKey: true}), 2},
 	"attempts 1, 1":          {numbers(1, 1), 2},
 	"attempts 1, 2, 2":       {numbers(1, 2, 2), 2},
-	"attempts 1, 1, 2":       {numbers(1, 1, 2), 3}, // after a collision, nothing is merged
+	"attempts 1, 1, 2":       {numbers(1, 1, 2), 3}, // After a collision, the server stores every attempt.
 	"attempts 1, 17":         {numbers(1, 17), 2},
 	"attempts 0, 1":          {numbers(0, 1), 2},
 	"without attempt number": {[]attempt{{}, {}}, 2},
@@ -165,7 +166,7 @@ func (c *invocation) tenEqualBodies(n *node, attempt int) int {
 	return len(got.Successful)
 }
 
-// partlyCommitted returns a batch of ten of which a quota has admitted four.
+// partlyCommitted sends a batch of ten messages, of which a quota lets the server store only four.
 func (s *session) partlyCommitted() *invocation {
 	s.Helper()
 	s, _ = s.inNewSpool(`{"maxMessages": 4}`)
@@ -229,7 +230,7 @@ func (s *session) dropResponses(send func(q *queue, bodies ...string)) {
 			want = append(want, bodies...)
 		}
 	}
-	send(q, "single") // a new call with the same content is a new message
+	send(q, "single") // A new call with the same content is a new message.
 	q.receive(10, append(want, "single")...)
 }
 

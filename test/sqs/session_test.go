@@ -150,7 +150,7 @@ func toJSON(value any) string {
 	return string(text)
 }
 
-// do calls an action of the SDK, which must succeed.
+// do calls an action of an SDK, which must succeed.
 func do[In, Out, Options any](t testing.TB, call action[In, Out, Options], in In, options ...func(*Options)) Out {
 	t.Helper()
 	out, err := call(t.Context(), in, options...)
@@ -158,7 +158,7 @@ func do[In, Out, Options any](t testing.TB, call action[In, Out, Options], in In
 	return out
 }
 
-// refused calls an action of the SDK, which must fail with the given error.
+// refused calls an action of an SDK, which must fail with the given error.
 func refused[In, Out, Options any](t testing.TB, want apiError, call action[In, Out, Options], in In, options ...func(*Options)) {
 	t.Helper()
 	_, err := call(t.Context(), in, options...)
@@ -224,7 +224,7 @@ func (q *queue) nativeName() string { return strings.Replace(q.name, ".fifo", ":
 
 func (q *queue) nativePath() string { return "/v1/spools/" + q.spool + "/queues/" + q.nativeName() }
 
-// group is the message group of sends that name none.
+// group returns the default MessageGroupId of the tests, which only FIFO queues need.
 func (q *queue) group() *string {
 	if strings.HasSuffix(q.name, ".fifo") {
 		return new("group")
@@ -284,7 +284,7 @@ func (q *queue) next(want string) (m types.Message) {
 	return m
 }
 
-// poll starts one long poll and returns once it waits at the leader. The function
+// poll starts one long poll and returns once it waits at the leader. The returned function
 // returns the bodies that it receives.
 func (q *queue) poll(max int32) func() []string {
 	q.Helper()
@@ -380,7 +380,7 @@ func (s *session) elapse(d time.Duration) {
 	timer.next("tick")
 }
 
-// inject adds a fault rule for the next request that names this queue. The function
+// inject adds a fault rule for the next request that names this queue. The returned function
 // requires that the fault has occurred.
 func (q *queue) inject(fault string) (occurred func()) {
 	q.Helper()

@@ -13,7 +13,8 @@ type invalidRequest struct {
 	want       apiError
 }
 
-// rejects makes each request in both protocols, with this queue's URL unless it has another.
+// rejects requires that each request fails in both protocols. A request without a QueueUrl gets
+// this queue's.
 func (q *queue) rejects(requests ...invalidRequest) {
 	for _, r := range requests {
 		parameters := object{"QueueUrl": q.url}
@@ -156,7 +157,7 @@ func TestInvalidMessagesAreRejected(t *testing.T) {
 
 var batchActions = []string{"SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"}
 
-// batch returns entries that are complete for every batch action.
+// batch returns entries that have the required members of every batch action.
 func batch(ids ...string) object {
 	entries := list{}
 	for _, id := range ids {

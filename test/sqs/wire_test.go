@@ -146,7 +146,7 @@ func (s *session) callAt(target string, p protocol, action string, parameters ob
 	})
 }
 
-// ok requires success.
+// ok fails the test unless the request succeeded.
 func (r response) ok(t testing.TB) response {
 	t.Helper()
 	if r.status != http.StatusOK {
@@ -162,7 +162,7 @@ func (r response) fields(t testing.TB) (members object) {
 	return members
 }
 
-// failed requires an error in the complete form of the named protocol.
+// failed checks the status, the headers and the body of an error in the named protocol.
 func (r response) failed(t testing.TB, protocol string, want apiError) {
 	t.Helper()
 	if r.status != want.status {

@@ -44,7 +44,7 @@ const (
 // setting describes an attribute that can be written.
 type setting struct {
 	syntax
-	fallback string // the default, or "" for none
+	fallback string // This is the default value, or "" if there is none.
 	fifoOnly bool
 }
 
@@ -60,7 +60,7 @@ var settings = map[string]setting{
 	attrDelay:        {syntax: between(0, maxDelaySeconds), fallback: "0"},
 	attrMaxSize:      {syntax: between(1024, maxMessageBytes), fallback: strconv.Itoa(maxMessageBytes)},
 	attrWait:         {syntax: between(0, maxWaitSeconds), fallback: "0"},
-	attrRedrive:      {syntax: anyText}, // checked by setRedrive
+	attrRedrive:      {syntax: anyText}, // setRedrive checks it.
 	attrRedriveAllow: {syntax: allowPolicySyntax},
 	"Policy":         {syntax: policySyntax},
 	attrKMSKey:       {syntax: anyText},
@@ -209,7 +209,7 @@ func (c *Call) attributesOf(q queue) map[string]string {
 	return all
 }
 
-// sameAttribute compares two normalized values. Policies are compared by their meaning.
+// sameAttribute compares two normalized values. It compares policies after parsing them.
 func sameAttribute(name, a, b string) bool {
 	switch {
 	case a == b:

@@ -15,10 +15,10 @@ type item struct {
 	proposed  bool
 	duplicate bool
 	id        fsm.MessageID
-	stableID  fsm.StableID // of a message that was sent
+	stableID  fsm.StableID // Only sends and publishes set it.
 }
 
-// batchItems checks what all batches have in common.
+// batchItems checks that a batch has entries with valid, distinct ids, and returns an item for each.
 func (c *Call) batchItems() ([]item, *wire.Error) {
 	entries := c.Request.Entries
 	if len(entries) == 0 {
@@ -64,9 +64,10 @@ func (c *Call) propose(commands []fsm.Command) []fsm.Outcome {
 
 const maxInFlightPause = 50 * time.Millisecond
 
-// batchError returns the error that fails a whole batch, or nil. SDKs retry requests, never
-// entries, so a server error fails a batch that is safe to repeat. So does a refusal that every
-// proposed entry shares and that has nothing to do with their contents.
+// batchError returns the error that fails a whole batch, or nil. SDKs retry whole requests
+// but not single entries. If the batch is safe to repeat, one entry's server error therefore fails
+// all of it. The batch also fails if the cluster rejected every proposed entry for a reason other
+// than its content, such as a full spool.
 func batchError(items []item, repeatable bool) *wire.Error {
 	var worst, shared *wire.Error
 	untouched := true

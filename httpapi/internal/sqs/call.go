@@ -23,12 +23,12 @@ type Broker interface {
 // Adapter runs actions. It is safe for concurrent use.
 type Adapter struct {
 	Broker          Broker
-	BaseURL         string // the scheme and host of queue URLs, or "" for those of each request
-	MaxMessageBytes int    // the node's own limit
-	RetryDedup      bool   // store a send that an SDK retries only once
+	BaseURL         string // Queue URLs start with it. If it is empty, they use the scheme and host of the request.
+	MaxMessageBytes int    // This is the node's limit, which applies in addition to a queue's.
+	RetryDedup      bool   // If it is set, a send that an SDK retries is stored only once.
 
 	metadata metadataCache
-	spools   sync.Map // names by account, which is computed from the name
+	spools   sync.Map // It maps accounts to spool names. An account is a hash of the name, so no entry goes stale.
 }
 
 // Caller is the API key of a request.
@@ -46,20 +46,20 @@ type Call struct {
 	Request  wire.Request
 	HTTP     *http.Request
 	Caller   Caller
-	Region   string // as signed, or "" if unknown
+	Region   string // This is the region in the signature, or "" if the request has none.
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
-	Rules    fsm.Version // that the cluster has adopted, as far as this node knows
+	Rules    fsm.Version // This is the cluster's version, as far as this node knows.
 
 	Response wire.Response
-	Receive  *PlannedReceive // set by ReceiveMessage, which the server then performs
+	Receive  *PlannedReceive // ReceiveMessage only sets this field. The server then performs the receive.
 	Report
 
 	adapter *Adapter
 	ctx     context.Context
 }
 
-// Report is what logs and metrics record about a call. Its names are valid native ones.
+// Report is what logs and metrics record about a call. It uses the names of the native API.
 type Report struct {
 	Spool      string
 	Queue      string
@@ -67,9 +67,9 @@ type Report struct {
 	MessageID  fsm.MessageID
 	JobID      string
 	Job        *fsm.JobOrder
-	Items      []string // the outcome of each batch entry
-	Duplicates int      // sends that stored nothing
-	Collisions int      // sends that reused another call's invocation id
+	Items      []string // It has the outcome of each batch entry.
+	Duplicates int      // It counts the sends that repeated an earlier one.
+	Collisions int      // It counts the sends that reused another call's invocation id.
 }
 
 // The outcomes of entries that succeeded.

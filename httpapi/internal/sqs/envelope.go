@@ -114,7 +114,7 @@ func parseProtocolData(text string) (d protocolData) {
 func (d *protocolData) attributeOf(name, value string) (wire.Attribute, bool) {
 	a := wire.Attribute{Name: name, DataType: cmp.Or(d.types[name], typeString), StringValue: value}
 	if baseType(a.DataType) == typeBinary {
-		raw, _ := base64.StdEncoding.DecodeString(value) // envelopeOf encoded it
+		raw, _ := base64.StdEncoding.DecodeString(value) // envelopeOf encoded it, so it is valid.
 		a.StringValue, a.BinaryValue = "", string(raw)
 	}
 	return a, validAttributeName(name) && value != "" && wire.ValidText(value)

@@ -25,7 +25,7 @@ func errNeedsAdmin(missing string) *wire.Error {
 	return wire.AccessDenied.Errorf("The %s does not exist, and this API key lacks the scope admin to create it. Nothing was changed. Create it beforehand with another API key.", missing)
 }
 
-// invalid returns an InvalidParameterValue. The fact is a sentence without its period.
+// invalid returns an InvalidParameterValue. Its argument fact is a sentence without the final period.
 func invalid(fact string, args ...any) *wire.Error {
 	return wire.InvalidParameterValue.Errorf(fact+". Nothing was changed.", args...)
 }
@@ -92,7 +92,7 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	case fsm.CodeDedupInFlight:
 		return wire.Unavailable("another send with the same deduplication id is still in progress")
 	default:
-		return wire.ErrUnconfirmed // a code of a later version
+		return wire.ErrUnconfirmed // A node of a later version returned a code that this one does not know.
 	}
 }
 

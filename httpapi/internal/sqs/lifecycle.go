@@ -41,7 +41,8 @@ func createQueue(c *Call) *wire.Error {
 }
 
 // create succeeds if the command creates the queue, or if the queue exists with the given
-// attributes and tags. It looks first, because a full cluster rejects the command.
+// attributes and tags. It reads the queue first, because a full cluster would reject the
+// command even if the queue exists.
 func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) *wire.Error {
 	for c.hasTime() {
 		switch q, err := c.readQueue(c.Queue); {
@@ -52,7 +53,7 @@ func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) 
 		}
 		switch result, err := c.do(command); {
 		case result.Code == fsm.CodeRetentionLimit && attributes[attrRetention] == "":
-			command.Patch.To.RetentionSeconds = uint32(result.Max) // only the default was too long
+			command.Patch.To.RetentionSeconds = uint32(result.Max) // The client gave no retention, so use the longest that the spool allows.
 		case result.Code != fsm.CodeQueueExists && result.Code != fsm.CodeQueueDeleting:
 			return err
 		}

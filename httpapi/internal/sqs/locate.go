@@ -59,7 +59,7 @@ func (c *Call) locateURL() *wire.Error {
 	return err
 }
 
-// enter selects the spool of a queue's URL, and returns the queue's name.
+// enter sets the call's spool from a queue's URL, and returns the queue's name.
 func (c *Call) enter(address string) (name string, err *wire.Error) {
 	spool, name, ok := parseQueueURL(address)
 	switch {
@@ -113,9 +113,9 @@ func (c *Call) locateARN(arn string) (err *wire.Error) {
 	return err
 }
 
-// ownerOf returns the spool that an ARN or a request means by the account of a queue. Programs
-// often make an account up, and then mean the call's spool. The account of the default spool is
-// also the usual made-up one, so it stands for that spool only if the queue exists there.
+// ownerOf returns the spool of a queue, given the account in an ARN or a request. Programs often
+// use a made-up account, so an unknown one selects the call's spool. The most common made-up
+// account is also that of the default spool, so it selects that spool only if the queue is there.
 func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	switch {
 	case IsAccountOf(c.Spool, account):
@@ -164,7 +164,7 @@ func (c *Call) enterAccount(account string) (err *wire.Error) {
 	return nil
 }
 
-// findSpool searches all spools for the one of an account.
+// findSpool returns the spool that has this account. It searches all spools.
 func (c *Call) findSpool(account string) (string, *wire.Error) {
 	if spool, ok := c.adapter.spools.Load(account); ok {
 		return spool.(string), nil

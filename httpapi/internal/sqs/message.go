@@ -16,7 +16,7 @@ import (
 
 const (
 	maxAttributes          = 10
-	maxAttributeNameLength = 256 // also of a data type
+	maxAttributeNameLength = 256 // This limit also applies to a data type.
 	maxTraceHeaderBytes    = 4096
 	attrTraceHeader        = "AWSTraceHeader"
 
@@ -134,7 +134,7 @@ func validNumber(text string) bool {
 	}
 	digits := strings.TrimLeft(m[1]+m[2], "0")
 	exponent, _ := strconv.Atoi(m[3])
-	magnitude := exponent + len(digits) - len(m[2]) - 1 // of the first significant digit
+	magnitude := exponent + len(digits) - len(m[2]) - 1 // This is the power of ten of the first significant digit.
 	digits = strings.TrimRight(digits, "0")
 	return digits == "" || len(digits) <= 38 && magnitude >= -128 && (magnitude < 126 || magnitude == 126 && digits == "1")
 }

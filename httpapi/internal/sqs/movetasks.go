@@ -25,7 +25,7 @@ type taskHandle struct {
 }
 
 func (c *Call) taskHandle(id string) string {
-	text, _ := json.Marshal(taskHandle{id, c.arn(c.Queue)}) // strings always encode
+	text, _ := json.Marshal(taskHandle{id, c.arn(c.Queue)}) // Strings always encode.
 	return base64.StdEncoding.EncodeToString(text)
 }
 
@@ -42,7 +42,7 @@ func (c *Call) locateTask() *wire.Error {
 	return c.locateARN(handle.SourceArn)
 }
 
-// asResource reports a missing queue in the way of the move actions.
+// asResource gives a missing queue the error code that the move actions have for it.
 func asResource(parameter string, err *wire.Error) *wire.Error {
 	if err == errNoQueue {
 		return wire.ResourceNotFound.Errorf("The queue of the %s does not exist. Nothing was changed.", parameter)
@@ -179,7 +179,7 @@ func statusOf(j *fsm.Job) (status, failureReason string) {
 		return "CANCELLED", ""
 	case j.Status == fsm.JobTargetGone:
 		return "FAILED", wire.QueueDoesNotExist.Code
-	case j.Skipped == 0 || j.Done >= j.Expected: // messages in flight are skipped too, but were not expected
+	case j.Skipped == 0 || j.Done >= j.Expected: // The job also skips messages in flight, but Expected does not count them.
 		return "COMPLETED", ""
 	case j.Skipped > j.Blocked && j.ToOrigin:
 		return "FAILED", "CouldNotDetermineMessageSource"
@@ -199,7 +199,7 @@ func cancelMoveTask(c *Call) *wire.Error {
 	if _, err := c.do(&fsm.Command{Op: fsm.OpStopJob, Name: c.JobID}); err != nil {
 		return asResource("SourceArn", err)
 	}
-	moved := jobs[i].Done // approximate, if the final count cannot be read
+	moved := jobs[i].Done // This earlier count is reported if the final one cannot be read.
 	if answer, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue, Name: c.JobID}); err == nil {
 		moved = answer.Jobs[0].Done
 	}

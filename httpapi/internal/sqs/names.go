@@ -117,8 +117,8 @@ func splitARN(service wire.Service, arn string) (account, resource string) {
 	return parts[4], parts[5]
 }
 
-// IsAccountOf reports whether a part of an ARN or a URL stands for a spool. Some clients copy it
-// from one into the other, so it may be the spool's account or its name.
+// IsAccountOf reports whether a part of an ARN or a URL stands for a spool. URLs have the spool's
+// name and ARNs its account, but both are accepted, because some clients build one from the other.
 func IsAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
 // Subject returns the spool and the native queue name that a request seems to be about, without
@@ -140,7 +140,7 @@ func ParseMessageID(text string) (fsm.StableID, bool) {
 	if !validUUID(text) {
 		return fsm.StableID{}, false
 	}
-	raw, _ := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // validUUID has checked the digits
+	raw, _ := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // validUUID has checked the digits.
 	high, low := binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])
 	id := fsm.StableID{Queue: high>>16<<12 | high&0xFFF, Message: low & (1<<62 - 1)}
 	return id, id != fsm.StableID{} && strings.EqualFold(MessageID(id), text)

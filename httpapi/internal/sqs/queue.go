@@ -18,7 +18,7 @@ type queue struct {
 	*fsm.QueueStats
 	number uint64
 	ids    fsm.IDSpace
-	meta   *metadata // shared; see [metadata.clone]
+	meta   *metadata // Other calls share it, so change only a clone.
 }
 
 // metadata is what the adapter stores for a queue or topic beyond its native settings.
@@ -27,8 +27,8 @@ type metadata struct {
 	Attributes     map[string]string `json:"attributes,omitempty"`
 	Tags           map[string]string `json:"tags,omitempty"`
 	ModifiedAtMs   int64             `json:"modifiedAtMs,omitempty"`
-	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // a lease timeout of 1 stands for 0
-	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // the DeduplicationScope at creation
+	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The VisibilityTimeout is 0, which is stored as a lease timeout of 1.
+	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
 }
 
 // clone returns a copy that may be changed.
@@ -40,7 +40,7 @@ func (m *metadata) clone() *metadata {
 	return &c
 }
 
-// sameButForTime reports whether two versions of a queue's metadata differ in ModifiedAtMs at most.
+// sameButForTime reports whether two versions of a queue's metadata differ only in ModifiedAtMs.
 func (m *metadata) sameButForTime(other *metadata) bool {
 	return maps.Equal(m.Attributes, other.Attributes) && maps.Equal(m.Tags, other.Tags) && m.ZeroVisibility == other.ZeroVisibility
 }
@@ -55,7 +55,8 @@ func (m *metadata) encode(revision uint64) (*fsm.Metadata, *wire.Error) {
 	return &fsm.Metadata{Text: text.String(), Revision: revision}, nil
 }
 
-// metadataCache saves decoding the metadata for each message. Queues share its slots.
+// metadataCache avoids decoding the metadata for each message. Several queues and topics can map
+// to one slot, so decode also compares the text.
 type metadataCache [256]atomic.Pointer[decodedMetadata]
 
 type decodedMetadata struct {
@@ -68,13 +69,13 @@ func (cache *metadataCache) decode(number uint64, text string) *metadata {
 	d := slot.Load()
 	if d == nil || d.text != text {
 		d = &decodedMetadata{text: text}
-		_ = json.Unmarshal([]byte(text), &d.metadata) // a queue from the native API has none
+		_ = json.Unmarshal([]byte(text), &d.metadata) // A queue or topic from the native API has no metadata.
 		slot.Store(d)
 	}
 	return &d.metadata
 }
 
-// queueOf returns the first queue of an answer.
+// queueOf returns the first queue in a query's result.
 func (c *Call) queueOf(a *fsm.Answer) queue {
 	stats := &a.Queues[0]
 	number := cmp.Or(a.QueueNumber, stats.Stats.AsOf.Last.Queue)
@@ -138,7 +139,8 @@ func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error)
 		}
 		result, err := c.do(&command)
 		if result.FullNode() != nil && next.sameButForTime(q.meta) {
-			// A shorter retention can make room, so the time of the change must not prevent it.
+			// A full node rejects new metadata. Skip recording the time, so that an operator can
+			// still free space by shortening the retention.
 			command.Metadata = nil
 			result, err = c.do(&command)
 		}

@@ -52,8 +52,8 @@ func planReceive(c *Call) *wire.Error {
 	})
 }
 
-// WriteMessages writes the result of a ReceiveMessage. Escapes can make it five times the size
-// of the messages, and a buffer that grew to that would leave several times as much garbage.
+// WriteMessages writes the result of a ReceiveMessage. It allocates the buffer in advance, because
+// escapes can make it five times as large as the messages, and growing it would waste memory.
 func (c *Call) WriteMessages(deliveries []fsm.Delivery) {
 	size := 0
 	for i := range deliveries {
@@ -89,7 +89,7 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 	}
 }
 
-// systemAttributes returns those that were requested and apply to the message.
+// systemAttributes returns the requested system attributes that the message has.
 func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) []wire.Pair {
 	names := c.Request.AttributeNames
 	all := slices.Contains(names, "All")
@@ -111,7 +111,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	if isFIFO(c.Queue) {
 		group = cmp.Or(d.Envelope.Group(), id) // A tenant must not pass for a group, because it implies no order.
 		if d.Origin != nil {
-			data.dedupID = id // the queue where it failed would drop a copy with the first one
+			data.dedupID = id // If a client sent the message back with its original id, its first queue would drop it as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)
@@ -125,7 +125,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	return pairs
 }
 
-// messageAttributes returns those that were requested, sorted by name.
+// messageAttributes returns the requested message attributes, sorted by name.
 func (c *Call) messageAttributes(d *fsm.Delivery, data *protocolData, encoded bool) (attributes []wire.Attribute) {
 	for name, value := range d.Envelope.Attributes() {
 		if !c.wantsAttribute(name) || encoded && name == attrEncoding {

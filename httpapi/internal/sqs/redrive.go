@@ -15,9 +15,9 @@ const (
 	maxSourceQueues = 10
 )
 
-// redrive is the meaning of a RedrivePolicy.
+// redrive is a parsed RedrivePolicy.
 type redrive struct {
-	arn      string // of the target
+	arn      string // This is the ARN of the dead-letter queue.
 	receives uint32
 }
 
@@ -44,7 +44,7 @@ func decodePolicy(text string, members map[string]any) bool {
 
 func parseRedrive(text string) (redrive, bool) {
 	var arn string
-	var count json.Number // also accepts a string
+	var count json.Number // Clients send the count as a number or as a string.
 	ok := decodePolicy(text, map[string]any{"deadLetterTargetArn": &arn, "maxReceiveCount": &count})
 	_, target := parseARN(arn)
 	n, err := strconv.ParseUint(count.String(), 10, 32)
@@ -82,7 +82,7 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	if err := c.checkAllowedBy(target); err != nil {
 		return err
 	}
-	if name == c.Queue { // a message that moves to its own queue is retried forever
+	if name == c.Queue { // A queue that is its own dead-letter queue retries forever.
 		return c.setRedrive("", patch)
 	}
 	patch.Set |= fsm.FieldMaxRetries
@@ -111,7 +111,7 @@ func (r redrive) String() string {
 	if r.arn == "" {
 		return ""
 	}
-	arn, _ := json.Marshal(r.arn) // strings always encode
+	arn, _ := json.Marshal(r.arn) // Strings always encode.
 	return fmt.Sprintf(`{"deadLetterTargetArn":%s,"maxReceiveCount":%d}`, arn, r.receives)
 }
 

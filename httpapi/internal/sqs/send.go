@@ -12,7 +12,7 @@ import (
 
 func sendMessage(c *Call) *wire.Error {
 	items := []item{{Entry: &c.Request.Entry}}
-	items[0].ID = "" // not a member of this action
+	items[0].ID = "" // Only batch entries have an id.
 	if _, err := c.send(items); err != nil {
 		return err
 	}
@@ -50,8 +50,8 @@ func sendMessageBatch(c *Call) *wire.Error {
 	return err
 }
 
-// writeSent computes the checksums from this request, which the SDK compares them with, also if
-// the message is a duplicate.
+// writeSent writes the result of one send. Even for a duplicate, it computes the checksums from
+// this request, because the SDK compares them with what it has just sent.
 func (c *Call) writeSent(it *item) {
 	w := &c.Response
 	w.Text("MessageId", MessageID(it.stableID))
@@ -79,7 +79,7 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 		return false, err
 	}
 	if slices.ContainsFunc(items, func(it item) bool { return it.err == errNoDedupID }) {
-		return false, errNoDedupID // AWS rejects the whole batch
+		return false, errNoDedupID // AWS rejects the whole batch.
 	}
 	keyed = c.store(items, commands)
 	c.identify(items, planned)
@@ -115,7 +115,7 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	whole := c.propose([]fsm.Command{fsm.SendInOrder(sends)})[0]
 	outcomes := make([]fsm.Outcome, len(sends))
 	for i := range outcomes {
-		// The sends after a refused one share its refusal.
+		// The sends after a rejected one get the same error.
 		outcomes[i] = fsm.Outcome{Result: whole.Result.Item(min(i, len(whole.Result.Sent))), Err: whole.Err}
 	}
 	return outcomes

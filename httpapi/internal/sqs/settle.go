@@ -69,7 +69,8 @@ func (s settlement) run(c *Call, items []item) *wire.Error {
 	return nil
 }
 
-// command lets an earlier receipt handle take effect in a standard queue.
+// command returns the command for one entry. As at AWS, a standard queue also accepts the receipt
+// handle of an earlier receive.
 func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command {
 	command := fsm.Command{Op: fsm.Op(s), Spool: c.Spool, Token: token, Late: !isFIFO(c.Queue)}
 	if s == visibilityChange {
@@ -96,7 +97,8 @@ func (s settlement) check(c *Call, q queue, e *wire.Entry) (fsm.Token, *wire.Err
 	return token, nil
 }
 
-// errorOf treats a handle that had no effect as AWS does: usually as a success.
+// errorOf returns the error of one entry. As at AWS, a receipt handle that had no effect is usually
+// not an error.
 func (s settlement) errorOf(o *fsm.Outcome, fifo bool) *wire.Error {
 	switch {
 	case o.Err != nil || o.Result.Code != fsm.CodeStaleToken:

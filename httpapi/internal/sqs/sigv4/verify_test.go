@@ -102,7 +102,7 @@ func TestLifetimes(t *testing.T) {
 	}
 }
 
-// TestDerivationIsStable guards issued credentials, which are stored nowhere.
+// TestDerivationIsStable pins the derivation, because a change would invalidate all issued credentials.
 func TestDerivationIsStable(t *testing.T) {
 	master, digest := []byte("master"), sha256.Sum256([]byte("key"))
 	if id, secret := DeriveID(master, digest), DeriveSecret(master, digest); id != "NV5QVWYCCZSX7GEYYYV4MS2O" || secret != "jZKZAP0mxQq9xni5-gcRtvhDCKiCcZ34hZKJsW-lYIw" || !ValidID(id) {

@@ -8,10 +8,10 @@ import (
 
 // Kind is one of the API's errors. Clients select their exception types by Shape or by Code.
 type Kind struct {
-	Shape   string // the name in the JSON protocol
-	Code    string // the name in the query protocol
+	Shape   string // This is the name in the JSON protocol.
+	Code    string // This is the name in the query protocol.
 	Status  int
-	Outcome string // the label in metrics and logs, which is that of /v1 if it has the same error
+	Outcome string // Metrics and logs use this label. If /v1 has the same error, the labels are equal.
 }
 
 const legacy = "AWS.SimpleQueueService."
@@ -116,7 +116,7 @@ func (e *Error) Encode(p Protocol, header http.Header, requestID string) []byte 
 		w.Text("message", e.Message)
 		return append(w.b, '}')
 	}
-	if p == Query && e.Kind == UnknownOperation { // without an action, AWS does not reach the service
+	if p == Query && e.Kind == UnknownOperation { // AWS reports a missing action in this shorter format.
 		w.open(e.Shape, "")
 		w.Text("Message", e.Message)
 		w.close(e.Shape, "")

@@ -27,7 +27,7 @@ type Request struct {
 	NextToken              string
 	MaxResults             Optional[int]
 	Attributes             []Pair
-	AttributeNames         []string // includes MessageSystemAttributeNames
+	AttributeNames         []string // This also holds the MessageSystemAttributeNames.
 	Tags                   []Pair
 	TagKeys                []string
 	Entries                []Entry
@@ -81,7 +81,7 @@ type Attribute struct {
 	DataType    string
 	StringValue string
 	BinaryValue string
-	HasList     bool // it has StringListValues or BinaryListValues
+	HasList     bool // The attribute has StringListValues or BinaryListValues.
 }
 
 // Decode reads a request. After an error, Action is still set if it could be read.
@@ -99,7 +99,7 @@ func (r *Request) Decode(p Protocol, from *http.Request, body []byte) *Error {
 // value is a member of a request in either protocol. Methods report false if it has another type.
 type value interface {
 	text() (string, bool)
-	scalar() (string, bool) // the text of a string, number or boolean
+	scalar() (string, bool) // It returns the text of a string, a number or a boolean.
 	integer() (int, bool)
 	members(each func(name string, v value)) bool
 	items(each func(v value)) bool
@@ -109,7 +109,7 @@ type value interface {
 // decoder assigns values to members, and keeps the first error.
 type decoder struct {
 	protocol Protocol
-	count    int // of list and map items
+	count    int // This counts the items of all lists and maps so far.
 	err      *Error
 }
 
@@ -285,5 +285,5 @@ func (d *decoder) fail(err *Error) {
 	}
 }
 
-// asString shares bytes that are never written to again.
+// asString converts without a copy, so the caller must never change the bytes.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

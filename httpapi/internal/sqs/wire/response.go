@@ -41,7 +41,7 @@ type Name struct {
 func (w *Response) Begin(p Protocol, action string, result bool) {
 	*w = Response{protocol: p, action: action, result: result}
 	if p == JSON {
-		return // the first member allocates, unless Grow has
+		return // Grow or the first member allocates the buffer.
 	}
 	w.openRoot(action)
 	if result {
@@ -49,13 +49,13 @@ func (w *Response) Begin(p Protocol, action string, result bool) {
 	}
 }
 
-// Grow reserves room for n more bytes.
+// Grow reserves capacity for n more bytes.
 func (w *Response) Grow(n int) { w.b = append(make([]byte, 0, len(w.b)+n), w.b...) }
 
 // Len returns the number of bytes that have been written.
 func (w *Response) Len() int { return len(w.b) }
 
-// Expansion returns the most bytes that one byte of valid text takes in a response.
+// Expansion returns the largest number of bytes that one byte of valid text becomes in a response.
 func (p Protocol) Expansion() int {
 	if p == Query {
 		return len("&amp;")

@@ -91,10 +91,10 @@ test-python: ## Test the Python package against a real cluster, and its installa
 pytest: python-env
 	cd clients/python && $(HIDE) ../../$(VENV)/bin/python -B -m pytest -q -p no:cacheprovider
 
-test-sqs: out/test ## Test the SQS API with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
+test-sqs: out/test ## Test the SQS and SNS APIs with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
 	$(call GOTEST,sqs,test/sqs) -count=1 -parallel 8 -timeout 20m . # these tests mostly wait
 
-test-sqs-clients: ## Lint and run the SQS clients in every language; also needs Rust, a JDK with Maven and Debian 12's AWS clients
+test-sqs-clients: ## Lint and run the SQS and SNS clients in every language; also needs Rust, a JDK with Maven, micromamba and Debian 12's AWS clients
 	test/sqs/clients/lint.sh
 	$(GO) -C test/sqs test -count=1 -v -timeout 1h -run 'TestClients|TestTheDeathOfALeader' . -all-clients
 
@@ -199,7 +199,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 bench: ## Run the benchmarks, BENCHTIME (1s) each
 	$(GO) test -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./...
 
-bench-sqs: ## Compare the throughput of the SQS API, with signatures, to that of /v1
+bench-sqs: ## Compare the throughput of the SQS API, with signatures, to that of /v1, and SNS to SQS
 	$(GO) test -run '^$$' -bench . -benchtime 1x ./test/sqsspeed
 
 measure-recovery: ## Measure replacement, catch-up, repair and scrubbing with a large backlog; ARGS='-size 256 -binary PATH' varies it; needs Linux and root

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -36,6 +37,8 @@ func TestTenantsLeaveNothingBehind(t *testing.T) {
 func (l *load) timeReceives(b *testing.B, next func(int) fsm.Command) {
 	const n = 50
 	var times []time.Duration
+	l.spill()
+	runtime.GC() // A collection of the whole backlog would otherwise outlast a short run.
 	for b.Loop() {
 		l.each(n, next)
 		start := time.Now()

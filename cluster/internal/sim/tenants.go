@@ -18,8 +18,9 @@ const (
 	blockedQueue = "blocked" // Its only slot stays taken from one check to the next.
 
 	sharedLimit = 2
-	// wakeTime is how soon a healthy cluster must serve a long poll after a slot has become free.
-	wakeTime = 5 * time.Second
+	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. It is shorter than
+	// the interval of the leader's periodic check, which would hide a missing wake-up.
+	wakeTime = 100 * time.Millisecond
 )
 
 func tenantSend(queue, tenant string) fsm.Command {
@@ -89,7 +90,8 @@ func (c *client) workForTenants() {
 type blockedPoll struct {
 	holder fsm.Result
 	wakes  atomic.Int64
-	served chan struct{}
+	asleep atomic.Bool
+	served atomic.Bool
 }
 
 // checkTenants ends a check. It frees the long poll that the last check blocked, and blocks a new one.
@@ -117,7 +119,7 @@ func (r *run) blockPoll() error {
 			return fmt.Errorf("the queues with tenants cannot be set up: code %d (error: %v)", out.Result.Code, out.Err)
 		}
 	}
-	r.slots, r.blocked = &slots{held: map[string][]*slot{}}, &blockedPoll{holder: out.Result, served: make(chan struct{})}
+	r.slots, r.blocked = &slots{held: map[string][]*slot{}}, &blockedPoll{holder: out.Result}
 	go c.poll(r.blocked)
 	return nil
 }
@@ -131,16 +133,18 @@ func (c *client) poll(p *blockedPoll) {
 		case out.Err != nil:
 			time.Sleep(retryPause)
 		case out.Result.Code == fsm.CodeOK:
-			close(p.served)
+			p.served.Store(true)
 			return
 		default:
 			woken := make(chan struct{})
 			leave = c.last.Await(tenantSpool, blockedQueue, sync.OnceFunc(func() { close(woken) }))
+			p.asleep.Store(true)
 			select {
 			case <-woken:
-				p.wakes.Add(1)
 			case <-c.last.ended:
 			}
+			p.asleep.Store(false)
+			p.wakes.Add(1)
 		}
 	}
 }
@@ -148,27 +152,28 @@ func (c *client) poll(p *blockedPoll) {
 // freePoll requires the long poll to sleep while the slot is taken, and to be served once it is free.
 func (r *run) freePoll() bool {
 	p, c := r.blocked, &client{run: r}
+	var wakes int64
 	asleep := r.eventually(func() error {
-		before := p.wakes.Load()
-		if r.wait(time.Second); p.wakes.Load() > before {
+		wakes = p.wakes.Load()
+		if r.wait(time.Second); p.served.Load() {
+			r.violate(ruleSlots, "a long poll was granted a message while the only slot was taken")
+		}
+		if !p.asleep.Load() || p.wakes.Load() > wakes {
 			return errors.New("a long poll keeps waking up, although its tenant is limited")
 		}
 		return nil
 	})
-	select {
-	case <-p.served:
-		r.violate(ruleSlots, "a long poll was granted a message while the only slot was taken")
-	default:
-	}
 	ack := tenantSettlement(fsm.OpAck, p.holder.ID, p.holder.Moves)
 	if !asleep || !r.eventually(func() error { return c.do(ack)[0].Err }) {
 		return false
 	}
-	select {
-	case <-p.served:
-		return true
-	case <-time.After(wakeTime):
-		r.violate(ruleWakes, "a long poll still waits %v after its tenant's slot became free", wakeTime)
-		return false
+	if r.wait(wakeTime); p.wakes.Load() == wakes {
+		r.violate(ruleWakes, "a long poll still sleeps %v after its tenant's slot became free", wakeTime)
 	}
+	return r.eventually(func() error {
+		if !p.served.Load() {
+			return errors.New("a long poll is not granted its tenant's free slot")
+		}
+		return nil
+	})
 }

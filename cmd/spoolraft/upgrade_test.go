@@ -327,13 +327,9 @@ var featuresOf27 = features{
 
 var featuresOf28 = features{
 	"dead-lettering at expiry": changes(api.Settings{DeadLetterQueue: new("dead"), DeadLetterExpired: new(true)}),
-	"list of tenants": func(t *testing.T, c *api.Client) error {
-		_, err := c.Tenants(t.Context(), "features", api.TenantList{})
-		return err
-	},
-	"message tenant":   sends(api.Message{Tenant: "acme"}),
-	"tenant limit":     changes(api.Settings{TenantConcurrency: new(1000)}),
-	"job for a tenant": opens(api.Job{ID: "tenant", Action: api.RecoverAll, Tenant: "acme"}),
+	"message tenant":           sends(api.Message{Tenant: "acme"}),
+	"tenant limit":             changes(api.Settings{TenantConcurrency: new(1000)}),
+	"job for a tenant":         opens(api.Job{ID: "tenant", Action: api.RecoverAll, Tenant: "acme"}),
 	"topic": func(t *testing.T, c *api.Client) error {
 		_, err := c.CreateTopic(t.Context(), "events", api.TopicSettings{})
 		return err

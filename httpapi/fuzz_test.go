@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 func FuzzSettings(f *testing.F) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // jobJSON is a job in a response. Fields that do not apply are omitted.

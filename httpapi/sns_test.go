@@ -190,6 +190,39 @@ func TestSNSValidation(t *testing.T) {
 	}
 }
 
+// Released nodes ignore the parameter Version, so clients may send any value.
+func TestSQSActionsAcceptTheVersionOfAnotherService(t *testing.T) {
+	r := newSQSRig(t)
+	for i, version := range []string{"2010-03-31", "2011-06-15"} {
+		got := r.sns("SendMessage&QueueUrl=q&MessageBody=x&Version=" + version)
+		if !strings.Contains(got.body, `<SendMessageResponse xmlns="http://queue.amazonaws.com/`) || r.stored("q") != uint64(i+1) {
+			t.Errorf("with the version %s, a send got %d %s", version, got.status, got.body)
+		}
+	}
+}
+
+func TestSNSFIFOBatchContinuesAfterAMessageThatMatchesNothing(t *testing.T) {
+	r, _ := newSNSRig(t)
+	r.broker.intercept = func(c *fsm.Command) *fsm.Outcome {
+		sends := c.Sends()
+		i := slices.IndexFunc(sends, func(s fsm.Command) bool { return s.Payload == "2" || s.Payload == "4" })
+		if i < 0 {
+			return nil
+		}
+		var stored fsm.Result
+		if i > 0 {
+			stored = r.broker.apply(fsm.SendInOrder(sends[:i]))
+		}
+		return &fsm.Outcome{Result: fsm.Result{Code: fsm.CodeNoSubscription, Sent: stored.Sent}}
+	}
+	r.wantSNS("", "Subscribe"+toFIFOTopic+sqsEndpoint+"q.fifo")
+	const entry = "&PublishBatchRequestEntries.member.#."
+	got := r.wantSNS("", "PublishBatch"+toFIFOTopic+numbered(5, entry+"Id=#"+entry+"Message=#"+entry+"MessageGroupId=g"+entry+"MessageDeduplicationId=#"))
+	if !slices.Equal(got.all("Id"), []string{"1", "3", "5", "2", "4"}) || len(got.all("Code")) != 2 || r.stored("q:fifo") != 3 {
+		t.Errorf("%d messages are stored after %s", r.stored("q:fifo"), got.body)
+	}
+}
+
 func TestSNSReportsTheConditionsOfTheCluster(t *testing.T) {
 	r, _ := newSNSRig(t)
 	for want, outcome := range map[string]fsm.Outcome{

@@ -123,7 +123,7 @@ func (c *request) runSQS() *problem {
 	if p := c.verifySQSCaller(&signature, body); p != nil {
 		return p
 	}
-	malformed := sqsCall.Request.Decode(protocol, c.r, body)
+	malformed := sqsCall.Request.Decode(protocol, c.r, body, sqs.OnlyInSQS)
 	service := sqsCall.Request.Service
 	if sqsCall.Protocol = protocol.For(service); protocol != wire.JSON {
 		c.identifySQS(service, sqsCall.Request.Action)
@@ -218,9 +218,7 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 			c.linkTo(r.Deliveries[i].Trace)
 		}
 		c.items = len(r.Deliveries)
-		c.sqs.WriteMessages(r.Deliveries)
-		// Escapes can make the response several times as large as the messages that were reserved.
-		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(c.sqs.Response.Len())))
+		c.sqs.WriteMessages(r.Deliveries, func(bytes int) { c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(bytes))) })
 		if err := c.respondSQS(); err != nil {
 			return err
 		}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 	"github.com/spoolraft/spoolraft/internal/filter"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 var topicFields = []string{"dedupWindowSeconds", "requireMatch"}

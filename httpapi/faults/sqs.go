@@ -32,7 +32,7 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 // receive attempt id, or else by the SDK's invocation id.
 func sqsTargetOf(r *http.Request, body []byte) target {
 	call := sqs.Call{HTTP: r, Protocol: wire.ProtocolOf(r)}
-	_ = call.Request.Decode(call.Protocol, r, body) // The API reports the error.
+	_ = call.Request.Decode(call.Protocol, r, body, sqs.OnlyInSQS) // The API reports the error.
 	t := target{sqs: true, protocol: call.Protocol.For(call.Request.Service)}
 	action := sqs.ActionNamed(call.Request.Service, call.Request.Action)
 	if action == nil {

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// condition tests one value of a message: a string, a number, a numeral, a boolean or nil.
-type condition func(value any) bool
+// condition tests one value of a message, which is neither an array nor an object.
+type condition func(value) bool
 
-func matchAny(conditions []condition, value any) bool {
+func matchAny(conditions []condition, v value) bool {
 	for _, c := range conditions {
-		if c(value) {
+		if c(v) {
 			return true
 		}
 	}
@@ -20,22 +20,23 @@ func matchAny(conditions []condition, value any) bool {
 }
 
 // parseCondition returns nil for {"exists": false}, which is not a test of a value.
-func parseCondition(value any) (condition, error) {
-	switch value := value.(type) {
+func parseCondition(written any) (condition, error) {
+	switch written := written.(type) {
 	case []any:
 		return nil, errors.New("a list of conditions cannot contain a list")
 	case map[string]any:
-		name, operand, err := operatorOf(value)
+		name, operand, err := operatorOf(written)
 		if err != nil {
 			return nil, err
 		}
 		return parseOperator(name, operand)
 	case string:
-		return equalTo(value), nil
+		return equalTo(written), nil
 	case float64:
-		return between(value, value), nil
+		return between(written, written), nil
 	}
-	return func(other any) bool { return other == value }, nil
+	literal := show(written)
+	return func(v value) bool { return v.is(aLiteral) && v.text == literal }, nil
 }
 
 func operatorOf(members map[string]any) (name string, operand any, err error) {
@@ -57,7 +58,9 @@ func parseOperator(name string, operand any) (condition, error) {
 		if !exists {
 			return nil, nil
 		}
-		return func(value any) bool { return value != nil && value != "" }, nil
+		return func(v value) bool {
+			return !(v.is(aLiteral) && v.text == "null" || v.is(aString) && v.text == "")
+		}, nil
 	case "numeric":
 		return parseNumeric(operand)
 	case "anything-but":
@@ -83,10 +86,7 @@ var stringOperators = map[string]func(operand string) (condition, error){
 }
 
 func onString(test func(string) bool) condition {
-	return func(value any) bool {
-		text, ok := asString(value)
-		return ok && test(text)
-	}
+	return func(v value) bool { return v.is(aString) && test(v.text) }
 }
 
 func equalTo(operand string) condition {
@@ -143,10 +143,7 @@ func parseWildcard(pattern string) (condition, error) {
 
 // between matches the numbers from low to high, inclusive.
 func between(low, high float64) condition {
-	return func(value any) bool {
-		number, ok := asNumber(value)
-		return ok && low <= number && number <= high
-	}
+	return func(v value) bool { return v.is(aNumber) && low <= v.number && v.number <= high }
 }
 
 func parseNumeric(operand any) (condition, error) {
@@ -212,5 +209,5 @@ func parseAnythingBut(operand any) (condition, error) {
 	if len(excluded) == 0 {
 		return nil, errForm
 	}
-	return func(value any) bool { return !matchAny(excluded, value) }, nil
+	return func(v value) bool { return !matchAny(excluded, v) }, nil
 }

@@ -8,8 +8,9 @@
 //
 //   - [Parse] reports every mistake in a filter. [Filter.Match] cannot fail, whatever the message
 //     contains.
-//   - A [Message] parses its attributes and its payload at most once each, however many filters
-//     examine it.
+//   - A [Message] never decodes a whole array or object, so its memory does not grow with the
+//     number of values in it. Outside arrays, it searches for each name only once, however many
+//     filters use that name.
 //   - A [Filter] never changes, so goroutines may share it.
 //
 // The state machine stores filters as text and does not import this package. A correction here

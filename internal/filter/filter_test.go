@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -127,6 +128,9 @@ func TestPayloadStructure(t *testing.T) {
 		{`{"a": [null]}`, `{"a": null}`, true},
 		{`{"a": [null]}`, `{"b": null}`, false},
 		{`{"a": [1]}`, `{"b": 1e999, "\u0061": 1}`, true},
+		{`{"a": [1]}`, ` { "a" : 0 , "b" : "\"}" , "a" : [ [ ] , [ [ 0 ] , 1 ] ] } `, true},
+		{`{"a": [1]}`, `{"a": 1, "a": 0}`, false},
+		{`{"a": [{"prefix": "x"}]}`, `{"\ud800": 0, "a": "x\ud800"}`, true},
 		{`{"a": [1]}`, `[{"a": 1}]`, false},
 		{`{"a": [1]}`, `{"a": 1} x`, false},
 		{`{"a": [{"exists": false}]}`, `text`, false},
@@ -206,7 +210,7 @@ func TestWildcardAgreesWithRegexp(t *testing.T) {
 		}
 		reference := regexp.MustCompile("^" + strings.ReplaceAll(pattern, "*", ".*") + "$")
 		for _, text := range rapid.SliceOfN(rapid.StringMatching(`[ab]{0,6}`), 20, 20).Draw(t, "texts") {
-			if got := c(text); got != reference.MatchString(text) {
+			if got := c(value{kind: aString, text: text}); got != reference.MatchString(text) {
 				t.Fatalf("%q on %q = %v", pattern, text, got)
 			}
 		}
@@ -221,6 +225,25 @@ func TestMessageIsParsedOnce(t *testing.T) {
 		if allocations := testing.AllocsPerRun(10, func() { f.Match(m) }); allocations != 0 {
 			t.Errorf("a later match in scope %d made %v allocations", on, allocations)
 		}
+	}
+}
+
+// The memory budget counts a payload, but not what filters make of it.
+func TestMatchingAllocatesNothingForEachValue(t *testing.T) {
+	const n = 50_000
+	f := mustParse(t, `{"$or": [{"numbers": [1]}, {"objects": {"a": [1]}}, {"objects.b": [1]}, {"wide": {"last": [1]}}]}`, OnPayload)
+	onArray := mustParse(t, `{"numbers": [1]}`, OnAttributes)
+	numbers := "[" + strings.Repeat("0,", n) + "0]"
+	m := NewMessage([]Attribute{{"numbers", "String.Array", numbers}},
+		`{"numbers": `+numbers+`, "objects": [`+strings.Repeat(`{"a": "x"},`, n)+`{}], "wide": {`+strings.Repeat(`"a": [],`, n)+`"last": 1}}`)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if !f.Match(m) || onArray.Match(m) {
+		t.Error("a filter gave the wrong result")
+	}
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > n {
+		t.Errorf("matching allocated %d bytes", bytes)
 	}
 }
 
@@ -240,7 +263,7 @@ func FuzzFilter(f *testing.F) {
 			}
 			got := once.Match(m)
 			twice, err := Parse(`{"$or": [`+policy+`,`+policy+`]}`, on)
-			if err == nil && isFilter(decodeValue(policy)) && twice.Match(m) != got {
+			if members, _ := decodePolicy(policy); err == nil && isFilter(members) && twice.Match(m) != got {
 				t.Errorf("%s on %s = %v, but not as an alternative", policy, text, got)
 			}
 		}

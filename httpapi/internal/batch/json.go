@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // jsonEncoding is the encoding for people and scripts: {"items": [...]}.

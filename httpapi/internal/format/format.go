@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // timeLayout is RFC 3339 with milliseconds.

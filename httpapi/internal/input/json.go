@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // TrimByteOrderMark removes the UTF-8 byte-order mark with which some editors begin a file.

@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // MaxKeyBytes is the length limit of a deduplication key or a receive key.

@@ -1,6 +1,10 @@
 package sqs
 
-import "github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+import (
+	"strings"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+)
 
 // Access is the permission that an action requires.
 type Access uint8
@@ -101,6 +105,12 @@ var OtherActions = []Action{
 	{Service: wire.SNS, Name: "ListTagsForResource", Native: "topic_get", Access: Look, subject: byResourceARN, result: true, run: listTopicTags},
 
 	{Service: wire.STS, Name: "GetCallerIdentity", Native: "key_get", subject: noTopic, result: true, run: getCallerIdentity},
+}
+
+// OnlyInSQS reports whether SQS has an action that Amazon SNS lacks. The two share only
+// AddPermission and RemovePermission.
+func OnlyInSQS(name string) bool {
+	return ActionNamed(wire.SQS, name) != nil && !strings.HasSuffix(name, "Permission")
 }
 
 // ActionNamed returns the action of a service with this name, or nil.

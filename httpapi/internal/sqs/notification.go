@@ -3,54 +3,72 @@ package sqs
 import (
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// notification is the body that SQS consumers get for a subscription without RawMessageDelivery.
-// It has no signature fields, because clients accept only a certificate from Amazon.
-type notification struct {
-	Type              string
-	MessageID         string `json:"MessageId"`
-	SequenceNumber    string `json:",omitempty"`
-	TopicArn          string
-	Subject           string `json:",omitempty"`
-	Message           string
-	Timestamp         string
-	MessageAttributes map[string]notificationAttribute `json:",omitempty"`
-}
-
-type notificationAttribute struct{ Type, Value string }
+// isNotification reports whether SQS consumers get a message in the JSON format of SNS.
+func isNotification(d *fsm.Delivery) bool { return d.Publication != nil && d.Publication.SNSEnvelope }
 
 // escapeNoncharacters escapes the two characters that a JSON string may contain but XML may not.
-var escapeNoncharacters = strings.NewReplacer("\uFFFE", `\ufffe`, "\uFFFF", `\uffff`)
+func escapeNoncharacters(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(text, "\uFFFE", `\ufffe`), "\uFFFF", `\uffff`)
+}
 
-// notificationOf builds the body from the stored message, so the queue holds the payload only once
-// and native consumers get it unchanged.
-func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
-	p := d.Publication
-	n := notification{
-		Type: "Notification", MessageID: MessageID(p.StableID), TopicArn: c.topicARN(p.Topic), Subject: data.subject, Message: d.Payload,
-		Timestamp:         time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"),
-		MessageAttributes: make(map[string]notificationAttribute),
-	}
-	if isFIFO(p.Topic) {
-		n.SequenceNumber = sequenceNumber(p.ID)
-	}
-	for name, value := range d.Envelope.Attributes() { // Binary values are stored in base64.
-		n.MessageAttributes[name] = notificationAttribute{cmp.Or(data.types[name], typeString), value}
+// notificationLen estimates the size of a notification, erring on the high side, and the number of
+// its quotation marks and backslashes.
+func notificationLen(d *fsm.Delivery) (size, escapes int) {
+	for i := range len(d.Payload) {
+		switch c := d.Payload[i]; {
+		case c == '"', c == '\\':
+			size, escapes = size+1, escapes+2
+		case c == '\n', c == '\r', c == '\t':
+			size, escapes = size+1, escapes+1
+		case c < ' ', c == "\uFFFE"[0]:
+			size, escapes = size+len(`u0000`), escapes+1
+		}
 	}
 	if !utf8.ValidString(d.Payload) {
-		n.Message = base64.StdEncoding.EncodeToString([]byte(d.Payload))
-		n.MessageAttributes[attrEncoding] = notificationAttribute{typeString, "base64"}
+		size, escapes = len(d.Payload)/3, 0
 	}
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(&n) // Strings always encode.
-	return escapeNoncharacters.Replace(strings.TrimSuffix(text.String(), "\n"))
+	return 512 + len(d.Payload) + size + len(`\u0000`)*d.Envelope.Len(), 64 + escapes + 2*d.Envelope.Len()
+}
+
+// notificationOf builds the body from the stored message, so the queue holds the payload only once
+// and native consumers get it unchanged. The body has no signature fields, because clients accept
+// only a certificate from Amazon.
+func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
+	p, message, attributes := d.Publication, d.Payload, make(map[string]string)
+	maps.Copy(attributes, d.Envelope.Attributes()) // Binary values are stored in base64.
+	if !utf8.ValidString(message) {
+		message, attributes[attrEncoding] = base64.StdEncoding.EncodeToString([]byte(message)), "base64"
+	}
+	size, _ := notificationLen(d)
+	b := make([]byte, 0, size)
+	add := func(before, text string) { b = jsonscan.AppendText(append(b, before...), text) }
+	add(`{"Type":"Notification","MessageId":`, MessageID(p.StableID))
+	if isFIFO(p.Topic) {
+		add(`,"SequenceNumber":`, sequenceNumber(p.ID))
+	}
+	add(`,"TopicArn":`, c.topicARN(p.Topic))
+	if data.subject != "" {
+		add(`,"Subject":`, data.subject)
+	}
+	add(`,"Message":`, message)
+	add(`,"Timestamp":`, time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"))
+	before, end := `,"MessageAttributes":{`, "}"
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		add(before, name)
+		add(`:{"Type":`, cmp.Or(data.types[name], typeString))
+		add(`,"Value":`, attributes[name])
+		before, end = "},", "}}}"
+	}
+	return escapeNoncharacters(input.AsString(append(b, end...)))
 }

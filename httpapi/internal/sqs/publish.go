@@ -3,14 +3,13 @@ package sqs
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // maxSubjectLength is what Amazon SNS accepts, although its documentation says "less than 100".
@@ -185,15 +184,22 @@ func checkPublished(e *wire.Entry, maxBytes int) *wire.Error {
 }
 
 func isScalarArray(text string) bool {
-	var elements []json.RawMessage
-	return json.Unmarshal([]byte(text), &elements) == nil && elements != nil &&
-		!slices.ContainsFunc(elements, func(e json.RawMessage) bool { return e[0] == '[' || e[0] == '{' })
+	s := jsonscan.New(text)
+	if !json.Valid([]byte(text)) || !s.Open('[') {
+		return false
+	}
+	for s.More() {
+		if first := s.Value()[0]; first == '[' || first == '{' {
+			return false
+		}
+	}
+	return true
 }
 
-var errStructure = invalid(`With the MessageStructure json, the Message must be a JSON object that has a string under "default" and repeats no key`)
+var errStructure = invalid(`With the MessageStructure json, the Message must be a JSON object that has a string under "default" and does not repeat "default" or "sqs"`)
 
 // payloadOf returns the text that queues receive. With the MessageStructure json, a message has
-// one text for each protocol, and members that are not strings are ignored.
+// one text for each protocol, and other members and those that are not strings are ignored.
 func payloadOf(e *wire.Entry) (string, *wire.Error) {
 	switch {
 	case e.MessageStructure == "":
@@ -208,10 +214,12 @@ func payloadOf(e *wire.Entry) (string, *wire.Error) {
 	members := make(map[string]string)
 	for s.More() {
 		name, _ := jsonscan.Text(s.Value())
-		if _, repeated := members[name]; repeated {
+		switch value := s.Value(); {
+		case members[name] != "":
 			return "", errStructure
+		case name == "default", name == "sqs":
+			members[name] = value
 		}
-		members[name] = s.Value()
 	}
 	payload, ok := "", false
 	if isJSONString(members["default"]) {

@@ -52,13 +52,20 @@ func planReceive(c *Call) *wire.Error {
 	})
 }
 
-// WriteMessages writes the result of a ReceiveMessage. It allocates the buffer in advance, because
-// escapes can make it five times as large as the messages, and growing it would waste memory.
-func (c *Call) WriteMessages(deliveries []fsm.Delivery) {
-	size := 0
+// WriteMessages writes the result of a ReceiveMessage. Escapes can make it seven times as large as
+// the messages, so WriteMessages first tells reserve how much memory it needs, and then allocates
+// the buffer once.
+func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int)) {
+	size, largestBody := 0, 0 // Only one notification at a time exists outside the buffer.
 	for i := range deliveries {
-		size += 512 + c.Protocol.EscapedLen(deliveries[i].Payload) + c.Protocol.Expansion()*deliveries[i].Envelope.Len()
+		d := &deliveries[i]
+		size += 512 + c.Protocol.EscapedLen(d.Payload) + c.Protocol.Expansion()*d.Envelope.Len()
+		if isNotification(d) {
+			body, escapes := notificationLen(d)
+			size, largestBody = size+body-len(d.Payload)+escapes, max(largestBody, body)
+		}
 	}
+	reserve(size + largestBody)
 	w := &c.Response
 	w.Grow(size)
 	w.Objects(wire.Name{JSON: "Messages", Element: "Message", AsJSON: "messages"}, len(deliveries), func(i int) { c.writeMessage(&deliveries[i]) })
@@ -67,7 +74,7 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery) {
 func (c *Call) writeMessage(d *fsm.Delivery) {
 	w, data := &c.Response, parseProtocolData(d.Envelope.ProtocolData())
 	id, body := MessageID(cmp.Or(d.StableID, fsm.EarlierID(d.ID, d.Origin))), d.Payload
-	notifies := d.Publication != nil && d.Publication.SNSEnvelope
+	notifies := isNotification(d)
 	if notifies {
 		body = c.notificationOf(d, &data)
 	}

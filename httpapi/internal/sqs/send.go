@@ -118,6 +118,11 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 		// The sends after a rejected one get the same error.
 		outcomes[i] = fsm.Outcome{Result: whole.Result.Item(min(i, len(whole.Result.Sent))), Err: whole.Err}
 	}
+	// These errors say nothing about the later messages. As after an invalid entry, the batch continues.
+	if code := whole.Result.Code; whole.Err == nil && (code == fsm.CodeNoSubscription || code == fsm.CodeCopiesTooLarge) {
+		next := len(whole.Result.Sent) + 1
+		copy(outcomes[next:], c.proposeSends(sends[next:]))
+	}
 	return outcomes
 }
 

@@ -47,7 +47,7 @@ func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
 	_ = json.Unmarshal([]byte(s.Metadata), &all) // A subscription from the native API has no metadata.
 	all[attrRaw], all[attrFilter], all[attrFilterScope] = strconv.FormatBool(!s.SNSEnvelope), "{}", scopeAttributes
 	if s.Filter != "" {
-		all[attrFilter] = escapeNoncharacters.Replace(s.Filter)
+		all[attrFilter] = escapeNoncharacters(s.Filter)
 	}
 	if s.FilterOnPayload {
 		all[attrFilterScope] = scopeBody

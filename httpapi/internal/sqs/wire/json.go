@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 var errNotAnObject = MalformedJSON.Errorf("The request body must be a JSON object in UTF-8. Nothing was changed.")

@@ -12,8 +12,9 @@ import (
 var errNotAForm = MalformedQuery.Errorf("The parameters are not correctly URL-encoded. Nothing was changed.")
 
 // decodeForm reads the parameters of the URL and of the body together.
-func (d *decoder) decodeForm(r *Request, query string, body []byte) {
+func (d *decoder) decodeForm(r *Request, query string, body []byte, onlyInSQS func(string) bool) {
 	var f form
+	var action string
 	for _, encoded := range [...]string{query, asString(body)} {
 		for parameter := range strings.SplitSeq(encoded, "&") {
 			if len(f) == maxItems {
@@ -30,11 +31,17 @@ func (d *decoder) decodeForm(r *Request, query string, body []byte) {
 				d.fail(errNotAForm)
 				return
 			}
-			if key == "Version" {
+			switch key {
+			case "Version":
 				r.Service = serviceOfVersion[text]
+			case "Action":
+				action = text
 			}
 			f = append(f, Pair{key, text})
 		}
+	}
+	if r.Service != SQS && onlyInSQS(action) {
+		r.Service = SQS
 	}
 	f.members(func(name string, v value) {
 		switch {

@@ -84,14 +84,15 @@ type Attribute struct {
 	HasList     bool // The attribute has StringListValues or BinaryListValues.
 }
 
-// Decode reads a request. After an error, Action is still set if it could be read.
-func (r *Request) Decode(p Protocol, from *http.Request, body []byte) *Error {
+// Decode reads a request. After an error, Action is still set if it could be read. If onlyInSQS
+// accepts the action, the request is for SQS whatever its Version is.
+func (r *Request) Decode(p Protocol, from *http.Request, body []byte, onlyInSQS func(action string) bool) *Error {
 	d := decoder{protocol: p}
 	if p == JSON {
 		r.Action = Target(from)
 		d.decodeJSON(r, body)
 	} else {
-		d.decodeForm(r, from.URL.RawQuery, body)
+		d.decodeForm(r, from.URL.RawQuery, body, onlyInSQS)
 	}
 	return d.err
 }

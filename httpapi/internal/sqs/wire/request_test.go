@@ -14,7 +14,7 @@ import (
 func decode(p Protocol, action, body string) (Request, *Error) {
 	var r Request
 	from := &http.Request{URL: &url.URL{}, Header: http.Header{HeaderTarget: {targetPrefix + action}}}
-	err := r.Decode(p, from, []byte(body))
+	err := r.Decode(p, from, []byte(body), func(string) bool { return false })
 	return r, err
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/spoolraft/spoolraft/httpapi/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 const namespace = "http://queue.amazonaws.com/doc/2012-11-05/"
@@ -51,9 +51,6 @@ func (w *Response) Begin(p Protocol, action string, result bool) {
 
 // Grow reserves capacity for n more bytes.
 func (w *Response) Grow(n int) { w.b = append(make([]byte, 0, len(w.b)+n), w.b...) }
-
-// Len returns the number of bytes that have been written.
-func (w *Response) Len() int { return len(w.b) }
 
 // Expansion returns the largest number of bytes that one byte of valid text becomes in a response.
 func (p Protocol) Expansion() int {

@@ -1,0 +1,134 @@
+package filter
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
+)
+
+// kind is a set of types, because a native attribute can be both a string and a number. The value
+// of a name that a message does not have has no type.
+type kind uint8
+
+const (
+	aString kind = 1 << iota
+	aNumber
+	aLiteral // This is true, false or null.
+	anArray
+	anObject
+)
+
+// value is a part of a message. Arrays and objects stay JSON text and are scanned on demand,
+// because their decoded form can take 25 times as much memory.
+type value struct {
+	kind   kind
+	text   string // This is the content of a string, and otherwise the JSON text.
+	number float64
+	// members remembers the names that filters have looked up in an object. It is nil inside
+	// arrays, so that its size depends on the filters and not on the message.
+	members map[string]value
+}
+
+func (v value) is(k kind) bool { return v.kind&k != 0 }
+
+// parseValue returns a value without a type if the text is not JSON.
+func parseValue(text string) value {
+	if !json.Valid(unsafe.Slice(unsafe.StringData(text), len(text))) { // Valid does not write to the bytes.
+		return value{}
+	}
+	return valueOf(strings.TrimSpace(text))
+}
+
+// valueOf converts valid JSON. A number that is too large for a float64 becomes null.
+func valueOf(text string) value {
+	switch text[0] {
+	case '{':
+		return value{kind: anObject, text: text}
+	case '[':
+		return value{kind: anArray, text: text}
+	case '"':
+		return value{kind: aString, text: unquote(text)}
+	case 't', 'f', 'n':
+		return value{kind: aLiteral, text: text}
+	}
+	number, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return value{kind: aLiteral, text: "null"}
+	}
+	return value{kind: aNumber, number: number}
+}
+
+// unquote replaces broken Unicode in the same way as the parser of filters does.
+func unquote(quoted string) string {
+	if text, ok := jsonscan.Text(quoted); ok {
+		return text
+	}
+	var text string
+	_ = json.Unmarshal([]byte(quoted), &text) // The string is valid JSON.
+	return text
+}
+
+// remembering returns a value that, if it is an object, scans its text only once for each name.
+func (v value) remembering() value {
+	if v.is(anObject) {
+		v.members = make(map[string]value)
+	}
+	return v
+}
+
+// member returns the value of a name in an object. If the name is repeated, its last value counts.
+func (v value) member(name string) value {
+	m, known := v.members[name]
+	if known || !v.is(anObject) {
+		return m
+	}
+	s, last := jsonscan.New(v.text), ""
+	for s.Open('{'); s.More(); {
+		if key, text := s.Value(), s.Value(); unquote(key) == name {
+			last = text
+		}
+	}
+	if last != "" {
+		m = valueOf(last)
+	}
+	if v.members != nil {
+		m = m.remembering()
+		v.members[name] = m
+	}
+	return m
+}
+
+// anyAt reports whether test accepts one of the values of a name. If there is no such name, it
+// treats periods in the name as a path into nested objects, as Amazon SNS does.
+func (v value) anyAt(name string, test func(value) bool) bool {
+	if m := v.member(name); m.kind != 0 {
+		return m.anyElement(test)
+	}
+	first, rest, isPath := strings.Cut(name, ".")
+	return isPath && v.member(first).anyElement(func(child value) bool {
+		return child.is(anObject) && child.anyAt(rest, test)
+	})
+}
+
+// anyElement reports whether test accepts the value or, for an array, an element at any depth.
+func (v value) anyElement(test func(value) bool) bool {
+	if !v.is(anArray) {
+		return test(v)
+	}
+	s := jsonscan.New(v.text)
+	s.Open('[')
+	for depth := 1; depth > 0; {
+		switch {
+		case !s.More():
+			depth--
+		case s.Open('['):
+			depth++
+		case test(valueOf(s.Value())):
+			return true
+		}
+	}
+	return false
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"net/netip"
+	"strconv"
 	"strings"
 )
 
@@ -143,7 +144,13 @@ func parseWildcard(pattern string) (condition, error) {
 
 // between matches the numbers from low to high, inclusive.
 func between(low, high float64) condition {
-	return func(v value) bool { return v.is(aNumber) && low <= v.number && v.number <= high }
+	return func(v value) bool {
+		if !v.is(aNumber) {
+			return false
+		}
+		number, _ := strconv.ParseFloat(v.text, 64) // The kind says that the text is a number.
+		return low <= number && number <= high
+	}
 }
 
 func parseNumeric(operand any) (condition, error) {

@@ -1,10 +1,6 @@
 package filter
 
-import (
-	"encoding/json"
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // Attribute is one attribute of a message.
 type Attribute struct {
@@ -55,14 +51,10 @@ func attributeValues(attributes []Attribute) value {
 			if array := parseValue(a.Value); array.is(anArray) {
 				v = array
 			}
-		case base == "Number":
-			if number, err := strconv.ParseFloat(a.Value, 64); err == nil {
-				v = value{kind: aNumber, number: number}
-			}
-		case base == "" && strings.IndexAny(a.Value, "-0123456789") == 0:
-			if number, err := strconv.ParseFloat(a.Value, 64); err == nil && json.Valid([]byte(a.Value)) {
-				v.kind, v.number = aString|aNumber, number
-			}
+		case base == "Number" && isNumber(a.Value):
+			v.kind = aNumber
+		case base == "" && strings.IndexAny(a.Value, "-0123456789") == 0 && isNumber(a.Value) && parseValue(a.Value).is(aNumber):
+			v.kind = aString | aNumber
 		}
 		members[a.Name] = v
 	}

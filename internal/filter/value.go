@@ -22,11 +22,11 @@ const (
 )
 
 // value is a part of a message. Arrays and objects stay JSON text and are scanned on demand,
-// because their decoded form can take 25 times as much memory.
+// because their decoded form can take 25 times as much memory. The compiler keeps a struct of this
+// size in registers; one more field doubles the time of a match.
 type value struct {
-	kind   kind
-	text   string // This is the content of a string, and otherwise the JSON text.
-	number float64
+	kind kind
+	text string // This is the content of a string, and otherwise the JSON text.
 	// members remembers the names that filters have looked up in an object. It is nil inside
 	// arrays, so that its size depends on the filters and not on the message.
 	members map[string]value
@@ -54,11 +54,15 @@ func valueOf(text string) value {
 	case 't', 'f', 'n':
 		return value{kind: aLiteral, text: text}
 	}
-	number, err := strconv.ParseFloat(text, 64)
-	if err != nil {
+	if !isNumber(text) {
 		return value{kind: aLiteral, text: "null"}
 	}
-	return value{kind: aNumber, number: number}
+	return value{kind: aNumber, text: text}
+}
+
+func isNumber(text string) bool {
+	_, err := strconv.ParseFloat(text, 64)
+	return err == nil
 }
 
 // unquote replaces broken Unicode in the same way as the parser of filters does.

@@ -72,7 +72,7 @@ func (m *Memory) Limit() int64 {
 	return m.limit
 }
 
-// Share returns the limit divided by part, but no more than most.
+// Share returns limit/part, capped at the second argument.
 func (m *Memory) Share(part, most int64) int64 {
 	if m == nil {
 		return most
@@ -113,16 +113,16 @@ func (m *Memory) Changed() <-chan struct{} {
 	return m.changed
 }
 
-// Add reports that the process retains that many more bytes. The garbage collector might not
-// run before they fill the limit, so Add forces a collection once enough have been added.
+// Add reports that the process retains the given number of additional bytes. The garbage collector
+// might not run before they fill the limit, so Add forces a collection once enough have been added.
 func (m *Memory) Add(bytes int64) {
 	if m != nil && m.added.Add(bytes) >= m.allowance.Load() {
 		notify(m.due)
 	}
 }
 
-// Reserve counts that many more bytes as used, or fewer if the number is negative. It is for
-// growth that has not happened yet but cannot be rejected when it does.
+// Reserve adds the given number of bytes, which may be negative, to the memory that counts as used.
+// Callers reserve memory for growth that has not happened yet but cannot be rejected when it does.
 func (m *Memory) Reserve(bytes int64) {
 	if m != nil && bytes != 0 {
 		m.reserved.Add(bytes)

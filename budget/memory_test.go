@@ -45,7 +45,8 @@ func TestNoLimit(t *testing.T) {
 	}
 }
 
-// Once enough has been added, a collection is forced instead of awaited.
+// Once enough bytes have been added, Add forces a garbage collection instead of waiting for the next
+// one.
 func TestAddForcesACollection(t *testing.T) {
 	m := New(1000, func() int64 { return 600 })
 	m.Add(99)

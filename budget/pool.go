@@ -62,8 +62,8 @@ func (r *Reservation) Bytes() int64 { return r.bytes }
 // grant them. If the timeout ends first, it adds nothing and returns false.
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	if p := r.Pool; p != nil {
-		// A request counts as at most half of a share, so that even one that is larger than
-		// the pool succeeds, although only one at a time.
+		// For admission, a request's total is capped at half of the owner's share. Even a request that
+		// is larger than the pool then succeeds, although only one such request runs at a time.
 		if !p.take(r.Owner, request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}, timeout) {
 			return false
 		}
@@ -193,10 +193,12 @@ func (p *Pool) serve() {
 	}
 }
 
-// next returns the position of the next request to grant, or a negative turn if there is none.
+// next returns the position of the next request to grant: its account's index in p.turns, and its
+// index among that account's waiting requests. The first index is negative if no request can be
+// granted.
 //
-// A request that already holds memory waits for no other request, because the others may need
-// it to finish. A new request waits for the earlier ones of its owner. It overtakes those of
+// A request that already holds memory waits for no other request, because the others may need it to
+// finish. A new request waits for the earlier requests of its owner. It overtakes the requests of
 // other owners only within the reserve, so that small requests cannot starve a large one.
 func (p *Pool) next() (turn, at int) {
 	overtaking := false

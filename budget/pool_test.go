@@ -68,7 +68,7 @@ func TestANilPoolIsUnlimited(t *testing.T) {
 	}
 }
 
-// An owner that has used its share, however far, leaves the reserve to the others.
+// One owner uses its whole share, or even more. The other owners can still use the reserve.
 func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 	p := NewPool(100)
 	greedy := Reservation{Pool: p, Owner: 1}

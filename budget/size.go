@@ -35,7 +35,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 // MarshalText implements [encoding.TextMarshaler].
 func (s Size) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// String writes a size in the largest unit that it has a whole number of.
+// String formats a size in the largest unit that divides it without a remainder.
 func (s Size) String() string {
 	for _, unit := range units {
 		if s >= unit.bytes && s%unit.bytes == 0 {

@@ -97,8 +97,8 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 	c.settled()
 	for _, n := range c.nodes {
 		await.Until(t, "the disk of "+name(n)+" is free again", func() bool {
-			// Of the original 5 MiB, the last snapshot keeps a remainder that is not worth
-			// another snapshot.
+			// The backlog was 5 MiB. The last snapshot may still refer to some of it, because freeing
+			// so little does not justify another snapshot.
 			return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
 		})
 		if err := n.snapshots.Take(1, 1); err != nil {

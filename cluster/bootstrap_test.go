@@ -58,8 +58,8 @@ func (c *testCluster) identify(name, instance string) *storage.Identity {
 	return id
 }
 
-// Node a bootstraps the cluster with b and c just after b has stopped. Then c stops and b
-// returns. The quorum needs b, which may vote because it has never voted before.
+// Node a bootstraps a cluster of a, b and c just after b has stopped. Then c stops and b returns, so
+// the quorum needs b. Although b has no Raft state, it may vote, because it has never voted before.
 func TestALateInitialMemberMayVote(t *testing.T) {
 	t.Parallel()
 	c := newUnstartedCluster(t, 3, nil)

@@ -116,7 +116,8 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 	}
 }
 
-// While memory is critical, keyed receives are rationed and plain receives are never rejected.
+// While a node has almost no memory left, the leader limits the receives that have a receive key. It
+// never rejects plain receives.
 func TestACriticalNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000})
@@ -160,7 +161,8 @@ func TestACriticalNode(t *testing.T) {
 	}
 }
 
-// The memory reserved for a backlog's growth fills a node, even though its heap does not grow.
+// A node reserves memory for the future growth of its stored messages. That reserve can make the node
+// full even though its heap does not grow.
 func TestTheReserveCountsAsUsed(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})
@@ -235,7 +237,8 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	}
 }
 
-// Receipts may use the memory reserve, so that workers that free no memory keep their rate.
+// The records that make a request repeatable (receipts) may use the reserved memory. Workers therefore
+// keep their rate even if their work frees no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})

@@ -22,8 +22,9 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 	}
 }
 
-// Deleting a queue frees its space without exceeding the disk reserve, whatever share of the
-// files it had. This also holds if the node restarts before it has compacted them.
+// On a nearly full disk, deleting a queue frees its space without using more than the disk reserve.
+// The test varies the queue's share of the payload files. It also restarts the node before the files
+// have been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -45,7 +46,8 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			payload := strings.Repeat("q", tc.kept)
 			send := func(queue, payload string) {
 				mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Payload: payload})
-				// A send during the move would leave an unused copy in the file.
+				// Move the payloads to disk between sends. A send during the move would leave an
+				// unused copy in the file.
 				if err := n.replica.Payloads().Relieve(n.replica.Shared()); err != nil {
 					t.Fatal(err)
 				}
@@ -94,8 +96,8 @@ func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.Compact() == nil })
 }
 
-// On a low disk, a node removes the log that it kept for an absent member without waiting for
-// another write.
+// On a nearly full disk, a node removes the log entries that it kept for an absent member. It must do
+// so without waiting for another write.
 func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
 	t.Parallel()
 	var size atomic.Int64

@@ -120,8 +120,8 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	return d, episodes
 }
 
-// crashesDuring returns the crash points of an episode, in random order. Unless all are wanted,
-// it returns one for each of a sample of its operations.
+// crashesDuring returns the crash points of an episode, in random order. If all is false, it samples
+// the episode's operations and returns one crash point for each sampled operation.
 func (d *recordedDisk) crashesDuring(e episode, random *rand.Rand, all bool) (points []crashPoint) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -128,10 +128,11 @@ func write(files []*diskFile, file int, path string) error {
 // crashSegment is the size of the log's files. It is small so that many of them fill up.
 const crashSegment = 4 << 10
 
-// survives checks that a crashed directory still has the entries and the vote that the node may
-// have acknowledged. The expected values come from the mark files of a crash without loss,
-// because a node writes them after each fsync and before it responds. It then writes more
-// entries and reopens the directory.
+// survives checks that the directory of a crashed node still has the entries and the vote that the
+// node may have acknowledged. It then writes more entries and reopens the directory.
+//
+// The expected values come from the mark files as they were at the crash, with no write lost. A node
+// updates those files after each fsync and before it responds.
 func survives(dir string, held uint64, vote []byte) error {
 	cfg := alone(dir, "")
 	cfg.tuning.Segment = crashSegment
@@ -391,7 +392,8 @@ func TestCrashPointsOfARestore(t *testing.T) {
 	}
 }
 
-// saveAndCut takes a snapshot and leaves two entries before it in the log.
+// saveAndCut takes a snapshot and truncates the log, keeping only two of the entries that the snapshot
+// covers.
 func saveAndCut(t *testing.T, n *Node) {
 	t.Helper()
 	r := n.raft.Instance()

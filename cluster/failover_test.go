@@ -102,8 +102,9 @@ func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	c.settled()
 }
 
-// The leader stalls until another node leads and has renewed a lease. When it resumes, it still
-// believes that it leads and that the lease has expired.
+// The leader stalls until another node has become the leader and has renewed a message's lease. When
+// the old leader resumes, it still believes that it leads and that the lease has expired. It must not
+// end the lease.
 func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	t.Parallel()
 	var disk *hangingLog

@@ -60,7 +60,8 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 	}
 }
 
-// Packages propose and repair compare these types with the golden file, because they encode them.
+// Packages propose and repair encode these frame types, so their tests compare them with the golden
+// file.
 var testedElsewhere = []peer.FrameType{
 	peer.FramePropose, peer.FrameTracedPropose, peer.FrameResults, peer.FrameConfirm, peer.FrameTerm, peer.FrameFetch, peer.FramePayloads,
 }

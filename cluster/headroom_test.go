@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A follower keeps disk space for a snapshot, unless the quorum needs that follower. All
-// payloads are in memory, so it has no payload files to free, and the cluster is idle once the
-// backlog is deleted.
+// A follower rejects entries to keep disk space for a snapshot, unless the quorum needs that follower.
+// The test keeps all payloads in memory, so the follower cannot free space by deleting payload files.
+// After the backlog is deleted, no client writes to the cluster.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 	t.Parallel()
 	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.

@@ -15,8 +15,8 @@ import (
 // This file holds the callbacks through which the storage, the transport and the replica reach the
 // parts above them.
 
-// storageHooks returns the callbacks of the data directory. It is opened before the parts exist,
-// so the callbacks that can run during that time check for them.
+// storageHooks returns the callbacks that the data directory uses. The node opens the directory before
+// it builds its parts, so some callbacks check that their part exists.
 func (n *Node) storageHooks() storage.Hooks {
 	return storage.Hooks{
 		Fsync: n.onLogWritten, Fatal: n.onStorageError, Stop: n.life.Tasks().Stopping(),
@@ -71,9 +71,10 @@ func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 	}
 }
 
-// lastNoticed returns the last entry of this leadership that a follower may have applied first,
-// after a commit notice or an ordinary commit index. The leader announces a commit index as
-// soon as it has fsynced the entry, even if it has not applied it yet.
+// lastNoticed returns the index of the last entry that a follower may have applied before this leader
+// has, or 0 if this node does not lead. A follower learns of a commit from a commit notice (see
+// package peer) or from the ordinary commit index. The leader sends a commit index as soon as it has
+// fsynced the entry, even if it has not applied the entry yet.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.Leadership(); l != nil {
 		return max(n.transport.Noticed(l.Term), n.store.Log.Late.Limit(n.raft.CommitIndex()))
@@ -81,9 +82,9 @@ func (n *Node) lastNoticed() uint64 {
 	return 0
 }
 
-// needsSnapshot reports whether a member has no space for entries that this node's snapshot covers.
-// They may be the very entries that remove its backlog, and only a snapshot lets it free that space
-// without writing first.
+// needsSnapshot reports whether a member should get this node's snapshot because its disk is too full
+// to store the entries that the snapshot covers. Those entries may be the ones that delete the
+// member's backlog. Only a snapshot lets the member free that space without writing to its log first.
 func (n *Node) needsSnapshot(id member.ID) bool {
 	v, _ := n.mesh.View(id)
 	if v.Behind.Reason != mesh.ReasonLogWriteFailed || v.Last >= n.store.Log.Snapshot().Index {

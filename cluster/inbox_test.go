@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Once a leader has responded to a later leader's heartbeat, it must append nothing to its log.
-// Such an entry would have the later leader's term.
+// Once a leader has responded to the heartbeat of a newer leader, it must append nothing to its log.
+// Raft would give such an entry the newer leader's term.
 func TestAHeartbeatEndsALeadership(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

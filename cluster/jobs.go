@@ -34,7 +34,8 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 			tasks[i].Count = pieceMessages
 		}
 		begun := time.Now()
-		// A job keeps its pace even if the dead-letter move before it is refused.
+		// Only the last task's error counts, so that a refused dead-letter move does not slow down the
+		// job that follows it.
 		if err := n.DoAll(context.Background(), tasks)[len(tasks)-1].Err; err != nil {
 			n.log.Debug("cannot advance a job or dead-letter move; retrying", "queue", tasks[0].Queue, "error", err)
 			continue

@@ -48,7 +48,9 @@ func (c *joinCounter) attempts() int {
 // awaitAttempts waits until the node has completed enough further attempts to span a period.
 func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
 	t.Helper()
-	want := c.attempts() + int(period/membership.BootstrapInterval) + 3 // The last has only begun, and the one before must follow the period.
+	// Wait for a few extra attempts. One whole attempt must follow the period, and the last counted
+	// attempt has only begun.
+	want := c.attempts() + int(period/membership.BootstrapInterval) + 3
 	await.Until(t, "the node has tried to join again and again", func() bool { return c.attempts() >= want })
 }
 

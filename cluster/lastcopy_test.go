@@ -201,7 +201,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 				moveAll(t, c.leader(), "parked", "final")
 			}
 			cutAllLogs(t, c)
-			// A running leader would retry its last request, which makes the holder apply its log.
+			// Stop all nodes. A running leader would retry its last request, and the node with the
+			// last copy would then apply its log.
 			c.stopAll()
 			c.change = smallMemory
 			for _, other := range c.otherNames(name(holder)) {
@@ -215,7 +216,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 			for _, n := range c.nodes {
 				awaitComplete(t, n)
 			}
-			// A guess is used only for the payload that the others lack.
+			// Bytes that match only in length and checksum may be used only for the payload that the
+			// other nodes lack.
 			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}
@@ -246,8 +248,8 @@ func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 	}
 }
 
-// behindOldVoter returns a stopped cluster with a backlog, whose old voter c needs a snapshot. It also
-// returns the file in which a has the first payload.
+// behindOldVoter returns a stopped cluster with a backlog. Its voter c runs an earlier log version and
+// needs a snapshot. The function also returns the file in which node a stores the first payload.
 func behindOldVoter(t *testing.T) (c *testCluster, file string) {
 	c = newCluster(t, 3, func(name string, cfg *Config) {
 		withOldVoter(name, cfg)
@@ -280,7 +282,8 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	awaitWrites(t, c.start("a"))
 }
 
-// The status and the errors name a stranded voter, and upgrading that voter ends the outage.
+// The leader lacks a payload, so it cannot bring a voter of an earlier release up to date. The status
+// and the errors name that voter, and upgrading it ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
@@ -303,7 +306,8 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	awaitWrites(t, a)
 }
 
-// A voter without a link may run an earlier release, unless the cluster has adopted a later version.
+// A node must assume that an unreachable voter runs an earlier release, until the cluster has adopted
+// a later version.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {

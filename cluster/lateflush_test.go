@@ -63,8 +63,8 @@ func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	return c, disks
 }
 
-// hold blocks the fsyncs of node a and sends a message. It returns when a quorum has stored the
-// entry, but a has not.
+// hold blocks the fsyncs of node a and sends a message. It returns when a quorum has stored the entry,
+// while node a's fsync is still blocked.
 func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan error) {
 	<-a.gate
 	n := c.nodes["a"]
@@ -132,7 +132,8 @@ func TestAQuorumFsyncsBeforeTheResponse(t *testing.T) {
 	c.settled()
 }
 
-// A leader whose late fsync fails stops. The next leader has the entry.
+// The leader fsyncs an entry while it replicates it. If that fsync fails, the leader stops, and the
+// next leader has the entry.
 func TestAFailedLateFsyncStopsTheLeader(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)

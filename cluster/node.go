@@ -33,9 +33,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Node is a member of a cluster, or a node that is about to become one. It connects the parts
-// below and routes requests to them. No part refers back to the Node, except the servers of
-// incoming links, which route requests too.
+// Node is a member of a cluster, or a node that is about to become one. It connects the parts below
+// and routes requests to them. The parts know the Node only through the callbacks in their
+// configurations.
 type Node struct {
 	cfg     Config
 	self    member.ID

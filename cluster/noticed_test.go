@@ -28,8 +28,8 @@ func (p *pipelineCount) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// noticingCluster is led by a, which sends commit notices for every forwarded send. No timeout
-// ends a pipeline or a wait.
+// noticingCluster is a cluster whose leader, node a, sends a commit notice for every forwarded send.
+// Its timeouts are so long that they never end a pipeline or a wait.
 type noticingCluster struct {
 	*testCluster
 	disks map[string]*gatedFS
@@ -59,7 +59,8 @@ func newNoticingCluster(t *testing.T) *noticingCluster {
 	return c
 }
 
-// sendAtB starts a keyed send at b, and returns the index of its entry once a has written it.
+// sendAtB starts a keyed send at node b. It returns the index of the send's entry once the leader has
+// written it.
 func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
 	log, outcome := c.nodes["a"].raft.Instance(), make(chan fsm.Outcome, 1)
 	index = log.LastIndex() + 1
@@ -72,8 +73,8 @@ func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
 	return index, outcome
 }
 
-// answerAheadOfTheLeader makes b acknowledge a send that a cannot commit: b's responses do not
-// reach a, and c's fsync hangs until release is called.
+// answerAheadOfTheLeader makes follower b acknowledge a send that the leader cannot commit yet. The
+// responses of b do not reach the leader, and the fsync of node c hangs until release is called.
 func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release func()) {
 	<-c.disks["b"].gate
 	<-c.disks["c"].gate
@@ -176,8 +177,9 @@ func TestFollowersWithFullDisksHoldUpNoRead(t *testing.T) {
 	}
 }
 
-// The last entry that b may have applied is a configuration change, which the state machine
-// never sees.
+// Before a read, the leader waits until it has applied every entry that a follower may have applied.
+// Here the last such entry is a configuration change, which the state machine never sees. The read
+// must not wait for it forever.
 func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)

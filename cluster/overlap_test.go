@@ -66,7 +66,7 @@ func (o *overlapping) send(afterMs int64, inFlight, queued int) {
 	})
 }
 
-// stallFollowers makes the fsyncs of b and c hang, which does not depose a.
+// stallFollowers makes the fsyncs of nodes b and c hang. Node a stays the leader.
 func stallFollowers(disks map[string]*gatedFS) (release func()) {
 	<-disks["b"].gate
 	<-disks["c"].gate

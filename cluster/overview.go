@@ -90,8 +90,9 @@ func (n *Node) Overview(ctx context.Context) Overview {
 	return n.ownView()
 }
 
-// addProgress completes the overview of a leader whose release cannot tell that a member is stuck.
-// That matters most during the upgrade, when the operator is about to stop the next node.
+// addProgress adds this node's own view of the members' progress to an overview, if the leader runs a
+// release that cannot detect a stuck member. That matters most during an upgrade, when the operator is
+// about to stop the next node.
 func (n *Node) addProgress(ctx context.Context, o *Overview) {
 	if l := n.mesh.LeaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
 		return
@@ -227,8 +228,8 @@ func reachableAt(address, host string) string {
 	return address
 }
 
-// watchMembers logs once when a member becomes unreachable, and once when it returns. It takes
-// no other action, because a crash cannot be logged from a partition. It also logs members whose
+// watchMembers logs once when a member becomes unreachable, and once when it returns. It takes no
+// other action, because it cannot distinguish a crash from a partition. It also logs members whose
 // version cannot read the log, and nodes that belong to another cluster.
 func (n *Node) watchMembers(stop <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)

@@ -134,8 +134,9 @@ func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (diff
 	return false
 }
 
-// dueIndex returns the index that a healthy member has applied by now. A node that has just started
-// has no old samples, but knows that the entries which it started with are not new.
+// dueIndex returns the index that a healthy member must have applied by now. A node that has just
+// started has no earlier samples of the leader's progress. It uses the entries that were already in
+// its log at startup instead, because those cannot be recent.
 func (n *Node) dueIndex(now time.Time) uint64 {
 	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAStuckFollowerIsKnownAtOnce covers two observers without samples of their own: a leader that
-// has just started, and one of an earlier release.
+// TestAStuckFollowerIsKnownAtOnce checks that the status reports a stuck follower even if the leader
+// has not sampled its progress. In one case the leader has just started, and in the other it runs an
+// earlier release.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
 	log := new(refusingLog)

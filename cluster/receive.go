@@ -25,9 +25,9 @@ func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxB
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
 
-// ReceiveWith is [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany]. A grant under
-// a receive key is never released for a caller that has gone, because its retry may already
-// hold the leases.
+// ReceiveWith is [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany]. If the command has a
+// receive key, ReceiveWith does not release the messages when the caller has gone. A retry with the
+// same key may already have received them.
 func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)

@@ -18,13 +18,15 @@ import (
 func TestPayloadsAreRarelyCopied(t *testing.T) {
 	const size, senders, each = 64 << 10, 12, 50
 	c := newCluster(t, 3, func(_ string, cfg *Config) {
-		// The scrub allocates by time and not by payload, so it would count for more on a busy machine.
+		// Disable scrubbing. Its allocations grow with the elapsed time, so they would distort the
+		// result on a busy machine.
 		cfg.tuning.Segment, cfg.ScrubRate = 32<<20, -1
 		withoutTimeouts(cfg)
 	})
 	makeQueue(t, c.nodes["a"], "warm")
 	payload := func(n int) string { return strings.Repeat(fmt.Sprintf("%08d", n), size/8) }
-	// A follower that fell behind by more than the cached entries would be sent copies from the disk.
+	// Send only a few messages at a time. If a follower fell behind the log cache, the leader would
+	// read entries from disk, which allocates more copies.
 	const step = 5
 	send := func(queue string, each int) {
 		for first := 0; first < senders*each; first += senders * step {

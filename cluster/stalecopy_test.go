@@ -66,8 +66,8 @@ func warnsOf(n *Node, text string) bool {
 	return strings.Contains(strings.Join(n.ownView().Warnings, "\n"), text)
 }
 
-// Node b restarts on a copy from before messages that only a and b stored. If b could vote, c
-// would become the leader without those messages.
+// Node b restarts on an old copy of its directory. The copy lacks messages that only nodes a and b had
+// stored. If b could vote, c would become the leader without those messages.
 func TestOlderCopyHasNoVote(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -144,7 +144,7 @@ func TestACloneRetires(t *testing.T) {
 	}
 	c.stop("a")
 	mustDo(t, b, keyed("q", "k", ""))
-	c.stop("b") // The clone left nothing that counts against the original's next start.
+	c.stop("b") // The clone must not have left any record that makes the others reject the original's next start.
 	ready(t, c.start("b"))
 }
 
@@ -202,8 +202,9 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 	mustDo(t, c.leader("a"), keyed("q", "another", ""))
 }
 
-// TestOnlyCopyRetiresAfterCompaction lets a stale b and a lagging c run without a, which has the
-// only copy of a message. One side has compacted its log, so no entry conflicts when a returns.
+// TestOnlyCopyRetiresAfterCompaction stops node a, which has the only copy of a message. A stale copy
+// of node b and the lagging node c form a quorum without it. Either a or the quorum has compacted its
+// log, so Raft finds no conflicting entry when a returns. Node a must still retire.
 func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	t.Parallel()
 	compact := func(t *testing.T, c *testCluster) {
@@ -246,7 +247,8 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 			if compacted == "the quorum" {
 				compact(t, c)
 			}
-			for _, name := range []string{"c", "b", "c"} { // Into a later term, with no request from before the compaction.
+			// These transfers reach a later term, and end any request from before the compaction.
+			for _, name := range []string{"c", "b", "c"} {
 				lead(t, c, name)
 			}
 			a := c.start("a")
@@ -258,8 +260,9 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	}
 }
 
-// TestOlderCopyWaitsForEveryReachableVoter starts a stale b together with c, which was down and
-// accepts it. The objection of a, which has the data, arrives last.
+// TestOlderCopyWaitsForEveryReachableVoter starts a stale copy of node b together with node c. Node c
+// was down, so it does not know that the copy is stale. Node a has the data and rejects the copy, but
+// its response arrives last.
 func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	t.Parallel()
 	var patient atomic.Bool
@@ -380,8 +383,9 @@ func TestReinstate(t *testing.T) {
 	mustDo(t, b, keyed("q", "k", ""))
 }
 
-// TestRolledBackNodeKeepsItsNewAddress has a member return as the first release, which reports
-// no starts. Its previous address must not be restored.
+// TestRolledBackNodeKeepsItsNewAddress lets a member return at a new address and run the first
+// release, which does not identify its process. The other nodes must not go back to its previous
+// address.
 func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -216,8 +216,9 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 	return r, nil
 }
 
-// electNow makes the only member of a cluster start its election without waiting to hear from a
-// leader. Raft checks its timeout at once when that is lowered. If this fails, the timeout follows.
+// electNow makes the only member of a cluster start its election without waiting for a leader's
+// heartbeat. It lowers Raft's heartbeat timeout, which makes Raft check that timeout at once. If that
+// fails, the election starts after the ordinary timeout.
 func electNow(r *raft.Raft) {
 	usual := r.ReloadableConfig()
 	lower := usual

@@ -88,8 +88,9 @@ func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	return slices.Concat(skipping, skipped, others)
 }
 
-// reportSubscribers reports the subscribed queues that use at least a tenth of a quota. If the
-// spool exceeds its quota, the tenth is one of its usage, so that no quota has more than ten series.
+// reportSubscribers reports the subscribed queues that use at least a tenth of one of their spool's
+// quotas. If the spool exceeds the quota, a queue must use a tenth of the spool's actual usage
+// instead. Each quota therefore has at most ten series.
 func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, ch series) {
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {

@@ -91,8 +91,9 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	})
 }
 
-// Workers try new options first and then fall back, so their leases would expire if the node
-// kept retrying the command. In this test it would retry for an hour.
+// A command that an older member does not know must be rejected at once. Workers try new options first
+// and then fall back, so their leases would expire if the node kept retrying. With this test's
+// settings, the node would retry for an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -223,8 +224,8 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 	})
 }
 
-// A non-member must not rule out rollback, because only a member knows which version the log
-// needs.
+// A node that is not a member connects with a later log version. The member must not record that
+// version, because that would prevent a rollback, and only members know which version the log needs.
 func TestANonMemberCannotPreventRollback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })

@@ -72,8 +72,8 @@ func (n *Node) wirePeers() {
 	n.checker = n.mesh.Checker()
 }
 
-// wireLimits builds the parts that decide what the cluster may do: by its clocks, its versions and
-// its capacity.
+// wireLimits builds the parts that watch the cluster's clocks, versions and capacity, and the part
+// that schedules snapshots.
 func (n *Node) wireLimits() {
 	t, compactor := &n.cfg.tuning, backlog.NewCompactor(n.replica.Payloads())
 	n.clock = logtime.NewMonitor(logtime.Config{

@@ -39,13 +39,14 @@ func wanderer(t testing.TB, rules fsm.Version, moved func(m *fsm.Machine, queue 
 	return f.m
 }
 
-// birthMachine has a message with a recorded birth, which version 5 added.
+// birthMachine has a moved message that records where and when it was first stored (its birth). Format
+// version 5 added that record.
 func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }
 
-// A message's birth survives every move and every snapshot. Before log version 28, only the
-// last failure is recorded.
+// The record of where and when a message was first stored survives every move and every snapshot.
+// Before log version 28, a message records only its last failure.
 func TestABirthOutlastsEveryMove(t *testing.T) {
 	want := fsm.Birth{ID: fsm.MessageID{Queue: 2, Message: 1}, AtMs: startMs}
 	for rules, moves := range map[fsm.Version]int{fsm.PayloadIdentity: 5, fsm.DeliveryOptions: 3} {

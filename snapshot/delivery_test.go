@@ -97,7 +97,8 @@ func TestRepeatsSurviveARestore(t *testing.T) {
 	}
 }
 
-// Gaps must survive a restart even before the cluster adopts log version 27.
+// A restore from a backup leaves gaps in the message ids. Those gaps must survive a restart even
+// before the cluster adopts log version 27.
 func TestGapsNeedVersion4(t *testing.T) {
 	m := smallMachine(t)
 	m.Succeed("cluster-2", fsm.Secret{4})

@@ -72,7 +72,8 @@ var queue = fsm.QueueRecord{
 	Settings: fsm.Settings{DedupWindowSeconds: 60, RetentionSeconds: 60},
 }
 
-// channel is such a record too, because the forged header has a revision.
+// channel is a record that is valid in an empty state machine, because the forged header has a
+// revision.
 var channel = fsm.ChannelRecord{DocumentRecord: fsm.DocumentRecord{Name: "in", Version: 1, Document: "{}"}}
 
 // withQueue forges a queue with one defect.
@@ -420,7 +421,7 @@ func recode(records []byte) (again []byte, ok bool) {
 	return again, d.err == nil
 }
 
-// FuzzEnds does the same for the header block and the end block.
+// FuzzEnds is like FuzzRecords, for the header block and the end block.
 func FuzzEnds(f *testing.F) {
 	f.Add(emptyHeader(), appendEnd(nil, counts{1, 2, 3, 4, 5, 6, 7, 8, 9}, Version))
 	f.Fuzz(func(t *testing.T, header, end []byte) {

@@ -28,7 +28,8 @@ const (
 	recordTopic     = 12 // from version 5 on
 )
 
-// The log versions whose queue settings each format version added. Pausing is part of a queue's state.
+// Each of these format versions added the queue settings of one log version, which is the constant's
+// value. Whether a queue is paused is stored in its state, and not among its settings.
 const (
 	settingsV1 fsm.Version = 0
 	settingsV4 fsm.Version = 27
@@ -153,7 +154,8 @@ const traced = 64
 // its origin. It needs version 3.
 const moved = 128
 
-// born is a flag in a message's state: the record has its birth, kept id or publication. It needs version 5.
+// born is a flag in a message's state. The record then says where and when the message was first
+// stored, which earlier id it kept, or which publish it is a copy of. It needs version 5.
 const born = 8
 
 func isBorn(m *fsm.MessageRecord) bool {

@@ -118,9 +118,10 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 	return header, err
 }
 
-// Relocate copies a snapshot from another node as one that refers to this node's files. For each
-// message, place may change where the payload is, and must do so if that is [fsm.Nowhere]. If the
-// cluster has adopted no version, the copy stays self-contained and place is not called.
+// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files.
+// It calls the callback for each message. The callback may change the payload's location, and must do
+// so if the location is [fsm.Nowhere]. If the cluster has adopted no log version, the copy stays
+// self-contained and the callback is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
 	return rewrite(w, r, nil, to, place)
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// withTenants adds a limited queue to a machine on version 28. Its named and unnamed tenants have
-// each been served once, and it has a job for one of them.
+// withTenants adds a queue with a tenant limit to a state machine on log version 28. The queue has
+// delivered once to a named tenant and once to the unnamed one, and it has a job for one of them.
 func withTenants(t testing.TB, m *fsm.Machine) *fsm.Machine {
 	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}
 	s := fsm.DefaultSettings()

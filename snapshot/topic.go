@@ -52,7 +52,8 @@ func (d *decoder) topic() fsm.TopicRecord {
 	return t
 }
 
-// appendPublication appends what a message has if it is a copy. An empty name stands for nil.
+// appendPublication appends the topic and the publish id of a message that was copied from a topic.
+// For any other message, p is nil and it appends only an empty topic name.
 func appendPublication(dst []byte, p *fsm.Publication) []byte {
 	if p == nil {
 		return appendString(dst, "")

@@ -54,7 +54,8 @@ func TestGossipLearnsANewAddress(t *testing.T) {
 	}
 }
 
-// A confirmed address replaces the known one, regardless of which start announced itself last.
+// A confirmed address replaces the known address, even if another process of the same node has made a
+// newer announcement.
 func TestConfirmedAddress(t *testing.T) {
 	t.Parallel()
 	for name, d := range map[string]Service{

@@ -46,9 +46,9 @@ type Service interface {
 	// Heard records an announcement that arrived by some means other than discovery. It is
 	// ignored if a newer one is already known.
 	Heard(p Peer)
-	// Confirm records the address of the process that currently acts as a member. It overrides
-	// announcements from any other start, even a later one, because those came from a copy of
-	// the node or from a process that has ended.
+	// Confirm records the address of the process that currently acts as a member. It overrides the
+	// announcements of any other process with that member's id, even newer ones. Those came from a
+	// copy of the node, or from a process that has ended.
 	Confirm(p Peer)
 	// Forget drops the record of a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)

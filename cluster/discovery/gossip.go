@@ -95,8 +95,8 @@ func (g *Gossip) Start(self Peer) error {
 	c.Delegate = g
 	c.Events = g
 	c.Conflict = g
-	// Names are partly random and therefore unique. A node that returns with a new address need
-	// not wait until the others have forgotten it.
+	// Let a node that returns with a new address reuse its gossip name at once. That is safe because
+	// names are partly random, so no other node can have the same name.
 	c.DeadNodeReclaimTime = time.Millisecond
 	host, port, err := SplitAddress(g.cfg.Listen, DefaultPort)
 	if err != nil {
@@ -246,8 +246,8 @@ func (g *Gossip) Confirm(p Peer) {
 	}
 }
 
-// learn records a peer's address, unless a newer one is known. It drops a peer of another
-// cluster, because contacting that peer again would link the two gossip pools permanently.
+// learn records a peer's address, unless a newer one is known. It drops a peer that belongs to another
+// cluster. Contacting that peer again would merge the gossip of the two clusters permanently.
 func (g *Gossip) learn(p Peer, gossip string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -152,8 +152,9 @@ func (l *lateFlush) deferSync(file types.WritableFile) bool {
 var errNotFlushed = errors.New("the fsync of the log failed")
 
 // written waits for the fsync of the data written so far. If a write has begun but has no data yet,
-// written returns immediately, because that write may be waiting for the caller. Unlike wait, it
-// also returns after a failed fsync, because the WAL calls it while holding its lock.
+// this method returns immediately, because that write may be waiting for the caller. Unlike
+// [lateFlush.wait], it also returns after a failed fsync, because the WAL calls it while holding its
+// lock.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {

@@ -66,8 +66,8 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
-	// Directly after a truncation, rejecting the entries would stop the node, so the write is
-	// attempted even if the disk is nearly full. See failed.
+	// Reject the entries if the disk is nearly full, except directly after a truncation. A rejection
+	// would then stop the node (see [checkedLog.failed]), so the write is attempted anyway.
 	if s.room != nil && !s.leads() && !s.cut.Load() {
 		if err := s.room(); err != nil {
 			return s.refused(logs, err)
@@ -125,8 +125,8 @@ func (s *checkedLog) sealIfAbandoned() {
 	s.mustSeal.Store(false)
 }
 
-// NeedsSnapshot reports whether a start would need damaged files that a snapshot at the applied
-// index replaces.
+// NeedsSnapshot reports whether a restart would have to read damaged log files, and a snapshot at the
+// given applied index would make those files unnecessary.
 func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 	last := s.abandoned.Load()
 	return s.Snapshot().Index < last && last <= applied
@@ -233,7 +233,8 @@ const logOverheadBytes = 64
 // panic on any other error. A damaged entry that the snapshot covers counts as missing, so a
 // leader sends its snapshot instead.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
-	// Raft starts only if it can read the last entry, of which it takes just the index and the term.
+	// Raft starts only if it can read the last entry. It needs just the index and the term, so a
+	// placeholder can replace a damaged entry for that one read.
 	if last := s.standIn.Load(); last != nil && last.Index == index && s.standIn.CompareAndSwap(last, nil) {
 		*l = *last
 		return nil
@@ -315,7 +316,8 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	toEnd := maxIndex >= last
 	base := s.base.Load()
-	// The WAL can still read removed entries of its last segment, so first must be checked too.
+	// Keep a log that continues from the snapshot. The WAL can still read removed entries of its last
+	// segment, so also check that the snapshot's last entry is not before the log's first.
 	if toEnd && minIndex <= first && first <= base.Index && s.continuesFrom(base) {
 		return nil // Raft would remove entries that this node has acknowledged.
 	}

@@ -18,8 +18,8 @@ import (
 
 const (
 	scrubBytes = dropStepBytes // the bytes read between two pauses
-	// minEntryCost is the least number of bytes that an entry of a Bolt log counts as, so that the
-	// rate also limits the cost of small entries.
+	// Each entry of a Bolt log counts as at least minEntryCost bytes toward the scrub rate, so that
+	// the rate also limits the work of reading many small entries.
 	minEntryCost = 16 << 10
 )
 

@@ -13,12 +13,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// tailKeeper repairs the last segment where raft-wal v0.4.1 would open it but could not continue:
+// tailKeeper repairs the last segment at startup. Without it, raft-wal v0.4.1 would open the log but
+// fail later, in these cases:
 //
-//   - A process that ends after filling a segment may not have listed it as full. The WAL would
-//     reject every write ("segment is sealed").
-//   - It does the same if a power loss or a full disk cut off the write that filled the segment.
-//   - The remains of any unfinished write would be read as entries once the log has reached them.
+//   - The process ended after it filled a segment, but before it listed the segment as sealed. The
+//     WAL would reject every write ("segment is sealed").
+//   - A power loss or a full disk cut off the write that filled the segment. The WAL would also
+//     reject every write.
+//   - A write was left unfinished. Its remains would be read as entries once the log reached them.
 //
 // It repairs in place, because a node must be able to start on a full disk.
 type tailKeeper struct {

@@ -37,8 +37,8 @@ func findSite(dir string) (site, error) {
 	return inside, inside.clear()
 }
 
-// siteBeside returns a site that is built beside dir. dir must not exist when the site is
-// settled.
+// siteBeside returns a site whose data is built in a sibling of the given directory. The directory
+// itself must not exist when [site.settle] moves the data into place.
 func siteBeside(dir string) (site, error) {
 	s := site{dir, dir + ".tmp"}
 	return s, s.clear()

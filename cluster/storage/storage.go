@@ -383,9 +383,9 @@ func (s *Directory) HasState() bool { return s.Held > 0 || s.Newest != nil }
 // LastIndexAtOpen is the last index of the log or the newest snapshot when the directory was opened.
 func (s *Directory) LastIndexAtOpen() uint64 { return max(s.Held, s.snapshotIndex()) }
 
-// Found bootstraps the log by writing the first entry, which is the same on all initial
-// members. Raft's own BootstrapCluster refuses to run after a power failure between its two
-// writes.
+// Found bootstraps the log by writing the first entry, which is the same on all initial members. It
+// does not use Raft's BootstrapCluster, which makes two writes and refuses to run again after a power
+// failure between them.
 func (s *Directory) Found(c raft.Configuration) error {
 	if term, err := s.Stable.GetUint64([]byte(CurrentTerm)); err != nil || term == 0 {
 		if err := s.Stable.SetUint64([]byte(CurrentTerm), 1); err != nil {

@@ -36,8 +36,8 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
-			// Request a new snapshot. If the message has been removed since this one, its payload
-			// will never be repaired.
+			// Request a new snapshot. If the message with the unreadable payload has been removed
+			// since this snapshot was taken, the payload will never be repaired.
 			s.store.renew()
 		}
 		return err

@@ -13,8 +13,8 @@ type unflushed struct{ types.WritableFile }
 
 func (unflushed) Sync() error { return errors.New("flushed at once") }
 
-// An update of the segment list waits for the pending fsync. It does not wait if nothing was
-// written yet, because the write may then be waiting for the list.
+// An update of the segment list waits for the pending fsync. It must not wait if the current write has
+// no data yet, because that write may itself be waiting for the update.
 func TestTheSegmentListWaitsForTheFsync(t *testing.T) {
 	late := &lateFlush{fault: newDiskFault(nil, nil)}
 	file := &lateFile{unflushed{}, late}

@@ -46,10 +46,12 @@ func (a *Controller) Accept(items ...*propose.Item) {
 	}
 }
 
-// copyOverheadBytes is the weight of storing one more copy, without its payload.
+// copyOverheadBytes is the cost of storing one more copy of a published message, not counting its
+// payload.
 const copyOverheadBytes = 120
 
-// weigh charges each publish for the copies that it may store beyond the first.
+// weigh increases the size of each command that publishes to a topic. A topic stores one copy per
+// subscription, and the command's own size accounts for only the first copy.
 func (a *Controller) weigh(items []*propose.Item) {
 	for _, i := range items {
 		if c := i.Command(); c.Topic != "" {
@@ -72,9 +74,9 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
 
-// replays reports whether a receive's key has already been granted messages. Call it after
-// checking the queue. In the other order, both checks would miss a grant that happens between
-// them.
+// replays reports whether an earlier receive with the same receive key was granted messages, which
+// this receive would return again. Call it after checking the queue for messages. In the opposite
+// order, both checks would miss a grant that happens between them.
 func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
 }
@@ -95,8 +97,9 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 }
 
 // rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the
-// others. The retry of a stored send must get its 200. A deposed leader may not know of that
-// send, so it confirms its leadership before it rejects a keyed one.
+// others. A retry of a send that is already stored must still be reported as a duplicate. A deposed
+// leader may not know that the send is stored, so this node confirms its leadership before it rejects
+// a keyed send.
 func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {
@@ -124,9 +127,9 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// adds reports whether a command would grow the state. It checks the keys in flight before the
-// state, because a key moves from the first to the second. An ack-and-send eventually frees
-// capacity, so it counts only when memory is critical.
+// adds reports whether a command would grow the state. A deduplication key is first in flight and then
+// in the state, so adds checks the two in that order and cannot miss the key. An ack-and-send
+// eventually frees capacity, so it counts only when memory is critical.
 func (a *Controller) adds(c *fsm.Command) bool {
 	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
 }
@@ -140,7 +143,7 @@ func (a *Controller) ration(i *propose.Item) bool {
 	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
 	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
 		plain := *i.Command()
-		plain.NoFailedState = false // The leader moves failed messages itself, within the ration.
+		plain.NoFailedState = false // The leader then moves failed messages itself, a limited number at a time.
 		i.Replace(&plain)
 	}
 	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {
@@ -151,9 +154,10 @@ func (a *Controller) ration(i *propose.Item) bool {
 	return count > 0
 }
 
-// trimIfFull reduces commands to what a full cluster can still accept. A settlement loses its
-// reason, so that it succeeds and frees capacity. An ordered send is cut off before its first
-// new message, so that the messages stored by an earlier attempt are reported as duplicates.
+// trimIfFull reduces commands to what a full cluster can still accept. It removes the reason text from
+// a settlement, so that the settlement succeeds and frees capacity. It cuts an ordered send off before
+// its first new message, so that the messages stored by an earlier attempt are still reported as
+// duplicates.
 func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {

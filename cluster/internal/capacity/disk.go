@@ -20,9 +20,9 @@ type DiskConfig struct {
 	Borrowed func() int64                                     // see [backlog.Compactor.Borrowed]
 }
 
-// Disk watches the free disk space, so that the leader can reject writes before the disk
-// is full. A log write that fails halfway would leave its outcome unknown. The leader rejects
-// commands that grow the state much earlier than the others, which free space.
+// Disk watches the free disk space, so that the leader can reject writes before the disk is full. A
+// log write that fails halfway would leave its outcome unknown. The leader rejects the commands that
+// grow the state first. It accepts the other commands for much longer, because they free space.
 type Disk struct {
 	cfg DiskConfig
 
@@ -101,10 +101,10 @@ func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.siz
 // below its minimum. Otherwise a disk at its minimum could never recover.
 const minStepBytes = 16 << 20
 
-// CompactionStep returns the limits for a step that begins now. The step gets half of the
-// reserve that remains after the next snapshot and the minimum, and the log gets the other
-// half. The fuller the disk, the more a step may copy for each byte that it frees: 1, 3 or 19
-// bytes.
+// CompactionStep returns the limits for a compaction step that begins now. It subtracts the next
+// snapshot and the minimum free space from the disk reserve. The step may use half of the remainder,
+// which leaves the other half to the log. The fuller the disk, the more a step may copy for each byte
+// that it frees: 1, 3 or 19 bytes.
 func (d *Disk) CompactionStep() backlog.Step {
 	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
 	space := int64(min(free, kept)) - d.snapshotSpace()

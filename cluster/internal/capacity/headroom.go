@@ -18,9 +18,10 @@ const neededAfterStall = time.Minute
 // ErrHeadroom is the error with which a follower rejects entries to keep space for a snapshot.
 var ErrHeadroom = fmt.Errorf("the rest of the disk is kept for a snapshot: %w", syscall.ENOSPC)
 
-// Headroom stops a follower's log before it takes the space for the next snapshot. Only a snapshot
-// frees the log, so a disk that the log has filled would stay full however small the state became.
-// A follower that the cluster needs for its quorum uses that space too.
+// Headroom makes a follower reject log entries before they use up the disk space that its next
+// snapshot needs. Only a snapshot frees the log, so a disk that the log has filled would stay full
+// however small the state became. If the cluster needs the follower for its quorum, the follower keeps
+// accepting entries.
 type Headroom struct {
 	disk *Disk
 	raft *raftview.View
@@ -41,15 +42,17 @@ func (h *Headroom) Check() error {
 	if !h.spare.Load() || !h.disk.Tight() {
 		return nil
 	}
-	// The last measurement can be a second old, in which a small disk fills up.
+	// Measure again, because the last measurement can be a second old and a small disk can fill up in
+	// that time.
 	if free, err := h.disk.MeasureFree(); err != nil || int64(free) >= h.disk.NextSnapshotBytes() {
 		return nil
 	}
 	return ErrHeadroom
 }
 
-// Update decides whether the cluster can do without this node. Healthy voters do not prove that,
-// because the leader may be unable to reach them.
+// Update decides whether the cluster can commit without this node. It is not enough that the other
+// voters are healthy, because the leader may be unable to reach them. Update therefore also checks
+// that the leader's commit index keeps up with its log.
 func (h *Headroom) Update(now time.Time) {
 	leader, up := h.mesh.View(h.raft.RemoteLeader())
 	if h.proposed.Record(now, leader.Last); up && leader.Commit < h.proposed.Due(now) {

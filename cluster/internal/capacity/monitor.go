@@ -41,13 +41,14 @@ type Monitor struct {
 // NewMonitor returns a monitor that reports no shortage until its first update.
 func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
 
-// Full returns the member for which sends are rejected, or nil.
+// Full returns the member whose lack of memory or disk space makes the cluster reject sends, or nil.
 func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
 
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
 
-// Exhausted reports whether memory is critical even without the reserve for the growth of messages.
+// Exhausted reports whether a member has almost no memory left even if the memory that is reserved for
+// the growth of stored messages counts as free.
 func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -106,8 +107,8 @@ func (c *Monitor) Update() {
 	}
 }
 
-// isCritical reports whether a member has almost no memory left. It does not count except bytes
-// of each member's usage.
+// isCritical reports whether a member has almost no memory left, after subtracting the given number of
+// bytes from each member's usage.
 func (c *Monitor) isCritical(except int64) bool {
 	return budget.IsCritical(c.cfg.Memory.Used()-except, c.cfg.Memory.Limit()) || slices.ContainsFunc(c.cfg.Raft.Peers(), func(id member.ID) bool {
 		v, ok := c.cfg.Mesh.View(id)
@@ -129,8 +130,9 @@ func (c *Monitor) fullNode() *fsm.FullNode {
 	return c.fullDisk()
 }
 
-// lacksMemory reports whether a member's memory is full. A member that is down will have to
-// hold what this node holds.
+// lacksMemory reports whether a member's memory is full. For a member that is down, it compares this
+// node's usage with that member's last known limit, because the member must hold the same state when
+// it returns.
 func (c *Monitor) lacksMemory(id member.ID) bool {
 	if v, up := c.cfg.Mesh.View(id); up {
 		return v.Lacks == fsm.OnMemory
@@ -177,8 +179,9 @@ func (c *Monitor) reserve() {
 	c.cfg.Replica.WithReserve(func(bytes int64) { c.cfg.Memory.Reserve(bytes - c.reserved.Swap(bytes)) })
 }
 
-// Crowded reports whether this node's state and the leader's might not fit into the memory
-// together. The node would then report itself as full, and the cluster would reject sends.
+// Crowded reports whether this node's current state and the state in the leader's snapshot might not
+// fit into memory together. Holding both would make the node report itself as full, and the cluster
+// would reject sends.
 func (c *Monitor) Crowded() bool {
 	memory := c.cfg.Memory
 	incoming := memory.Used()

@@ -56,7 +56,8 @@ type Role struct {
 // New returns the role of a node that does not lead.
 func New(cfg Config) *Role { return &Role{cfg: cfg, stallChanged: make(chan bool, 1)} }
 
-// tenure is a leadership from the election on, which includes the time before the node serves.
+// tenure is one period of leadership. It starts at the election, so it includes the time in which the
+// node prepares to serve.
 type tenure struct {
 	raftview.Leadership
 	lost chan struct{}

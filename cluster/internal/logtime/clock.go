@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Clock is the source of log time. An error in either direction makes things expire
-// early. Time that runs ahead expires what is already stored. Time that lags gives new
-// messages, keys and leases old timestamps, so they expire when it catches up.
+// Clock is the source of log time. An error in either direction makes messages, keys and leases expire
+// early. If the time runs ahead, those that are already stored expire. If it lags, new ones get old
+// timestamps, and they expire when the time catches up.
 //
-// Log time therefore follows the clocks on which a quorum of the voters agrees. Without such a
-// quorum, it continues from the last agreement by the monotonic clock. If no running node
-// remembers an agreement, or the wall clocks have moved far beyond it, log time is not trusted
-// and the leader proposes no commands.
+// Log time therefore follows the clocks on which a quorum of the voters agrees. Without such a quorum,
+// it continues from the last agreement by the monotonic clock. If no running node remembers an
+// agreement, or the wall clocks have moved far beyond it, log time is not trusted and the leader
+// proposes no commands.
 type Clock struct {
 	read  func() time.Time
 	limit time.Duration
@@ -108,8 +108,9 @@ func (c *Clock) Dispute() *Dispute { return c.last.Load().dispute }
 // ErrClocksUnknown means that fewer than a quorum of voters have reported their time.
 var ErrClocksUnknown = errors.New("the clocks of a quorum are not known yet")
 
-// compare updates log time from the readings of the reachable voters, taken when this
-// node's clock showed own. It returns how far the quorum's clocks are from this node's.
+// compare updates log time from the clock readings of the reachable voters. The argument own is this
+// node's wall clock at the moment of those readings. compare returns how far the quorum's clocks are
+// from this node's.
 func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (time.Duration, error) {
 	if len(readings) < quorum {
 		return 0, ErrClocksUnknown
@@ -164,9 +165,9 @@ func (d *Dispute) Error() string {
 		"Fix time synchronisation on these machines, or start the voters that are down", strings.Join(clocks, ", "), effect)
 }
 
-// agreement returns the median of the largest group of offsets that are within limit of each
-// other, if that group is a quorum. Among several candidates, it chooses the one closest to the
-// previous offset, before.
+// agreement finds the largest group of offsets that differ from each other by at most limit. If that
+// group is a quorum, agreement returns its median. If there are several such groups, it chooses the
+// one that is closest to the previous offset, which is the last argument.
 func agreement(offsets []time.Duration, quorum int, limit, before time.Duration) (offset time.Duration, ok bool) {
 	offsets = slices.Sorted(slices.Values(offsets))
 	for size := len(offsets); size >= quorum && !ok; size-- {

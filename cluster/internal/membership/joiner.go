@@ -189,9 +189,9 @@ func (j *Joiner) report(why string, warn bool) {
 	j.cfg.Log.Log(context.Background(), level, why, "expect", j.cfg.Announcement().Expect, "peers", len(j.cfg.Discovery.Peers()))
 }
 
-// request asks the discovered members in turn, and follows their redirects to the leader.
-// Without a leader, one member that knows this directory to be stale overrides all that welcome
-// it.
+// request sends a join request to the discovered members in turn, and follows their redirects to the
+// leader. If any member responds that this node's data directory is a stale copy, request returns that
+// response, even if other members have welcomed the node.
 func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
 	self := j.cfg.Announcement()
 	self.ClusterID, self.HasState = cluster, running

@@ -68,9 +68,9 @@ func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 	})
 }
 
-// withoutReplacements spares a reachable member if another with the same name is unreachable,
-// because the reachable one is its replacement. It returns no ids until this leader can tell
-// which member is gone.
+// withoutReplacements selects which of several members with the same name to remove. If one of them is
+// unreachable, it omits the reachable one, because that is the replacement. It returns no ids until
+// this leader can tell which member is gone.
 func (m *Manager) withoutReplacements(ids []member.ID) []member.ID {
 	current := m.cfg.Raft.Leadership()
 	if len(ids) < 2 || current == nil || !slices.ContainsFunc(ids, func(id member.ID) bool { return !m.cfg.Mesh.Alive(id) }) {
@@ -79,8 +79,9 @@ func (m *Manager) withoutReplacements(ids []member.ID) []member.ID {
 	return slices.DeleteFunc(slices.Clone(ids), func(id member.ID) bool { return !m.cfg.Raft.HasLeft(id) && !m.Gone(id, current) })
 }
 
-// remove removes one of the members in all. If that is this node, it transfers leadership and
-// leaves the removal to its successor.
+// remove removes the member id. The slice lists every member that the request removes. If id is this
+// node, remove transfers leadership to a member outside that list, and the new leader carries out the
+// removal.
 func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) error {
 	current := m.cfg.Raft.Leadership()
 	if current == nil || !m.cfg.Confirmer.Await(ctx) {
@@ -108,8 +109,9 @@ func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) err
 	return ErrUnknown
 }
 
-// Transfer moves leadership to the member to or, if that is "", away from the member from. It
-// returns nil only when the request is repeated at the new leader.
+// Transfer moves leadership to the member named by to. If to is "", it moves leadership away from
+// the member named by from. After a successful transfer it returns [ErrRetry]. The caller then
+// repeats the request at the new leader, where it returns nil.
 func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 	return m.exclusively(ctx, func() error {
 		if self := m.cfg.Raft.Self(); to == self || (to == "" && from != self) {

@@ -138,8 +138,9 @@ func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
 	return verdict
 }
 
-// checkCallee judges the process that responded to a ping at an address, and acts on its verdict
-// on this node. It returns an error if the process is not accepted.
+// checkCallee decides whether to accept the process that responded to a ping at an address. The
+// response also says whether that process accepts this node, and checkCallee may retire this node if
+// it does not. It returns an error if the responding process is not accepted.
 func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe stalecopy.Probe) error {
 	defer c.dropDisplaced(id)()
 	reply := v.verdict()
@@ -179,8 +180,8 @@ func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict
 	}
 }
 
-// checkAnnounced pings a second process that announced itself as a member. Copies that have a
-// quorum of their own never call this node, and would otherwise go unreported.
+// checkAnnounced pings a second process that has announced itself under a member's id. Copies that
+// form a quorum of their own never connect to this node, so they would otherwise go unreported.
 func (c *Checker) checkAnnounced(id member.ID, address string) {
 	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
 	if err == nil {
@@ -192,8 +193,9 @@ func (c *Checker) checkAnnounced(id member.ID, address string) {
 	}
 }
 
-// dropDisplaced returns a function that closes the connections to a member's process if
-// another process has been accepted in the meantime.
+// dropDisplaced notes which process is currently accepted as a member, and returns a function to call
+// after the next check. If that check has accepted a different process, the function closes the
+// connections to the previous one.
 func (c *Checker) dropDisplaced(id member.ID) func() {
 	before, _, known := c.copies.Accepted(id)
 	return func() {
@@ -234,9 +236,10 @@ func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
 }
 
-// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires
-// the node if not. Unlike entries, a snapshot does not show whether the leader has what this node
-// applied. That is in doubt once a stale copy has joined a quorum, until this node applies more.
+// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires the
+// node if not. A quorum that includes a stale copy may have lost entries that this node has applied.
+// Raft would notice that as a conflict between log entries, but a snapshot hides it. After this node
+// has seen such a quorum, it therefore rejects snapshots until it has applied a further entry.
 func (c *Checker) AcceptsSnapshot() bool {
 	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
 		return true
@@ -245,9 +248,9 @@ func (c *Checker) AcceptsSnapshot() bool {
 	return false
 }
 
-// CheckLeader retires this node if, after a stale copy has joined a quorum, the leader's log ends
-// before entries that this node had applied. Raft sees no conflict if this node has compacted
-// them, and the node would count as healthy although it stores nothing.
+// CheckLeader retires this node if the leader's log ends before entries that this node had applied.
+// That can happen after a stale copy has joined a quorum. Raft sees no conflict if this node has
+// compacted those entries, so the node would count as healthy although it stores no new entries.
 func (c *Checker) CheckLeader(id member.ID, v *Status) {
 	if id == c.cfg.Raft.LeaderID() && v.HasLeader && v.Last < c.bypassedAt.Load() {
 		c.cfg.Identity.Retire(storage.RetiredAhead, id)
@@ -296,8 +299,8 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	}
 }
 
-// OnLeaderKnown ends this node's provisional standing, and notifies the members at once so that
-// they record this start.
+// OnLeaderKnown marks this restarted process as established (see [stalecopy.Standing]). It pings the
+// members at once, so that they record that this process has taken part in the cluster.
 func (c *Checker) OnLeaderKnown() {
 	if c.copies.Establish() {
 		c.mesh.PingAll()

@@ -19,7 +19,8 @@ const (
 	recordsFile         = "members.json"
 	recordsSaveInterval = 5 * time.Second
 
-	// copyWarningTime is how long a rejection is reported, since the rejected process soon exits.
+	// copyWarningTime is how long the status keeps warning about a rejected process. The process
+	// itself soon exits, so an operator would otherwise miss it.
 	copyWarningTime = 10 * time.Minute
 )
 

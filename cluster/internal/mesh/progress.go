@@ -8,9 +8,9 @@ import (
 
 // This file decides whether a member keeps up with the log, and names the reason if it does not.
 
-// maxDelay is how long after the leader a healthy member may apply an entry. A limit on the number
-// of entries would not work, because a few hundred can be gigabytes, and a quiet cluster adds too
-// few to reach it.
+// maxDelay is how much later than the leader a healthy member may apply an entry. A limit on the
+// number of entries would not work alone. A few hundred entries can be gigabytes, and a quiet cluster
+// adds too few entries to reach such a limit.
 const maxDelay = 5 * time.Second
 
 // Progress remembers how far the leader had applied the log in the last few seconds. The zero

@@ -35,7 +35,7 @@ type Status struct {
 	Version   string         `json:",omitempty"`
 	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
 	Gossip    string         `json:",omitempty"`
-	Note      string         `json:",omitempty"` // see [Config.Note]
+	Note      string         `json:",omitempty"` // see Config.Note in package cluster
 }
 
 func (v *Status) process() peer.Process {
@@ -61,7 +61,8 @@ type PayloadStatus struct {
 	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
 }
 
-// StrandedVoter is an old voter that needs the whole state, while the leader lacks a payload of it.
+// StrandedVoter is a voter that the leader cannot bring up to date. The voter runs an earlier release
+// and needs a snapshot with all payloads, but the leader cannot read one of them.
 type StrandedVoter struct {
 	Name        string
 	StopsWrites bool `json:",omitempty"` // whether the other voters are too few for a quorum

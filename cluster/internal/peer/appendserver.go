@@ -29,10 +29,10 @@ func (l appendListener) Accept() (net.Conn, error) {
 	return &unsortedConn{Conn: conn, inbox: l.inbox}, nil
 }
 
-// unsortedConn is an incoming Raft connection whose first byte determines how it is served.
-// Accept cannot wait for that byte, so the library's first Read does. If the byte starts an
-// append stream, that Read serves the stream, and the library sees a connection that ended
-// without a request.
+// unsortedConn is an incoming Raft connection whose first byte says whether it is an append stream.
+// Accept must not block until that byte arrives, so the check happens when the Raft library first
+// calls Read. For an append stream, that call serves the whole stream. The library then sees a
+// connection that ended without a request.
 type unsortedConn struct {
 	net.Conn
 	inbox  *inbox

@@ -21,8 +21,9 @@ type inbox struct {
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // the channel that Raft reads
 
-	// turn is a lock. It is held from adapting a request to this node's snapshot until Raft has
-	// taken the request, and while another snapshot is installed.
+	// turn is a lock that keeps this node's snapshot from changing under a request. The inbox holds it
+	// while it removes the entries that the snapshot covers from a request and gives Raft that
+	// request. It also holds it while it installs a snapshot.
 	turn     chan struct{}
 	snapshot atomic.Pointer[SnapshotState]
 }

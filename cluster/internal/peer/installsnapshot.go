@@ -10,7 +10,8 @@ import (
 )
 
 // InstallSnapshot implements raft.Transport. A stored snapshot refers to this node's payload files,
-// so the peer gets an outline, whose payloads it fetches afterwards, or else the whole state.
+// which the peer does not have. If possible, the peer gets the snapshot without those payloads (an
+// outline) and fetches them afterwards. Otherwise it gets a snapshot that includes them.
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	stored, ok := data.(*storage.StoredSnapshot)
 	if !ok {

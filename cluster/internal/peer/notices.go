@@ -8,10 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A commit notice is a request without entries whose commit index is ahead of the leader's own. It
-// says that the leader has fsynced an entry of its term, and that the leader and this follower are
-// a quorum. Raft accepts it only if the follower has stored that entry too, which is then committed.
-// The follower can therefore apply it a round trip before the leader could tell it so.
+// A commit notice lets a follower apply an entry one round trip before the leader could report its
+// commit. The notice is an AppendEntries request without entries, whose commit index is ahead of the
+// leader's own. The leader sends it only if it has fsynced an entry of its term, and if the leader and
+// this follower form a quorum. The follower's Raft accepts the notice only if it has stored that entry
+// too, and the entry is then committed.
 
 // notify sends a commit notice after a request if any of its entries has extensions. Such an entry
 // holds forwarded commands, whose results a follower is waiting for.

@@ -181,9 +181,9 @@ func (p *pipeline) retractNotices() {
 	}
 }
 
-// pop removes the n oldest requests and returns the last of them. Raft computes the follower's
-// position from that request's entries. If it has none, pop therefore gives it the entries of the
-// latest removed request that has some. pop returns nil if fewer than n requests are pending.
+// pop removes the n oldest requests and returns the last of them, or nil if fewer than n are pending.
+// Raft computes the follower's position from the entries of the returned request. If that request has
+// no entries, pop gives it those of the latest removed request that has some.
 func (p *pipeline) pop(n uint64) *sentAppend {
 	p.mu.Lock()
 	defer p.mu.Unlock()

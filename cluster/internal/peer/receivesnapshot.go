@@ -8,7 +8,7 @@ import (
 )
 
 // This file keeps a follower's snapshot and log consistent when requests are repeated or late.
-// DESIGN.md in package cluster gives the reasons, under "Snapshots and repeated requests".
+// DESIGN.md gives the reasons, under "Snapshots and repeated requests".
 
 var errSnapshotRejected = errors.New("the snapshot could replace the only copy of acknowledged changes")
 

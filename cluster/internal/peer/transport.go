@@ -186,8 +186,8 @@ func (t *Transport) RequestElection(id member.ID) error {
 	})
 }
 
-// Suspend cuts Raft off from its peers, or lets it connect again. Without it, the heartbeat
-// goroutines would keep a leader in place whose main goroutine is stalled.
+// Suspend cuts Raft off from its peers, or lets it connect again. Raft sends heartbeats from separate
+// goroutines, so a leader whose main goroutine is stalled would otherwise never be replaced.
 func (t *Transport) Suspend(on bool) {
 	t.stream.mu.Lock()
 	t.stream.suspended = on

@@ -117,9 +117,10 @@ func (b *Batcher) SetOpen(open bool) {
 	RefuseAll(queue, fsm.ErrNoLeader)
 }
 
-// Submit queues commands, and immediately settles those that it rejects. While a follower may
-// have responded to entries before the leader, a key may only seem to be in flight, so the
-// state machine decides instead.
+// Submit queues commands, and immediately settles those that it rejects. It normally rejects a send
+// whose deduplication key is in flight. However, a follower may have applied an entry and responded to
+// its client before the leader has. That entry's keys then only seem to be in flight, so Submit leaves
+// the decision to the state machine.
 func (b *Batcher) Submit(items ...*Item) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
@@ -168,8 +169,8 @@ func (b *Batcher) Advance() {
 	b.step()
 }
 
-// step proposes the entries that are due. An entry behind others may have to wait for the disk,
-// so the calling goroutine proposes an entry only if no other is in flight.
+// step proposes the entries that are due. If other entries are in flight, proposing may block until
+// their fsync has ended, so step then proposes from a new goroutine instead of the caller's.
 func (b *Batcher) step() {
 	b.mu.Lock()
 	p := b.next()
@@ -286,8 +287,9 @@ func (b *Batcher) awaitFuturesLocked() {
 	}
 }
 
-// stamp returns the time of a new entry. It stays near the time of the oldest entry in flight, even
-// if this process was paused after it decided on the new one. The caller holds the lock.
+// stamp returns the timestamp of a new entry. It is at most [fsm.MaxOverlapMs] after that of the
+// oldest entry in flight, even if this process was paused just before the call. The caller holds the
+// lock.
 func (b *Batcher) stamp() int64 {
 	now := b.cfg.NowMs()
 	if len(b.inFlight) > 0 && b.inFlight[0].stampMs != 0 {

@@ -84,8 +84,9 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A key is in flight, and a follower may already have responded to its send. If that send fails
-// instead, the retry is stored, and it must still precede the rest of its call.
+// A client retries a send whose key is in flight, while a follower may already have responded to the
+// first attempt. If the first attempt fails instead, the retry is stored. It must therefore stay ahead
+// of the later commands of its call.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.cfg.Noticed.last = func() uint64 { return 7 }

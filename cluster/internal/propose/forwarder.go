@@ -16,9 +16,9 @@ const (
 	// sent. They do not count toward the limit, or a steady load of them would keep a large
 	// command waiting forever.
 	maxForwardedBytes = 4 << 20
-	// A follower divides its commands in flight into about minShares frames, plus one for each
-	// shareTime of the round trip. A few callers therefore never wait for each other, and many
-	// callers share frames.
+	// A follower spreads its commands in flight over about minShares frames, plus one more frame for
+	// each shareTime that a round trip takes. With few callers, each gets its own frame without
+	// waiting. With many callers, they share frames.
 	minShares = 4
 	shareTime = 500 * time.Microsecond
 )
@@ -118,8 +118,9 @@ func (f *Forwarder) due() bool {
 	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= MaxBatchBytes)
 }
 
-// OnLeaderChanged stops counting the frames in flight. If the old leader hangs, they stay there until
-// its link times out, and must not hold back commands for the new one.
+// OnLeaderChanged stops counting the frames in flight toward the forwarder's limits. If the old leader
+// hangs, those frames stay in flight until its link times out. They must not delay the commands for
+// the new leader.
 func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++

@@ -35,8 +35,8 @@ func (i *Item) Command() *fsm.Command { return i.cmd }
 // submitted.
 func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
 
-// Charge adds the work of storing the further copies of a publish to the item's size, in bytes.
-// Call it only before the item is submitted.
+// Charge adds bytes to the item's size, to account for the extra copies that a publish to a topic
+// stores. Call it only before the item is submitted.
 func (i *Item) Charge(copyBytes int) { i.copyBytes = copyBytes }
 
 // Resolve gives the caller a result that needs no log entry, unless the caller has withdrawn the

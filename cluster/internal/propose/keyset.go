@@ -47,9 +47,9 @@ type flight struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys. Unless always is set, it reports false if another call has the
-// key in flight. Ordered sends and repeatable ack-and-sends always enter, because only the machine
-// can tell which of their messages are stored already.
+// enter records the item's keys as in flight. It reports false if another call has the key in flight,
+// unless the argument always is true. It never rejects ordered sends or repeatable ack-and-sends,
+// because only the state machine can tell which of their messages are already stored.
 func (s *keySet) enter(i *Item, always bool) (entered bool) {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	entered = true

@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 )
 
-// Noticed lets the leader wait for the entries that followers may have applied and responded to
-// before it. Until then its state may lack a change that a client knows of.
+// Noticed lets the leader wait until it has caught up with its followers. After a commit notice, a
+// follower can apply an entry and respond to the client before the leader has applied that entry.
+// Until the leader has, its state may lack a change that a client already knows of.
 type Noticed struct {
 	last    func() uint64
 	timeout time.Duration

@@ -14,21 +14,23 @@ const (
 	holdTime = time.Millisecond
 	// maxEntriesInFlight is below the 128 batches that Raft queues for the state machine.
 	maxEntriesInFlight = 32
-	// maxOvertaking is how many entries of small commands may be in flight beyond the window.
+	// maxOvertaking is how many entries of small commands may be in flight ahead of larger commands
+	// that arrived earlier. These entries do not count toward the limit on the bytes in flight.
 	maxOvertaking    = 3
 	maxBytesInFlight = 16 << 20
 
-	// slowRoundTrip is the network delay from which waiting for an entry costs more than another entry.
+	// If the round-trip time is at least slowRoundTrip, proposing another entry is cheaper than
+	// waiting for the entry in flight.
 	slowRoundTrip = 700 * time.Microsecond
-	// overlapBytes is the queue size from which waiting costs more than another entry, even on
-	// a fast network.
+	// If at least overlapBytes are queued, proposing another entry is cheaper than waiting for the
+	// entry in flight, even on a fast network.
 	overlapBytes = 128 << 10
-	// The commands in flight are divided into about minEntryShares entries, plus one for each
-	// entryShareTime of the round trip.
+	// The batcher spreads the commands in flight over about minEntryShares entries, plus one more
+	// entry for each entryShareTime that a round trip takes.
 	minEntryShares = 2
 	entryShareTime = 4 * time.Millisecond
-	// The window of bytes in flight keeps the network, the disks and the state machine busy. It is no
-	// larger, because every later command waits behind it.
+	// The window limits the bytes in flight. It is just large enough to keep the network, the disks
+	// and the state machine busy, because every later command must wait for those bytes.
 	baseWindowBytes  = 2 * MaxBatchBytes
 	windowBytesPerMs = 512 << 10
 )
@@ -68,23 +70,25 @@ func (b *Batcher) next() *proposal {
 	return p
 }
 
-// mayAddEntry reports whether an entry may follow those in flight. During an fsync it would block
-// Raft's main goroutine, which also commits. If the entries are old, the cluster may be in an
-// outage, and [fsm.OpResume] would not cover them all.
+// mayAddEntry reports whether the batcher may propose an entry while others are in flight. It may not
+// during an fsync, because the new entry would block Raft's main goroutine, which also commits
+// entries. It also may not if the entries in flight are old. The cluster may then be in an outage, and
+// [fsm.OpResume] could not restart the deduplication windows of all those entries afterwards.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
 
-// yields reports whether the next command is oversized and should wait for the small commands
-// that overtook it. Proposing it now would delay them on every disk and processor. On a slow
-// network it does not wait, because that would leave the window empty.
+// yields reports whether the next command should wait because it is oversized and small commands have
+// just overtaken it. Proposing it now would delay those small commands on every node. On a slow
+// network it does not wait, because the link would be idle in the meantime.
 func (b *Batcher) yields() bool {
 	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
 }
 
-// worthTickets reports whether followers should settle an entry's commands themselves. For a lone
-// command on a fast network, the commit notices would take longer than the leader's response.
+// worthTickets reports whether an entry should carry tickets, which let followers take the results of
+// their forwarded commands from their own state. For a single command on a fast network, the leader's
+// response is faster than the commit notices that tickets require.
 func (b *Batcher) worthTickets(p *proposal) bool {
 	return b.cfg.MayOverlap() && (len(p.items) > 1 || b.networkDelay >= slowRoundTrip)
 }
@@ -116,10 +120,10 @@ func (b *Batcher) windowFull() bool {
 	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes)
 }
 
-// worthAnEntry reports whether to propose the queued commands without waiting for the entries
-// in flight. They must be a fair share of the commands in flight, so that a busy cluster makes
-// larger entries instead of more of them. If they are too few, the next command or the end of
-// an entry triggers another check.
+// worthAnEntry reports whether to propose the queued commands without waiting for the entries in
+// flight. Their number must exceed a fraction of the commands in flight, so that a busy cluster makes
+// larger entries instead of more of them. If they are too few, the next command or the end of an entry
+// triggers another check.
 func (b *Batcher) worthAnEntry() bool {
 	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false

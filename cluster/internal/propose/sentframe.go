@@ -7,11 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// sentFrame holds the commands that a follower has forwarded in one frame. Each is settled
-// once, by the leader's response or by the follower's own state machine, whichever has the
-// result first.
+// sentFrame holds the commands that a follower has forwarded in one frame. Each is settled once, by
+// the leader's response or by the follower's own state machine, whichever has the result first.
 //
-// onResponse and OnApplied return true only from the call that settles the last command.
+// onResponse and onApplied return true only from the call that settles the last command.
 type sentFrame struct {
 	batch          // A settled item is nil.
 	id      uint64 // The forwarder's lock guards it.

@@ -15,8 +15,9 @@ type ticket struct {
 	count    int
 }
 
-// followerMaySettle reports whether a command's result is the same on every node. That of a
-// receive is not, because it depends on which payloads the node can read.
+// followerMaySettle reports whether a command has the same result on every node, so that a follower
+// may take the result from its own state. The result of a receive can differ, because it depends on
+// which payloads the node can read.
 func followerMaySettle(c *fsm.Command) bool {
 	return c.Op == fsm.OpSend || c.Op == fsm.OpSendInOrder || c.Op == fsm.OpAck || c.Op == fsm.OpAckAndSend
 }

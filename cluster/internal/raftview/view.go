@@ -21,7 +21,8 @@ type View struct {
 	changed    lifecycle.Broadcast
 }
 
-// New returns the view of the member self. The node stores Raft in instance once that runs.
+// New returns the view of the given member. The caller must store Raft in the given pointer once Raft
+// has started.
 func New(self member.ID, instance *atomic.Pointer[raft.Raft]) *View {
 	v := &View{self: self, instance: instance}
 	v.committed.Store(new(Configuration))
@@ -117,8 +118,9 @@ func (v *View) where(match func(raft.Server) bool) (ids []member.ID) {
 	return ids
 }
 
-// HasLeft reports whether a node is in neither the committed nor the latest configuration.
-// On a confirmed leader, that is final for a node that was a member.
+// HasLeft reports whether a node is in neither the committed nor the latest configuration. If this
+// node has confirmed that it is the leader, a true result means that a former member was removed
+// permanently.
 func (v *View) HasLeft(id member.ID) bool {
 	committed := v.committed.Load()
 	return committed.Index > 0 && !committed.Contains(id) && !slices.Contains(v.Members(), id)

@@ -200,15 +200,16 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	return copies
 }
 
-// fetchBatch asks one member after another for the payloads that are still missing, and then
-// looks in this node's log. A payload is lost only if every member has a bad copy and none has
-// a guess.
+// fetchBatch asks one member after another for the payloads that are still missing, and then looks in
+// this node's log. A payload is lost only if every member has a bad copy, and none can offer other
+// bytes with the right length and checksum (a guess).
 func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.LeaderID()
-	// A snapshot can name members that have all been replaced since. This node's configuration is
-	// outdated at least as long as it lacks the leader.
+	// This node's configuration may come from a snapshot whose members have all been replaced since.
+	// If it does not include the leader, it is certainly outdated, so asking its members cannot prove
+	// a loss.
 	knowsMembers := slices.Contains(f.raft.Members(), leader)
 	for i := range want {
 		open[i] = i

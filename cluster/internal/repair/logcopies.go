@@ -21,8 +21,9 @@ func (r *Repairer) NeedsEntries(first, last uint64) bool {
 	return needed
 }
 
-// spares returns this node's fallback for each payload that it could not read. That is a copy in
-// the log, or a guess, which matches only in length and checksum.
+// spares looks for a local replacement for each payload that this node could not read from its file.
+// It prefers a copy in the log. Otherwise it may return a guess: bytes that match the payload's length
+// and checksum, but are not known to belong to the message.
 func (r *Repairer) spares(want []fsm.Stored) []copyResponse {
 	state, identities := r.cfg.Replica.Shared().Image(), make([]backlog.Identity, len(want))
 	responses := make([]copyResponse, len(want))

@@ -42,16 +42,17 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 	return s
 }
 
-// outlinesOldVoter reports whether a voter from before [fsm.PayloadIdentity] gets an outline, which
-// makes it discard the copies in its log. It does only if nothing can be committed without it, and
-// if a leader of its own release would send one too.
+// outlinesOldVoter reports whether a voter whose release predates [fsm.PayloadIdentity] may be sent an
+// outline. That is risky, because such a voter then discards the copies of payloads in its log. The
+// leader sends one only if nothing can be committed without that voter, and if a leader of the voter's
+// own release would send one too.
 func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }
 
-// isOldVoter reports whether a member is a voter that may be from before [fsm.PayloadIdentity].
-// Once the cluster has adopted that version, no such release can take part, so a voter without a
-// link is merely unreachable.
+// isOldVoter reports whether a member is a voter whose release may predate [fsm.PayloadIdentity]. A
+// voter without a link has an unknown release, so it counts as old until the cluster has adopted that
+// version.
 func (r *Repairer) isOldVoter(id member.ID) bool {
 	if r.cfg.Replica.Rules() >= fsm.PayloadIdentity {
 		return false
@@ -87,7 +88,8 @@ func (r *Repairer) findStranded() *mesh.StrandedVoter {
 	return nil
 }
 
-// watchStranded finds out whether a voter is stranded, from the leader's status if this node follows.
+// watchStranded records and logs a voter that the leader cannot bring up to date. A follower takes
+// that information from the leader's status.
 func (r *Repairer) watchStranded() {
 	now := r.findStranded()
 	if leader, ok := r.cfg.Mesh.View(r.cfg.Raft.RemoteLeader()); ok {
@@ -98,7 +100,8 @@ func (r *Repairer) watchStranded() {
 	}
 }
 
-// StrandedError says why nothing can be committed, if a stranded voter is the reason.
+// StrandedError returns an error if nothing can be committed because the quorum needs a voter that the
+// leader cannot bring up to date.
 func (r *Repairer) StrandedError() error {
 	if v := r.stranded.Load(); v != nil && v.StopsWrites {
 		return fsm.NotAppliedError(v.String())

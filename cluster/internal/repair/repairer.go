@@ -126,8 +126,9 @@ func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 	}
 }
 
-// hasSpace leaves half of the disk's reserve to the log, snapshots and compaction. A backlog that
-// other members hold on equal disks never needs any of it.
+// hasSpace reports whether the disk has space for fetched payloads. It leaves half of the disk's
+// reserve to the log, snapshots and compaction. If the other members have disks of the same size,
+// their backlog fits without using the reserve.
 func (r *Repairer) hasSpace() bool {
 	free, err := r.cfg.Disk.MeasureFree()
 	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {
@@ -155,7 +156,8 @@ func (r *Repairer) report(was, now backlog.Health) {
 	}
 }
 
-// Warnings names the messages that cannot be delivered and a voter that they strand, for the cluster's status.
+// Warnings returns texts for the cluster's status. They name the messages that cannot be delivered,
+// and any voter that cannot catch up because of their missing payloads.
 func (r *Repairer) Warnings() (texts []string) {
 	health := r.cfg.Replica.Payloads().Health()
 	if health.Unavailable.Count > 0 {

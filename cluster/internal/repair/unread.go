@@ -34,10 +34,10 @@ const (
 	lostReason              = "the payload is lost: no node has a good copy"
 )
 
-// completeReceive supplies the payloads that a receive could not read, from other nodes. A
-// message without any copy is taken out of the result. If it may still turn up, it is released
-// with a delay, which counts as no retry. If it is lost, it is failed with a reason. That
-// destroys nothing: it can be recovered if a copy of its file is found.
+// completeReceive fetches the payloads that a receive could not read from other nodes. It removes a
+// message from the result if no node supplies a copy. If an unreachable node may still have one, it
+// releases the message with a delay, which does not count as a retry. If the payload is lost, it fails
+// the message with a reason. The failed message can still be recovered if a copy of its file is found.
 func (r *Repairer) completeReceive(result *fsm.Result) {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()

@@ -3,8 +3,8 @@ package replica
 import "github.com/spoolraft/spoolraft/fsm"
 
 const (
-	// minLargePayloadBytes is the size from which a payload is replayed from the log about as fast
-	// as it is loaded from a snapshot.
+	// A payload of at least minLargePayloadBytes is replayed from the log about as fast as it is
+	// loaded from a snapshot.
 	minLargePayloadBytes = 2 << 10
 	// MinRewriteBytes is how much a snapshot must rewrite before postponing it is worthwhile.
 	MinRewriteBytes = 32 << 20
@@ -21,9 +21,10 @@ func (r *Replica) PayloadMark() PayloadMark {
 	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.largeBytes.Load()}
 }
 
-// RewrittenSince estimates how much of the log since an earlier mark is large payloads that are
-// still in memory. A snapshot would write these again instead of freeing them, so they do not
-// make one due. Otherwise a burst of large messages would lose a quarter of its throughput.
+// RewrittenSince estimates how many of the log's bytes since an earlier mark are large payloads that
+// are still in memory. A snapshot would write these bytes again instead of freeing them, so they do
+// not count toward the next snapshot. Otherwise a burst of large messages would lose a quarter of its
+// throughput.
 func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 	if bytes := min(m.inMemory-earlier.inMemory, m.large-earlier.large); bytes >= MinRewriteBytes {
 		return bytes

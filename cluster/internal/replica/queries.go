@@ -74,8 +74,8 @@ func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 	return r.m.KnowsReceiveKey(spool, queue, key, r.NowMs())
 }
 
-// Due reports whether a deadline has been waiting for at least the given duration for log time
-// to advance.
+// Due reports whether a deadline passed at least the given duration ago and has not taken effect,
+// because no entry has advanced log time since.
 func (r *Replica) Due(since time.Duration) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -150,8 +150,9 @@ func (r *Replica) Upgraded() bool {
 	return r.m.Upgraded()
 }
 
-// Ration returns how many messages a command may handle while memory is critical, and how many a
-// dead-letter move in its queue may. Receipts are rationed only if memory is exhausted.
+// Ration returns two limits that apply while memory is critical: how many messages the command may
+// handle, and how many a dead-letter move in its queue may handle. The memory for receipts, which make
+// requests repeatable, counts only if the argument exhausted is true.
 func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -162,8 +163,8 @@ func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	return ration(r.NowMs(), c), r.m.Ration(r.NowMs(), &fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue})
 }
 
-// WithReserve passes [fsm.Machine.Reserve] to f. The state does not change until f returns, so an
-// older value never overwrites a newer one.
+// WithReserve passes the result of [fsm.Machine.Reserve] to f while it holds the lock. If f stores the
+// value, it therefore cannot overwrite the value of a newer state.
 func (r *Replica) WithReserve(f func(bytes int64)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -27,8 +27,9 @@ func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog) raft.
 	return receivingStore{snapshots, r, log}
 }
 
-// Create implements raft.SnapshotStore. On a full disk it returns a sink that fails later, because
-// the leader's snapshot says what this node can free.
+// Create implements raft.SnapshotStore. On a full disk it returns a sink that fails only when it is
+// closed. The node can then still read the leader's snapshot, and learn from it which payloads it may
+// delete.
 func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	r := &receivingSink{store: s, index: index}
 	switch sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t); {
@@ -124,7 +125,7 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // The intake holds the old state, which may have to be freed before the new one fits.
+		s.intake = nil // Drop the reference to the old state, which may have to be freed before the new one fits.
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

@@ -52,8 +52,8 @@ func (l *ledger) fsynced(machine string, names []string) {
 	}
 }
 
-// stored records that a machine has written an entry. Only the entry that stores a message counts as a
-// copy, and not that of a repeat.
+// stored records that a machine has written an entry with the named messages. It ignores messages that
+// were or may have been sent twice, because the entry may be a repeat that stores nothing.
 func (l *ledger) stored(machine string, index uint64, names []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,9 +108,10 @@ func (l *ledger) wiped(machine string) {
 	}
 }
 
-// giveUp records that a machine's files no longer have the messages. It reports false and
-// changes nothing if a message is still needed, no machine in others has a good copy, and no
-// machine in loggers has it in its log.
+// giveUp records that a machine's payload files no longer have the named messages. Each unacked
+// message must survive elsewhere: as a good copy on a machine listed in others, or in the log of a
+// machine listed in loggers. If a message would not survive, giveUp changes nothing and reports
+// false.
 func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

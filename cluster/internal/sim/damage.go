@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// This file damages payload files, and checks what must survive that. No step damages the last good
-// copy of a message, so the rules stay as they are: every message is delivered.
+// This file damages payload files, and checks that the cluster survives the damage. No step damages
+// the last good copy of a message, so every message must still be delivered.
 
 // payloadFiles returns the contents of a machine's payload files, by path.
 func (m *machine) payloadFiles() map[string][]byte {
@@ -59,9 +59,9 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	}
 }
 
-// pickVictim chooses the message to damage. It prefers one that a stopped machine has, and
-// often one of its newest, which only its log has. Those are the cases in which the last copy
-// is hardest to keep.
+// pickVictim chooses the message to damage. It prefers a message that a stopped machine has. It often
+// picks one of that machine's newest messages, which the machine has only in its log. In these cases
+// the last copy is hardest to keep.
 func (r *run) pickVictim(names []string) string {
 	for _, m := range r.where(func(m *machine) bool { return m.running() == nil }) {
 		if held := r.ledger.heldBy(m.name, names); len(held) > 0 && !r.dice.oneIn(4) {
@@ -105,8 +105,9 @@ func (m *machine) keepsLog() bool {
 	})
 }
 
-// mayLose reports whether voters have good copies of the messages outside the machine's payload
-// files. If so, those files no longer count. ownLog says whether the machine keeps its log.
+// mayLose reports whether the messages would survive the loss of the machine's payload files, because
+// voters have other good copies. If so, it records that the copies in those files are no longer good.
+// ownLog says whether the machine keeps its log.
 func (r *run) mayLose(m *machine, names []string, ownLog bool) bool {
 	var others, loggers []string
 	for _, other := range r.where(func(other *machine) bool { return other.role == voter }) {
@@ -137,8 +138,9 @@ func (r *run) move(Step) {
 	})
 }
 
-// backUp reads a backup of the machine. It must have every message that was acknowledged before and
-// never delivered. It may be refused, but it may break off or leave payloads out only during faults.
+// backUp reads a backup from the machine. The backup must contain every message that was acknowledged
+// before it began and was never delivered. The node may always refuse the request. Only during faults
+// may it abort the backup or leave payloads out.
 func backUp(m *machine, _ Step) {
 	r, p := m.run, m.running()
 	if p == nil {
@@ -174,7 +176,8 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 		_, err := backup.WriteTo(&b)
 		written <- err
 	}()
-	// A crashed node would keep looking for each of its payloads, but its client has lost the connection.
+	// Stop waiting if the node crashes. Its goroutine would keep looking for payloads, whereas a real
+	// client would lose the connection.
 	for done := false; !done; {
 		select {
 		case err = <-written:

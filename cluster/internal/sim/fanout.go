@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// fanoutLedger records what the publishers and the client that changes subscriptions have seen,
-// and compares it with the copies in the end.
+// fanoutLedger records the responses seen by the publishers and by the client that changes
+// subscriptions. At the end of a run, it compares them with the copies in the subscribed queues.
 type fanoutLedger struct {
 	violate func(broken rule, format string, args ...any)
 
@@ -129,8 +129,9 @@ func (l *fanoutLedger) changed(h *history, out fsm.Outcome) bool {
 	return true
 }
 
-// allows reports whether the subscription can have taken an event, or can have passed it over,
-// at some time while the event was being published.
+// allows reports whether the subscription's history explains what happened to an event. If the event
+// was copied, the subscription must have matched it at some moment during the publish. If it was not
+// copied, there must have been a moment at which the subscription did not match.
 func (h *history) allows(p *publication, copied bool) bool {
 	for i, c := range h.changes {
 		inForce := c.begun < p.ended && (i == len(h.changes)-1 || h.changes[i+1].ended > p.begun)

@@ -29,7 +29,9 @@ func Generate(seed uint64) Schedule {
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
 		g.eventSteps, g.faults = append(g.eventSteps[:1], someOf(d, storageEventSteps)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
-	if g.Spill == 0 { // Damage to payload files spares only the last copies of the producers' messages.
+	// Publishers and tenant workers run only without payload files, because damage steps protect only
+	// the last copies of the producers' messages.
+	if g.Spill == 0 {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
 	}

@@ -97,8 +97,9 @@ func (l *ledger) known() counts {
 	return l.seen
 }
 
-// sent records the outcome of a send attempt; before is what was known when it began. It
-// reports whether the message is keyed and needs another attempt to learn whether it is stored.
+// sent records the outcome of a send attempt. The counts are those that were known when the attempt
+// began. It reports whether the message is keyed and needs another attempt to learn whether it is
+// stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +108,7 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
 	case errors.Is(out.Err, fsm.ErrUnknown):
-		m.uncertain, m.good, m.logged = true, nil, nil // The logs may have an attempt that does not count.
+		m.uncertain, m.good, m.logged = true, nil, nil // A logged entry may be a repeat that stores nothing.
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
 			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)
@@ -159,7 +160,7 @@ func (l *ledger) checkAbsent(m *message) {
 	}
 }
 
-// read checks the result of a read; before is what was known when it began.
+// read checks the counts that a read returned against those that were known when the read began.
 func (l *ledger) read(node string, before, got counts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

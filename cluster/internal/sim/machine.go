@@ -32,7 +32,8 @@ const (
 // shutdownTimeout is how long a node may take to stop.
 const shutdownTimeout = time.Minute
 
-// role is a machine's place in the cluster. Every check ends with voters and spares only.
+// role is a machine's part in the cluster. After each check, every machine is a voter or has no data
+// directory.
 type role int
 
 const (
@@ -245,9 +246,9 @@ func (p *process) shutdown() error {
 	return p.Shutdown(ctx)
 }
 
-// crash ends the process at once, and with powerLoss also empties the page cache. Goroutines
-// cannot be killed, so the node shuts down unseen while the machine continues with a copy of its
-// data directory.
+// crash ends the process at once. If powerLoss is true, it also discards the writes that were not
+// fsynced. Goroutines cannot be killed, so crash cuts the old node off and lets it shut down in the
+// background. The machine continues with a copy of its data directory.
 func (m *machine) crash(powerLoss bool) {
 	if p := m.current.Load(); p != nil {
 		synctest.Wait()

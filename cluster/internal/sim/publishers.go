@@ -50,7 +50,8 @@ func (r *run) ensureTopic() error {
 	return nil
 }
 
-// subscription returns the command that gives a queue an interest, on condition of a revision.
+// subscription returns the command that sets which events a queue subscribes to. The command applies
+// only if the subscription still has the given revision.
 func subscription(queue string, to interest, revision uint64) fsm.Command {
 	c := fsm.Command{Op: fsm.OpSubscribe, Spool: topicSpool, Topic: topicName, Queue: queue, Version: revision}
 	switch to {

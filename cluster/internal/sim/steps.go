@@ -105,7 +105,8 @@ func (r *run) resolve(target string) []*machine {
 	return found
 }
 
-// aim resolves the first target of a step. If that names a single machine, it becomes "it".
+// aim resolves the first target of a step. If that is a single machine, later steps can refer to the
+// machine as "it".
 func (r *run) aim(target string) []*machine {
 	found := r.resolve(target)
 	if len(found) == 1 && target != "others" && target != "all" {
@@ -242,7 +243,8 @@ func (r *run) transfer(to *machine) {
 			r.log.Info("transfer to "+to.name, "error", err)
 		})
 	default:
-		// A follower would also wait for its link to the new leader, which may still be dialing.
+		// Ask the leader if there is one. A follower would also wait for its link to the new leader,
+		// which would add to the measured time.
 		_, err := cmp.Or(r.leader(), p).Transfer(context.Background(), to.name)
 		// A node may begin to repair earlier damage at any time, and cannot lead until it has finished.
 		refusal, refused := errors.AsType[*cluster.Refusal](err)

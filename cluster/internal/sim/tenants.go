@@ -35,8 +35,9 @@ func tenantSettlement(op fsm.Op, id fsm.MessageID, moves uint32) fsm.Command {
 	return fsm.Command{Op: op, Spool: tenantSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: id.Queue, Message: id.Message, Moves: moves}}
 }
 
-// slots records the leases that workers hold. A lease counts from its response until its settlement
-// is sent or its deadline passes, because the cluster certainly counts it for that long.
+// slots records the leases that workers hold. It counts a lease from the receive's response until the
+// worker sends the settlement or the deadline passes. The cluster must count the lease for at least
+// that long.
 type slots struct {
 	mu   sync.Mutex
 	held map[string][]*slot // by tenant
@@ -44,7 +45,8 @@ type slots struct {
 
 type slot struct{ fromMs, untilMs int64 }
 
-// take records a lease, and returns how many leases of the tenant were live at its latest grant.
+// take records a lease. It returns how many of the tenant's leases were live at the moment when the
+// newest of them was granted.
 func (s *slots) take(tenant string, taken *slot) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +88,8 @@ func (c *client) workForTenants() {
 	}
 }
 
-// blockedPoll is a long poll that waits through all faults for the slot of a lease that never expires.
+// blockedPoll is a long poll for a tenant that is at its lease limit. The tenant's lease never
+// expires, so the poll must keep waiting through all faults.
 type blockedPoll struct {
 	holder fsm.Result
 	wakes  atomic.Int64
@@ -94,13 +97,15 @@ type blockedPoll struct {
 	served atomic.Bool
 }
 
-// checkTenants ends a check. It frees the long poll that the last check blocked, and blocks a new one.
+// checkTenants is the last stage of a check. It unblocks the long poll that the previous check
+// started, and starts a new blocked poll.
 func (r *run) checkTenants() bool {
 	return r.TenantWorkers == 0 || (r.blocked == nil || r.freePoll()) && r.eventually(r.blockPoll) && r.eventually(r.converged)
 }
 
-// blockPoll takes the only slot of a tenant with two messages, and starts a long poll for the other.
-// It also empties the shared queue, so that the state stays small.
+// blockPoll leases one of the two messages of a tenant that may have only one lease. It then starts a
+// long poll, which must wait for the second message. It also empties the shared queue, so that the
+// state stays small.
 func (r *run) blockPoll() error {
 	create := func(queue string, s fsm.Settings) fsm.Command {
 		return fsm.Command{Op: fsm.OpCreateQueue, Spool: tenantSpool, Queue: queue, Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout | fsm.FieldTenantConcurrency, To: s}}

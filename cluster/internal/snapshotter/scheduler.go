@@ -170,14 +170,15 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 
 // Measure returns the growth since the last snapshot, and updates the disk reserve for the next.
 //
-// A snapshot is due when the log has grown by the size of the last one, or when the
-// payload files waste as much. Unless the disk is tight, the waste must also be a quarter of the
-// backlog, so that files have time to become unused by themselves.
+// A snapshot is due when the log has grown by the size of the last snapshot, or when the payload files
+// have that many unused bytes. Unless disk space is short, the unused bytes must also be a quarter of
+// the backlog. That gives files time to become entirely unused, which saves copying.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// Steps of half a snapshot or more keep the cost of all snapshots linear in the bytes copied.
+	// Each compaction step is followed by a snapshot. Reserve space for steps of half a snapshot's
+	// size, so that the cost of those snapshots stays linear in the bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
@@ -200,15 +201,15 @@ func (s *Scheduler) Measure() Growth {
 // entryHeaderBytes is about what a log entry takes beside its commands.
 const entryHeaderBytes = 72
 
-// withHeaders adds the size of the entries' headers to a snapshot's size, but at most half of
-// it. A slow client shares each entry with fewer commands, and would otherwise cause more
-// snapshots per send.
+// withHeaders returns a snapshot's size plus the size of the log entries' headers, but adds at most
+// half of the snapshot's size. At a low send rate, each entry has few commands, so headers make up
+// more of the log. Without this allowance, a low rate would cause more snapshots per send.
 func withHeaders(snapshot, entries int64) int64 {
 	return snapshot + min(entries*entryHeaderBytes, snapshot/2)
 }
 
-// replaying reports whether the node is still applying the log that it started with. A snapshot
-// would cover only a part of that log, but all of it would count as covered.
+// replaying reports whether the node is still applying the log that it started with. A snapshot taken
+// now would cover only a part of that log, but the scheduler would treat the whole log as covered.
 func (s *Scheduler) replaying() bool {
 	applied := s.cfg.Replica.AppliedIndex()
 	return applied+MinTrailing < min(s.cfg.Store.Held, s.cfg.Raft.CommitIndex())
@@ -275,9 +276,10 @@ func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 	}
 }
 
-// keep returns how much log to keep for followers: as much as it grows between snapshots. While a
-// member lags, the size of the backlog is added, as far as the disk can spare it. A low disk keeps
-// only enough for followers that are up to date.
+// keep returns how much of the log to keep for followers after a snapshot. Normally that is as much as
+// the log grows between two snapshots. While a member lags, keep adds the size of the backlog, as far
+// as the disk has space. On a nearly full disk, it keeps only enough for followers that are up to
+// date.
 func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	if s.cfg.Disk.Low() {
 		return s.cfg.MinBytes / 4, 1
@@ -302,8 +304,9 @@ func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)
 }
 
-// awaited reports whether this node leads a member that can store neither entries nor the last
-// snapshot. A newer snapshot may be small enough, and in an idle cluster none would become due.
+// awaited reports whether this node is the leader and a member is waiting for a newer snapshot. Such a
+// member's disk is too full for both the entries and the last snapshot. A newer snapshot may be small
+// enough, but an idle cluster would never take one.
 func (s *Scheduler) awaited() bool {
 	return s.cfg.Raft.IsLeader() && slices.ContainsFunc(s.cfg.Raft.Peers(), func(id member.ID) bool {
 		v, up := s.cfg.Mesh.View(id)

@@ -35,8 +35,9 @@ var conditions = []condition{
 
 var maxStarts = flag.Int("starts", 0, "enumerate every scenario that starts at most this many processes, instead of the quick selection")
 
-// selected reports whether a scenario is enumerated. An original and its clone that both start
-// multiply the states, so the quick selection has them only in its most telling scenarios.
+// selected reports whether the test explores a scenario. Starting both an original and its clone
+// multiplies the number of states, so the quick run includes only the most revealing of those
+// scenarios.
 func selected(cs [3]condition, starts int) bool {
 	if *maxStarts > 0 {
 		return starts <= *maxStarts
@@ -144,9 +145,9 @@ func (e *explorer) visit(w world) (orders float64) {
 	return orders
 }
 
-// safe checks the invariants of a state. It returns false for the documented limits: a quorum
-// lacks acknowledged entries and no node that has them could object, or copies formed a quorum
-// of their own while the originals were down.
+// safe checks the invariants of a state. It returns false in the two cases that the design documents
+// as limits. In the first, a quorum lacks acknowledged entries, and no node that has them could
+// object. In the second, copies formed a quorum of their own while the originals were down.
 func (e *explorer) safe(w world) bool {
 	for i := range w.procs {
 		p := &w.procs[i]
@@ -212,7 +213,7 @@ func (e *explorer) checkEnd(w world) {
 		}
 	}
 
-	// A careful one stops the copies, and starts every member on its own directory.
+	// A careful operator stops the copies, and starts every member on its own directory.
 	for i, p := range w.procs {
 		if !p.original && p.phase == up {
 			w = w.halt(i, down)

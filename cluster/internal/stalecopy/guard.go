@@ -62,7 +62,8 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	verdict := g.judge(r, 0, probe)
 	switch verdict {
 	case Accept:
-		if g.accepts(r.Member, r.Start) { // Only a successful dial replaces an address, also one during the probe.
+		// Keep an address that a dial has confirmed, even if that happened during the probe.
+		if g.accepts(r.Member, r.Start) {
 			address = cmp.Or(g.peers[r.Member].address, address)
 		}
 		g.choose(r, address)
@@ -110,7 +111,9 @@ func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	case slices.ContainsFunc(rivals, better):
 		return Wait
 	case reply.Objects() && g.standing == Established:
-		return Wait // It belongs to a set of copies that has its own process in this node's place.
+		// The process rejects this node, so it belongs to a set of copies that has its own copy of
+		// this node.
+		return Wait
 	}
 	return Accept
 }
@@ -145,9 +148,9 @@ func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
 
-// Bypassed reports whether a process is stale, and yet part of a working quorum that would
-// accept this node. That quorum may lack entries that this node has applied. Call it before
-// [Guard.Response], which may accept the process.
+// Bypassed reports whether a process is a stale copy that has nevertheless joined a working quorum,
+// and that accepts this node. Such a quorum may lack entries that this node has applied. Call it
+// before [Guard.Response], which may accept the process.
 func (g *Guard) Bypassed(r Report, reply Verdict) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

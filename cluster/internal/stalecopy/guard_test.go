@@ -35,7 +35,7 @@ func TestVerdicts(t *testing.T) {
 	original := func(string) (Report, bool) { return processOfB(Unreported, 20, 5), true }
 	outgrown := processOfB(Established, 10, 5, 9)
 	outgrown.Last = 99
-	onFullDisk := func(last uint64) Report { // It could not add its start to those of the directory.
+	onFullDisk := func(last uint64) Report { // The process could not record its start in its data directory.
 		r := processOfB(Provisional, 10, 5)
 		r.Start, r.Last = 9, last
 		return r
@@ -146,8 +146,9 @@ func TestCrashLoopDoesNotExtendTheGracePeriod(t *testing.T) {
 	}
 }
 
-// A node rolled back to 72eb2f2 calls without a known address. This node may dial it while the
-// call is still being judged, and Raft can reach it only at the dialed address.
+// A node that was rolled back to the first release connects without giving its address. This node may
+// dial it while the incoming connection is still being checked. The dialed address must be kept,
+// because Raft has no other way to reach the node.
 func TestCallKeepsTheAddressThatWasDialedMeanwhile(t *testing.T) {
 	for _, given := range []string{"", "unverified"} {
 		g, rolledBack := remembering(false), processOfB(Unreported, 0)

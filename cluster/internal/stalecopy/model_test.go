@@ -8,9 +8,11 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// The model is a cluster of three members with a fixed history: every member reached index
-// early, old copies were taken, and then a quorum acknowledged entries up to index acked.
-// Every decision is made by a real Guard. The model supplies the network and the elections.
+// The model is a cluster of three members with a fixed history. First, every member reached the log
+// index in the constant early. Then copies of their directories were taken. Finally, a quorum
+// acknowledged entries up to the index in the constant acked.
+//
+// A real Guard makes every decision. The model supplies the network and the elections.
 const (
 	early = 10
 	acked = 20
@@ -167,7 +169,7 @@ func (w world) reinstate(i int) world {
 	return w
 }
 
-// ping has process i ping process j, and reports whether i accepts j.
+// ping makes process i ping process j, and reports whether i accepts j.
 func (w world) ping(i, j int) (_ world, accepted bool) {
 	w = w.fork(i, j)
 	caller, callee := &w.procs[i], &w.procs[j]
@@ -179,7 +181,8 @@ func (w world) ping(i, j int) (_ world, accepted bool) {
 	return w, verdict == Accept
 }
 
-// dial has process i look for j's member as the mesh does, with j's address from discovery.
+// dial makes process i look for j's member as the mesh does, with j's address as the one from
+// discovery.
 func (w world) dial(i, j int) world {
 	for _, address := range w.procs[i].guard.Addresses(w.procs[j].id(), w.procs[j].address) {
 		k := w.at(address)
@@ -225,8 +228,9 @@ func (w world) elect(i, j int) world {
 	return w
 }
 
-// steps returns the states that one ping, election or timeout leads to. The grace period
-// ends only when no ping has anything left to change: reachable members answer within it.
+// steps returns the states that one ping, election or timeout leads to. The model assumes that
+// reachable members respond within the grace period, so that period ends only when no ping can change
+// anything.
 func (w world) steps() (next []world) {
 	key := w.key()
 	add := func(n world) {

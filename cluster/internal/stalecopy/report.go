@@ -50,15 +50,16 @@ type Record struct {
 	Address string `json:"address,omitempty"` // The peer address of that start.
 }
 
-// lacks reports whether the process started on a directory that misses part of the record.
-// It uses the log as it was at the start, because a copy that wrote entries of its own can
-// reach any index.
+// lacks reports whether the process started on a directory that is older than what this node remembers
+// of the member. It compares the log as it was when the process started, because a stale copy that has
+// written entries of its own since then can reach any index.
 func (r Report) lacks(known Record) bool {
 	switch {
 	case len(r.Starts) == 0, r.Start == known.Start:
 		return false
 	case r.latestStart() == known.Start:
-		// The process could not save its start, so the record may hold its own progress.
+		// The process could not save its start, so the record may include this very process's
+		// progress. Compare its current log instead.
 		return r.Last < known.Applied
 	}
 	missedStart := known.Start >= r.Starts[0] && !slices.Contains(r.Starts, known.Start)
@@ -68,8 +69,8 @@ func (r Report) lacks(known Record) bool {
 // latestStart equals Start unless the process could not write its start to disk.
 func (r Report) latestStart() int64 { return r.Starts[len(r.Starts)-1] }
 
-// outranks orders two processes of one member. Every node must choose the same of the two,
-// so the order uses only what they report.
+// outranks reports whether r takes precedence over another process of the same member. Every node must
+// choose the same process, so the order depends only on what the two report.
 func (r Report) outranks(other Report) bool {
 	switch {
 	case (r.Standing == Provisional) != (other.Standing == Provisional):

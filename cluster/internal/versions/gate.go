@@ -69,14 +69,17 @@ func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// dropUnsupportedTrace removes a trace context that the cluster cannot store yet, because it is no
-// reason to reject a message. A follower cannot know that until it has the leader's status.
+// dropUnsupportedTrace removes a command's trace context if the cluster's version cannot store it yet,
+// because tracing must not cause a message to be rejected. A follower cannot tell whether that is the
+// case until it has the leader's status. Until then it returns [fsm.ErrNoLeader], so that the command
+// is retried.
 func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	if c.Trace == (fsm.TraceContext{}) {
 		return nil
 	}
 	leader := g.cfg.Raft.RemoteLeader()
-	// A peer's status updates adopted before it sets the view, so read the view first.
+	// Read the leader's status before the adopted version. They are updated in the opposite order, so
+	// the version is then at least as new as the status.
 	informed := g.cfg.Raft.Serving() || g.cfg.Mesh.Contact(leader).View != nil
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
@@ -112,8 +115,9 @@ func (g *Gate) Check(c *fsm.Command) error {
 	return propose.VersionUndecided{BehindError: err}
 }
 
-// Behind names the members that may not know a version. An unreachable member counts with the
-// version it last reported, but it blocks adoption.
+// Behind names the members that may not know a version. For a version up to [fsm.BaseVersion], an
+// unreachable member counts with the version that it last reported. For a later version, it always
+// counts as behind.
 func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 	for _, id := range g.cfg.Raft.Peers() {
 		if c := g.cfg.Mesh.Contact(id); c.Knows < v || c.View == nil && v > fsm.BaseVersion {
@@ -195,9 +199,9 @@ func (g *Gate) record(v fsm.Version) error {
 	return g.cfg.Identity.Update(func(id *storage.Identity) { id.Format, id.LogVersion = storage.LastFormat, max(v, id.LogVersion) })
 }
 
-// PreambleVersion returns the version that this node sends when it connects. A Raft connection
-// carries the log, so it states the log's version once that is beyond the first. A node that does
-// not know that version then gets no entries and can never lead.
+// PreambleVersion returns the version that this node sends when it connects. A Raft connection carries
+// the log, so it states the log's version if that is later than [mesh.FirstVersion]. A node that does
+// not know the version rejects the connection, so it gets no entries and can never lead.
 func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
 		return uint8(v)

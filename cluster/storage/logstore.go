@@ -385,6 +385,15 @@ func logSum(l *raft.Log) uint32 {
 	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, l.Data)
 }
 
+// dropAtStart removes entries while the directory is being opened, and returns any disk error.
+// DeleteRange would instead block until the node stops, but the node does not exist yet.
+func (s *checkedLog) dropAtStart(first, last uint64) error {
+	if err := s.LogStore.DeleteRange(first, last); err != nil {
+		return DiskError{s.Path, true, err}
+	}
+	return nil
+}
+
 // dropBeforeGap removes the entries that earlier releases kept in Bolt when they installed a
 // snapshot; see [checkedLog.IsMonotonic]. It returns the new first index.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
@@ -393,7 +402,7 @@ func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
 	}
 	for i := covered; i > first; i-- {
 		if errors.Is(s.readEntry(i, new(raft.Log)), raft.ErrLogNotFound) {
-			return i + 1, s.DeleteRange(first, i)
+			return i + 1, s.dropAtStart(first, i)
 		}
 	}
 	return first, nil
@@ -422,7 +431,11 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 		return DamagedError{s.Path, fmt.Sprintf("it begins with entry %d, but the newest snapshot ends with %d", first, newest.Index), nil}
 	}
 	if s.contradicts(newest) || last > 0 && last < newest.Index {
-		return s.DeleteRange(first, last) // The process ended before Raft deleted the obsolete log.
+		// The process ended before Raft deleted the obsolete log.
+		if err := s.mark.lower(max(first, 1) - 1); err != nil {
+			return DiskError{s.mark.f.Name(), true, err}
+		}
+		return s.dropAtStart(first, last)
 	}
 	if s.wal != nil {
 		s.abandoned.Store(s.wal.gapEnd)

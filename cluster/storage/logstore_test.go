@@ -116,3 +116,41 @@ func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
 		t.Errorf("the log still ends with entry %d: %v", last, err)
 	}
 }
+
+// undeletableStore is a log store whose disk fails when entries are removed.
+type undeletableStore struct{ LogStore }
+
+func (undeletableStore) DeleteRange(_, _ uint64) error { return syscall.EIO }
+
+// A start removes the entries that are left over from before a snapshot. If the disk fails at
+// that point, Open must return the error, because no node exists yet that could be shut down.
+func TestOpenReturnsTheErrorOfRemovingOldEntries(t *testing.T) {
+	for name, c := range map[string]struct {
+		store    string
+		afterGap uint64
+	}{
+		"the log ends before the snapshot": {store: WAL},
+		"the log has a gap":                {store: Bolt, afterGap: 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newTestDirectory(t, c.store, 5)
+			if c.afterGap > 0 {
+				d.must(d.Log.StoreLog(walEntry(c.afterGap)))
+			}
+			d.takeSnapshot(10)
+			d.Close()
+
+			d.cfg.WrapLog = func(inner LogStore) LogStore { return undeletableStore{inner} }
+			hooks := Hooks{Fatal: func(err error) { t.Fatalf("Open would block forever after reporting: %v", err) }}
+			if _, err := Open(&d.cfg, hooks, hclog.NewNullLogger()); !errors.As(err, new(DiskError)) || !errors.Is(err, syscall.EIO) {
+				t.Errorf("Open returns %v", err)
+			}
+
+			d.cfg.WrapLog = nil
+			d.must(d.open())
+			if first, err := d.Log.FirstIndex(); first != c.afterGap || err != nil {
+				t.Errorf("on a working disk, the log begins with entry %d: %v", first, err)
+			}
+		})
+	}
+}

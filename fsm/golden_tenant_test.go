@@ -17,5 +17,8 @@ func tenantCommands() []namedCommand {
 		{"send without a tenant", shared(fsm.Command{Op: fsm.OpSend, Payload: "p"})},
 		{"receive from two tenants", shared(fsm.Command{Op: fsm.OpReceiveMany, Count: 3, MaxBytes: 1_000})},
 		{"open a job for a tenant", shared(fsm.Command{Op: fsm.OpOpenJob, Name: "purge", JobOrder: purge})},
+		{"open a job for a range", shared(fsm.Command{Op: fsm.OpOpenJob, Name: "some", JobOrder: &fsm.JobOrder{
+			Action: fsm.ActionDiscard, Range: fsm.IDRange{Queue: goldenTopicNumber + 1, First: 2, Last: 300},
+		}})},
 	}
 }

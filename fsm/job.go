@@ -47,6 +47,14 @@ type Point struct {
 	Changes uint64 `json:",omitempty"`
 }
 
+// IDRange is the messages of one queue with the numbers First to Last, inclusive.
+type IDRange struct{ Queue, First, Last uint64 }
+
+// valid reports whether the range is unset or has at least one id.
+func (r IDRange) valid() bool {
+	return r == IDRange{} || r.Queue > 0 && r.First > 0 && r.First <= r.Last
+}
+
 // Job is a bulk action on all messages of a queue that were in a given state at a [Point]. A
 // series of [OpWork] commands carries it out. It is an immutable value.
 //
@@ -219,6 +227,13 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
+	}
+	if r := c.Range; r != (IDRange{}) {
+		if r.Queue != q.number {
+			return Result{Code: CodeQueueReplaced, Queue: q.info()}
+		}
+		j.AsOf.Last.Message = min(j.AsOf.Last.Message, r.Last)
+		j.Through = min(r.First-1, j.AsOf.Last.Message)
 	}
 	if c.To != "" {
 		to, code := m.findTarget(sp, c.To)

@@ -83,6 +83,24 @@ func TestJobsSelectMessagesByState(t *testing.T) {
 	}
 }
 
+func TestJobsSelectMessagesByRange(t *testing.T) {
+	r := newJobRig(t)
+	r.oneOfEach()
+	queue := r.stats("q").AsOf.Last.Queue
+	within := func(id string, ids fsm.IDRange) fsm.Command {
+		c := job(id, fsm.ActionMove, fsm.AnyState, "to")
+		c.Range = ids
+		return c
+	}
+	r.want(fsm.CodeQueueReplaced, within("other", fsm.IDRange{Queue: queue + 1, First: 1, Last: 1}))
+	r.want(fsm.CodeInvalidCommand, within("reversed", fsm.IDRange{Queue: queue, First: 3, Last: 2}))
+	r.ok(within("middle", fsm.IDRange{Queue: queue, First: 2, Last: 3}))
+	r.ok(within("future", fsm.IDRange{Queue: queue, First: 5, Last: 9}))
+	r.ok(send("q", "later"))
+	r.work(1)
+	r.wantStates("q", "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 ")
+}
+
 // A job takes the messages that were in its state at its point, regardless of when it was
 // opened or reaches them.
 func TestJobsIgnoreLaterChanges(t *testing.T) {

@@ -49,6 +49,7 @@ func everyCargo() []cargo {
 		{"Envelope", 27, sends, func(c *fsm.Command) { c.Envelope = fullEnvelope }},
 		{"Envelope", 28, sends, func(c *fsm.Command) { *c = withTenant(*c, "acme") }},
 		{"Tenant", 28, jobs, func(c *fsm.Command) { c.Tenant = "acme" }},
+		{"Range", 28, jobs, func(c *fsm.Command) { c.Range = fsm.IDRange{Queue: 1, First: 2, Last: 3} }},
 		{"Reason", 27, []fsm.Op{fsm.OpNack, fsm.OpFail}, func(c *fsm.Command) { c.Reason = "why" }},
 		{"ReceiveKey", 27, receives, func(c *fsm.Command) { c.ReceiveKey = aKey() }},
 		{"PerGroup", 27, []fsm.Op{fsm.OpReceiveMany}, func(c *fsm.Command) { c.PerGroup = 2 }},

@@ -34,13 +34,19 @@ func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	if c.Action == fsm.ActionMove {
 		c.To = queueName(t)
 	}
-	if found := a.preview.Read(fsm.Query{Kind: fsm.QueryQueues, Spool: c.Spool, Names: []string{c.Queue}, Limit: 1}).Queues; len(found) > 0 && oneOf(t, "as of", true, false) {
+	found := a.preview.Read(fsm.Query{Kind: fsm.QueryQueues, Spool: c.Spool, Names: []string{c.Queue}, Limit: 1}).Queues
+	if len(found) > 0 && oneOf(t, "as of", true, false) {
 		a.points = append(a.points, found[0].Stats.AsOf)
 		c.AsOf = a.points[len(a.points)-1-rapid.IntRange(0, len(a.points)-1).Draw(t, "point")]
 		c.AsOf.Changes += oneOf[uint64](t, "changes", 0, 0, 0, 1, ^uint64(0))
 		c.AsOf.Last.Message += oneOf[uint64](t, "last", 0, 0, 1, ^uint64(0))
 		c.AsOf.AtMs += oneOf[int64](t, "at", 0, 1, -1, -1_000, -10_000)
 		c.AsOf.Last.Queue += oneOf[uint64](t, "of queue", 0, 0, 0, 0, 1)
+	}
+	if len(found) > 0 && seldom(t, "range", 4) {
+		last := found[0].Stats.AsOf.Last
+		c.Range = fsm.IDRange{Queue: last.Queue + oneOf[uint64](t, "of queue", 0, 0, 0, 0, 1), First: rapid.Uint64Range(0, last.Message+2).Draw(t, "first")}
+		c.Range.Last = c.Range.First + oneOf[uint64](t, "further", 0, 1, 5, ^uint64(0))
 	}
 	c.Expected = rapid.Uint64Range(0, 3).Draw(t, "expected")
 	if seldom(t, "odd job", 20) {

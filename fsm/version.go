@@ -78,6 +78,9 @@ const (
 	// Topics adds topics, their subscriptions, and publishing.
 	Topics Version = 28
 
+	// JobRanges adds [JobOrder.Range].
+	JobRanges Version = 28
+
 	// Tenants adds [Envelope.Tenant], [Settings.TenantConcurrency], [Job.Tenant] and [QueryTenants].
 	Tenants Version = 28
 )
@@ -126,6 +129,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optNoFailedState != 0 {
 		v = max(v, VisibilityTimeouts)
+	}
+	if options&optRange != 0 {
+		v = max(v, JobRanges)
 	}
 	if c.publishes() {
 		v = max(v, Topics)

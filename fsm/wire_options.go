@@ -29,6 +29,7 @@ const (
 	optNoFailedState
 	optTopic  // Topic, Route
 	optTenant // JobOrder.Tenant
+	optRange
 
 	allOptions = 1<<iota - 1
 )
@@ -70,7 +71,8 @@ func (c *Command) options() optionSet {
 		return optRestartRetention.when(c.RestartRetention)
 	case OpOpenJob:
 		return optRestartRetention.when(c.RestartRetention) | optRedrive.when(c.JobOrder != nil && (c.ToOrigin || c.PerSecond > 0)) |
-			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0) | optTenant.when(c.JobOrder != nil && c.Tenant != "")
+			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0) | optTenant.when(c.JobOrder != nil && c.Tenant != "") |
+			optRange.when(c.JobOrder != nil && c.Range != IDRange{})
 	}
 	return 0
 }
@@ -115,6 +117,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	}
 	if set&optTenant != 0 {
 		dst = appendString(dst, c.Tenant)
+	}
+	if set&optRange != 0 {
+		dst = binary.AppendUvarint(appendID(dst, MessageID{c.Range.Queue, c.Range.First}), c.Range.Last)
 	}
 	return dst
 }
@@ -165,6 +170,9 @@ func (d *decoder) options(c *Command) {
 	}
 	if set&optTenant != 0 && c.JobOrder != nil {
 		c.Tenant = d.string(MaxPayloadBytes) // the machine rejects one that is too long
+	}
+	if set&optRange != 0 && c.JobOrder != nil {
+		c.Range = IDRange{d.uvarint(), d.uvarint(), d.uvarint()}
 	}
 	d.expect(set != 0 && set == c.options())
 }

@@ -22,7 +22,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 27 && usesDeliveryOptions(c) {
 		return false
 	}
-	if m.rules < 28 && (c.NoFailedState || c.Topic != "" || c.Envelope.Tenant() != "" || c.JobOrder != nil && c.Tenant != "") {
+	if m.rules < 28 && (c.NoFailedState || c.Topic != "" || c.Envelope.Tenant() != "" || c.JobOrder != nil && (c.Tenant != "" || c.Range != fsm.IDRange{})) {
 		return false
 	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {

@@ -17,6 +17,9 @@ func wellFormedJob(c *fsm.Command) bool {
 	if c.Tenant != "" && !tenantName.MatchString(c.Tenant) {
 		return false
 	}
+	if r := c.Range; r != (fsm.IDRange{}) && (r.Queue == 0 || r.First == 0 || r.Last < r.First) {
+		return false
+	}
 	switch c.Action {
 	case fsm.ActionDiscard:
 		return some && c.To == ""
@@ -73,6 +76,14 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 			j.AsOf.AtMs = asked.AtMs
 		}
 		j.AsOf.Changes = min(j.AsOf.Changes, asked.Changes)
+	}
+	switch c.Range.Queue {
+	case 0:
+	case q.number:
+		j.Through, j.AsOf.Last.Message = c.Range.First-1, min(j.AsOf.Last.Message, c.Range.Last)
+	default:
+		info := m.info(q)
+		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	}
 	if c.To != "" {
 		if to == nil {

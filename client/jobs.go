@@ -33,6 +33,11 @@ type Job struct {
 
 	Tenant string `json:"tenant,omitempty"` // selects only this tenant's messages; if it is empty, the job selects those of all tenants
 
+	// FirstID and LastID, if both are set, select only the messages with ids in this inclusive
+	// range. The server does not return them.
+	FirstID string `json:"firstId,omitempty"`
+	LastID  string `json:"lastId,omitempty"`
+
 	Status   string    `json:"status"`            // running, done, stopped, or target_gone
 	Expected int64     `json:"expected"`          // the estimated number of messages to process
 	Done     int64     `json:"done"`              // the number of messages processed
@@ -59,7 +64,9 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 		PerSecond        int    `json:"perSecond,omitempty"`
 		RestartRetention bool   `json:"restartRetention,omitempty"`
 		Tenant           string `json:"tenant,omitempty"`
-	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant}
+		FirstID          string `json:"firstId,omitempty"`
+		LastID           string `json:"lastId,omitempty"`
+	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID}
 	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
 }
 

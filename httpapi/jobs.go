@@ -44,10 +44,11 @@ func jobOf(j *fsm.Job) jobJSON {
 	}
 }
 
-var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant"}
+var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant", "firstId", "lastId"}
 
 // readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
+	var first, last fsm.MessageID
 	err := input.Body(body, jobFields, func(field int, value string) error {
 		text, _ := jsonscan.Text(value)
 		ok := true
@@ -68,23 +69,32 @@ func readJob(body string, to *fsm.Command) *problem {
 			return input.Number("field perSecond", value, 1, fsm.MaxJobPerSecond, &to.PerSecond)
 		case "restartRetention":
 			return input.Bool("field restartRetention", value, &to.RestartRetention)
+		case "firstId":
+			first, ok = parseID(text)
+		case "lastId":
+			last, ok = parseID(text)
 		case "tenant":
 			to.Tenant = text
 			return input.CheckTenant("field tenant", text)
 		}
 		if !ok {
-			return input.Errorf("The field %s must be %s", jobFields[field], [...]string{
-				"discard, recover or move",
-				"failed, visible or delayed, or be omitted to select all messages",
-				"the name of another queue",
-				"the asOf value from the queue's statistics, or be omitted to use the current time",
-			}[field])
+			return input.Errorf("The field %s must be %s", jobFields[field], map[string]string{
+				"action":  "discard, recover or move",
+				"state":   "failed, visible or delayed, or be omitted to select all messages",
+				"to":      "the name of another queue",
+				"asOf":    "the asOf value from the queue's statistics, or be omitted to use the current time",
+				"firstId": "a message id",
+				"lastId":  "a message id",
+			}[jobFields[field]])
 		}
 		return nil
 	})
+	to.Range = fsm.IDRange{Queue: first.Queue, First: first.Message, Last: last.Message}
 	switch {
 	case err != nil:
 		return problemOfInput(err)
+	case first.Queue != last.Queue || first.Message > last.Message:
+		return badRequest("The fields firstId and lastId must both be given, belong to the same queue and be in order")
 	case to.Action == 0:
 		return badRequest("The field action is missing: it must be discard, recover or move")
 	case to.Action == fsm.ActionMove && to.ToOrigin == (to.To != ""):
@@ -206,6 +216,12 @@ func putJob(c *request) *problem {
 		}
 	}
 	command.Expected = expected(counts, command)
+	if r := command.Range; r != (fsm.IDRange{}) {
+		if r.Queue != q.Stats.AsOf.Last.Queue {
+			return badRequest("The fields firstId and lastId are the ids of messages of another queue")
+		}
+		command.Expected = min(command.Expected, r.Last-r.First+1)
+	}
 	result, p := c.do(command)
 	if p != nil {
 		return p

@@ -135,3 +135,30 @@ func TestFindFlow(t *testing.T) {
 	wantProblem(t, do(s, "GET", spoolURL+"/messages", ""), 400, "")
 	wantProblem(t, do(s, "GET", spoolURL+"/messages?id=1-1", "", headerDedupString, "k"), 400, "")
 }
+
+func TestJobForARange(t *testing.T) {
+	b := newLocalBrokerAt(fsm.LastVersion)
+	s := newTestServer(t, b)
+	newQueue(t, s, "")
+	var ids []string
+	for range 4 {
+		ids = append(ids, do(s, "POST", testQueue+"/send", "x").Header().Get(headerMessageID))
+	}
+	open := func(fields string) *httptest.ResponseRecorder {
+		return do(s, "PUT", testQueue+"/jobs/some", `{"action":"discard",`+fields+`}`)
+	}
+	for _, fields := range []string{
+		`"firstId":"` + ids[1] + `"`, `"lastId":"` + ids[1] + `"`, `"firstId":"` + ids[2] + `","lastId":"` + ids[1] + `"`,
+		`"firstId":"99-1","lastId":"99-2"`, `"firstId":"","lastId":""`, `"firstId":null,"lastId":null`,
+	} {
+		wantStatus(t, open(fields), 400) // Ignoring any of these would discard the whole queue.
+	}
+	w := open(`"firstId":"` + ids[1] + `","lastId":"` + ids[2] + `"`)
+	if wantStatus(t, w, 201); decode[jobJSON](t, w).Expected != 2 {
+		t.Error("the job does not expect two messages")
+	}
+	b.work(10)
+	if left := listedMessages(t, s, testQueue); len(left) != 2 || left[0].ID != ids[0] || left[1].ID != ids[3] {
+		t.Errorf("the job left %+v", left)
+	}
+}

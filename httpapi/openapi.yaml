@@ -2964,6 +2964,8 @@ components:
         toOrigin: { type: boolean, description: "For a move, instead of `to`, redrives each message to the queue in its `movedFrom`." }
         perSecond: { type: integer, minimum: 1, maximum: 1000000, description: "For a move, the maximum rate." }
         restartRetention: { type: boolean, description: "For a recovery, restarts each message's retention." }
+        firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `lastId`, selects only the messages from this id on." }
+        lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `firstId`, selects only the messages up to this id." }
         tenant: { $ref: "#/components/schemas/TenantName" }
       allOf:
         - if: { properties: { action: { const: move } } }

@@ -326,6 +326,13 @@ var featuresOf27 = features{
 }
 
 var featuresOf28 = features{
+	"job for a range": func(t *testing.T, c *api.Client) error {
+		sent, err := c.Send(t.Context(), "dead", api.Message{Key: "range"})
+		if err != nil {
+			return err
+		}
+		return opens(api.Job{ID: "range", Action: api.DiscardAll, FirstID: sent.ID, LastID: sent.ID})(t, c)
+	},
 	"dead-lettering at expiry": changes(api.Settings{DeadLetterQueue: new("dead"), DeadLetterExpired: new(true)}),
 	"message tenant":           sends(api.Message{Tenant: "acme"}),
 	"tenant limit":             changes(api.Settings{TenantConcurrency: new(1000)}),

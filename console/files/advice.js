@@ -2,6 +2,7 @@
 
 import { documents, linkTo, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
+import { deadLetterNotice } from './deadletters.js';
 import { caps } from './spools.js';
 
 /** A node's health as a label and a colour. */
@@ -44,15 +45,17 @@ export function aboutNodes(now) {
     of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
     of(those(node => node.diskFull), 'bad', () => 'has a full disk', 'It rejects writes while it is the leader. Free some space or enlarge the disk.'),
     of(those(node => Math.abs(node.clockOffsetMs) > 1000), 'warn', node => `has a clock that is off by ${span(Math.abs(node.clockOffsetMs) / 1000)}`, 'Deduplication windows, delays and leases follow the leader’s clock. Fix time synchronization on that machine.'),
+    (now.warnings ?? []).filter(text => !/^\S+ has too little /.test(text)).map(text => notice('warn', 'Warning:', `${text}.`)), // A full node has its notice above.
   ].flat().filter(Boolean);
 }
 
-/** What is to be done about channels, spools and failed messages. */
-export async function aboutContents(signal) {
+/** What is to be done about channels, spools, failed messages and dead letters. */
+export async function aboutContents(countDeadLetters, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
-  const failed = [];
+  const failed = [], dead = [];
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
+    if (stats) for (const entry of await countDeadLetters(name, stats).catch(() => [])) dead.push([name, ...entry]);
     if (stats?.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');
@@ -61,5 +64,6 @@ export async function aboutContents(signal) {
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
+    deadLetterNotice(dead, true),
   ].filter(Boolean);
 }

@@ -105,6 +105,18 @@ export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 
 export const cluster = signal => read('/v1/cluster', { signal });
 export const stats = (query, signal) => look(inSpool('/stats'), { query, signal });
+
+/** Reads all queues of a spool that match, with their statistics. The server lists them by name, a thousand per request. */
+export async function allQueues(match, signal, name = spool.get()) {
+  const found = [];
+  for (let after = ''; ;) {
+    const { queues: { items, next } } = await look(`${spoolPath(name)}/stats`, { query: { match, after, limit: 1000 }, signal });
+    found.push(...items);
+    if (!next) return found;
+    after = next;
+  }
+}
+
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
 export const queueNames = async match => (await look(inSpool('/queues'), { query: { match, limit: 20 } })).items.map(({ name }) => name);
 export const createQueue = (name, settings) => call('PUT', queuePath(name), { body: JSON.stringify(settings) });
@@ -176,6 +188,7 @@ export async function find(what, signal) {
 
 const jobPath = (queue, id) => `${queuePath(queue)}/jobs/${id}`;
 export const jobs = (queue, signal) => read(`${queuePath(queue)}/jobs`, { signal });
+export const job = (queue, id, signal) => read(jobPath(queue, id), { signal });
 export const openJob = (queue, id, job) => call('PUT', jobPath(queue, id), { body: JSON.stringify(job) });
 export const stopJob = (queue, id) => call('DELETE', jobPath(queue, id));
 

@@ -2,6 +2,7 @@ import { linkTo, may, spool, stats } from './api.js';
 import { h, plural, poll, rows, say, set, setNumber, table, tableRow, time } from './ui.js';
 import { aboutContents, aboutNodes, stateOf, verdict } from './advice.js';
 import { recalling, trafficCharts } from './charts.js';
+import { deadLetterCounter } from './deadletters.js';
 
 const leads = []; // who led, as this page saw it: at, term, leader
 const lastKnown = new Map(); // the version and API address of each instance, which an unreachable node cannot report
@@ -79,8 +80,9 @@ export function clusterPage({ signal }) {
   };
   signal.addEventListener('abort', () => { update = () => {}; });
   update();
+  const countDeadLetters = deadLetterCounter(signal);
   // What cannot be read is left out: the nodes are what is wrong then, or the key.
-  poll(signal, 5000, async () => say(advice, ...await aboutContents(signal).catch(() => [])));
+  poll(signal, 5000, async () => say(advice, ...await aboutContents(countDeadLetters, signal).catch(() => [])));
   return [h('h1', {}, 'Cluster'), summary, nodeAdvice, advice, rest];
 }
 

@@ -1,14 +1,26 @@
 // Where is order-1042?
 
-import { find, linkTo, pageOf, queueNames, spool } from './api.js';
+import { find, linkTo, pageOf, queueNames, spool, stats } from './api.js';
 import { h, plural, poll, problems, rows, say, set, table } from './ui.js';
 import { columns, messageRow, onlyLooks } from './message.js';
+import { searchMessages } from './reasons.js';
 
 const where = ['Queue', 'name'];
 const isName = /^[A-Za-z0-9_:-]+$/;
 
+/** Replaces a message that is gone with its dead letter, if that is near the start of its queue's dead-letter queue. */
+async function orDeadLetter(message, signal) {
+  if (message.state !== 'gone') return message;
+  const [source] = (await stats({ queue: message.queue }, signal)).queues.items;
+  const queue = source?.stats.deadLetteredTotal && source.settings.deadLetterQueue;
+  if (!queue) return message;
+  const { items: [letter] } = await searchMessages(queue, { limit: 1, handle: 'true' }, ({ movedFrom }) => movedFrom?.id === message.id, signal).catch(() => ({ items: [] }));
+  return letter ? { ...letter, queue } : message;
+}
+
 export function findPage({ signal, query, refused, trouble }) {
   const what = query.get('find') ?? '';
+  const queueName = what.replace(/\.fifo$/, ':fifo'); // the native name of an SQS FIFO queue
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { role: 'status' }), queues = h('p', { class: 'row' });
   const listing = table('Messages', [where, ...columns]);
@@ -19,8 +31,9 @@ export function findPage({ signal, query, refused, trouble }) {
     return row;
   };
   const refresh = wrong.shown(async () => {
-    const [items, names] = await Promise.all([find(what, signal), isName.test(what) ? queueNames(`(?i)${what}`) : []]);
-    if (!items.length && names.includes(what)) return location.replace(pageOf(what));
+    const [found, names] = await Promise.all([find(what, signal), isName.test(queueName) ? queueNames(`(?i)${queueName}`) : []]);
+    if (!found.length && names.includes(queueName)) return location.replace(pageOf(queueName));
+    const items = await Promise.all(found.map(message => orDeadLetter(message, signal)));
     set(summary, items.length ? `Found ${plural(items.length, 'message')} for ${what} in spool ${spool.get()}.`
       : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A queue remembers keys only for its deduplication window.`);
     rows(listing.body, items, ({ queue, id }) => `${queue} ${id}`, row);

@@ -4,6 +4,7 @@ import { jobs, openJob, spool, stopJob } from './api.js';
 import { button, confirm, count, h, moment, plural, rows, set } from './ui.js';
 import { field, naming } from './forms.js';
 import { retentionChoice } from './message.js';
+import { selectionPrefix } from './redrive.js';
 
 const actions = {
   recover: { verb: 'Recover', doing: 'Recovering', done: 'Recovered', means: 'They become visible again, with their retry counts reset.' },
@@ -74,7 +75,8 @@ export function jobList(queue, mayStop, done) {
   };
   const refresh = async () => {
     const { items } = await jobs(queue);
-    const last = items.filter(job => job.endedAt).sort((a, b) => a.endedAt < b.endedAt ? 1 : -1)[0];
+    // The redrive of a selection may take several jobs, so its dialog reports the result.
+    const last = items.filter(job => job.endedAt && !job.id.startsWith(selectionPrefix)).sort((a, b) => a.endedAt < b.endedAt ? 1 : -1)[0];
     rows(element, items.filter(job => !job.endedAt || job === last), job => job.id, row);
   };
   return { element, refresh };

@@ -4,6 +4,7 @@ import { may, serverNow, settle, spool } from './api.js';
 import { button, confirm, count, h, moment, notice, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
 import { checkbox } from './forms.js';
 import { preview, reveal, showPayload } from './payload.js';
+import { redriveAll } from './redrive.js';
 
 export const columns = [['Message', 'name'], ['State', 'two'], ['Failure reason', 'wide reason'], ['Payload', 'wide preview'], ['Retries', 'n'], ['Sent'], ['Expires'], ['', 'wide actions']];
 
@@ -36,15 +37,22 @@ const detailsOf = message => [
 
 const colours = { failed: 'bad', pending: 'good', delayed: 'warn', visible: 'info' };
 
+/** Whether the user can recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
+export const permits = (verb, { state, movedFrom }, queue) => ({
+  recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
+})[verb];
+
+export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1);
+
 /** A table row for a message. The caller fills in the first cell. */
 export function messageRow(first, queue, refresh) {
   const { element, cells: [own, name, state, reason, payload, retries, sent, expires, buttons] } = tableRow([first, ...columns]);
   const row = { element, own, latest: null };
-  const act = verb => () => settleAll(verb, [row.latest], queue).then(refresh);
+  const act = verb => () => actOn(verb, [row.latest], queue).then(refresh);
   const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest),
-    [...row.latest.state === 'failed' ? [['Recover…', act('recover')]] : [], ['Discard…', act('discard'), true]]);
-  const recover = button('Recover', act('recover'));
-  const actions = h('span', {}, button('Inspect', inspect), recover, button('Discard', act('discard'), true));
+    ['recover', 'redrive', 'discard'].filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
+  const recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
+  const actions = h('span', {}, button('Inspect', inspect), recover, redrive, button('Discard', act('discard'), true));
   const id = h('span'), group = h('small'), stateName = h('span'), stateDetail = h('small');
   name.append(id, ' ', group);
   state.append(stateName, ' ', stateDetail);
@@ -52,7 +60,8 @@ export function messageRow(first, queue, refresh) {
   let looked = false;
   row.update = now => {
     row.latest = now;
-    recover.hidden = now.state !== 'failed';
+    recover.hidden = !permits('recover', now, queue);
+    redrive.hidden = !permits('redrive', now, queue);
     actions.hidden = now.state === 'gone';
     const [word, detail] = stateOf(now);
     set(id, now.id);
@@ -87,10 +96,13 @@ export function retentionChoice(expiresAt, n) {
 
 const byState = messages => Object.entries(Object.groupBy(messages, message => message.state)).map(([state, some]) => `${count(some.length)} ${stateNames[state].toLowerCase()}`).join(' and ');
 
+/** Asks, then recovers, redrives or discards messages of a queue, which must be in the queue's order. */
+export const actOn = (verb, messages, queue) => verb === 'redrive' ? redriveAll(messages, queue) : settleAll(verb, messages, queue);
+
 const atOnce = 6; // as many connections as a browser opens
 
 /** Asks, then recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
-export function settleAll(verb, messages, queue) {
+function settleAll(verb, messages, queue) {
   const one = messages.length === 1;
   const left = new Set(messages);
   const retention = verb === 'recover' && retentionChoice(Math.min(...messages.map(({ expiresAt }) => Date.parse(expiresAt))), messages.length);
@@ -113,7 +125,7 @@ export function settleAll(verb, messages, queue) {
     discard: ['It is deleted permanently, even if a consumer is processing it.', 'They are deleted permanently, even if a consumer is processing them.'],
     recover: ['It becomes visible again, with its retry count reset.', 'They become visible again, with their retry counts reset.'],
   };
-  const name = verb[0].toUpperCase() + verb.slice(1);
+  const name = titleOf(verb);
   return confirm({
     title: `${name} ${one ? `${stateNames[messages[0].state].toLowerCase()} message ${messages[0].id}` : `${byState(messages)} messages`} of queue ${queue} in spool ${spool.get()}?`,
     text: means[verb][one ? 0 : 1],

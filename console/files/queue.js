@@ -2,7 +2,9 @@ import { linkTo, may, mayInSpools, messages, pageOf, spool, stats } from './api.
 import { button, count, facts, h, heading, notice, plural, poll, problems, rows, say, secondsSince, set, span, stateNames, table } from './ui.js';
 import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.js';
 import { jobButtons, jobList } from './jobs.js';
-import { columns, messageRow, onlyLooks, reasonOf, settleAll } from './message.js';
+import { actOn, columns, messageRow, onlyLooks, permits, titleOf } from './message.js';
+import { reveal } from './payload.js';
+import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantPanel } from './tenants.js';
 import { lastReceive } from './queues.js';
@@ -12,15 +14,15 @@ const pick = ['', 'pick'];
 const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
-  const state = query.get('state') ?? '', after = query.get('after') ?? '', period = query.get('period') ?? '';
-  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ state, period, ...change }).filter(([, v]) => v))}`;
+  const state = query.get('state') ?? '', after = query.get('after') ?? '', period = query.get('period') ?? '', reason = query.get('reason') ?? '';
+  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ state, period, reason, ...change }).filter(([, v]) => v))}`;
   const wrong = problems({ signal, refused, trouble });
   const settings = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), overview = h('dl', { class: 'overview' });
   const charts = trafficCharts();
   const recall = recalling(period, signal, past => past.queues.items.forEach(({ stats }) => charts.recall(past, stats)));
   const tabCounts = ['', ...states].map(() => h('b'));
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
-  const reasons = reasonSummary(name, state, signal);
+  const reasons = reasonSummary(name, state, reason, change => address({ reason: '', ...change }), signal);
   const tenants = tenantPanel(name, signal);
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
@@ -31,20 +33,22 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const all = h('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
     for (const box of listing.body.querySelectorAll('input')) if (box.checked !== all.checked) box.click();
   } });
-  const pickedFor = verb => [...chosen.values()].filter(message => verb === 'discard' || message.state === 'failed');
-  const chosenButtons = ['recover', 'discard'].map(verb => h('button', { type: 'button', class: verb === 'discard' && 'danger', onclick: () => settleAll(verb, pickedFor(verb), name).then(refresh) }));
+  const verbs = ['recover', 'redrive', 'discard'];
+  const pickedFor = verb => [...listing.body.rowsByKey?.keys() ?? []].flatMap(id => chosen.get(id) ?? []).filter(message => permits(verb, message, name)); // in the queue's order
+  const chosenButtons = verbs.map(verb => button('', () => actOn(verb, pickedFor(verb), name).then(refresh), verb === 'discard'));
   const jobs = jobList(name, may('receive'), () => refresh());
   const lookAtJobs = () => jobs.refresh().catch(() => {}); // what is wrong, refresh tells
   const choose = () => {
     chosenButtons.forEach((button, i) => {
-      const n = pickedFor(i ? 'discard' : 'recover').length;
+      const n = pickedFor(verbs[i]).length;
       button.hidden = n === 0;
-      set(button, `${i ? 'Discard' : 'Recover'} ${count(n)} selected…`);
+      set(button, `${titleOf(verbs[i])} ${count(n)} selected…`);
     });
   };
   choose();
   const bulk = jobButtons(name, state, may('send'), () => queue.stats, () => Promise.all([refresh(), lookAtJobs()]));
-  const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons, h('span', { class: 'row' }, bulk.buttons));
+  const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons,
+    !reason && h('span', { class: 'row' }, bulk.buttons)); // A job would ignore the filter.
   const none = h('p', { class: 'panel empty', hidden: true }, state ? `No ${(stateNames[state] ?? state).toLowerCase()} messages.` : 'The queue is empty.');
 
   const row = () => {
@@ -70,13 +74,23 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     may('send') && h('a', { class: 'button', href: linkTo(`/send?queue=${encodeURIComponent(name)}`) }, 'Send a message'),
     mayInSpools('admin') && [pause, button('Settings…', () => askToChange(queue).then(refresh)), button('Delete queue…', () => askToDelete(queue), true)]);
 
+  const sqs = h('details', { class: 'sqs', hidden: true }, h('summary', {}, 'SQS attributes and tags'), h('dl'));
+  const about = h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), sqs, charts.element);
+  const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next);
+  const asked = { state, after, limit: pageSize, handle: 'true' };
+
   const refresh = wrong.shown(async () => {
-    const [page, all] = await Promise.all([messages(name, { state, after, limit: pageSize, handle: 'true' }, signal), stats({ queue: name }, signal)]);
+    const [page, all] = await Promise.all([reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal), stats({ queue: name }, signal)]);
+    const first = !queue;
     [queue] = all.queues.items;
     const now = queue.stats, { deadLetterQueue } = queue.settings;
     const target = deadLetterQueue && (await stats({ queue: deadLetterQueue }, signal)).queues.items[0];
     const holdsDeadLetters = page.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
+    // A user who looks at failures needs the messages before the charts. Narrow screens fold the charts instead.
+    if (first && (holdsDeadLetters || state === 'failed' || reason) && matchMedia('(min-width: 701px)').matches) pages.after(about);
     set(settings, describe(queue.settings));
+    sqs.hidden = !queue.sqs;
+    say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
     set(pause, queue.settings.paused ? 'Resume…' : 'Pause…');
     say(warnings, ...warningsOf(queue, target, holdsDeadLetters, state !== 'failed' && address({ state: 'failed' })));
     rows(overview, overviewOf(queue, target, all.heldTo), ([term]) => term, factRow);
@@ -92,23 +106,24 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     listing.element.hidden = !page.items.length;
     tools.hidden = !page.items.length || !may('receive');
     none.hidden = page.items.length > 0;
+    if (reason) set(none, `${page.next ? `None of the ${after ? 'next' : 'first'} ${count(page.searched)} messages` : `No ${after ? 'further ' : ''}message`} has this reason.`);
     choose();
     next.hidden = !page.next;
     next.href = address({ after: page.next });
     await tenants.refresh(now);
     return page;
   });
-  poll(signal, 2000, refresh);
+  poll(signal, reason ? 5000 : 2000, refresh);
   poll(signal, 2000, lookAtJobs); // apart: without a majority nobody tells of jobs
 
   return [
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
     heading(name, chartsToggle('Charts and settings'), actions), wrong.element, warnings, overview,
-    h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), charts.element),
+    about,
     tenants.element,
     h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs),
     jobs.element, reasons.element, tools, onlyLooks(), listing.element, none,
-    h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next),
+    pages,
   ].filter(Boolean);
 }
 
@@ -120,6 +135,10 @@ const describe = s => [
   s.dedupWindowSeconds ? `Deduplication window ${span(s.dedupWindowSeconds)}` : 'No deduplication',
   s.tenantConcurrency && `At most ${count(s.tenantConcurrency)} in flight for each tenant`,
 ].filter(Boolean).join(' · ');
+
+const sqsFacts = ({ attributes = {}, tags = {} }) => [
+  ...Object.entries(attributes), ...Object.entries(tags).map(([key, value]) => [`Tag ${key}`, value]),
+].map(([term, value]) => [reveal(term), reveal(value) || '(empty)']);
 
 /** The figures above the charts, as [term, value, link]. A stale read cannot count the long polls, which only the leader knows. */
 const overviewOf = ({ stats: s, settings: { deadLetterQueue } }, target, stale) => [
@@ -155,26 +174,4 @@ function warningsOf({ state, stats: s, settings: { paused, deadLetterQueue } }, 
       'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
     unattended && !paused && !holdsDeadLetters && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
   ].filter(Boolean);
-}
-
-const sampleSize = 1000, reasonsShown = 5;
-
-/** The most common failure reasons among the first messages in a state. Without a state, it prefers the failed messages. */
-function reasonSummary(queue, state, signal) {
-  const scope = h('span', { class: 'soft' }), list = h('ol');
-  const element = h('section', { class: 'panel reasons', hidden: true }, h('h2', {}, 'Top failure reasons ', scope), list);
-  let seen, seenAt;
-  const refresh = async counts => {
-    const sampled = state || (counts.failed ? 'failed' : '');
-    const size = counts[sampled || 'total'];
-    if (size === seen && performance.now() - seenAt < 10_000) return;
-    [seen, seenAt] = [size, performance.now()];
-    const { items, next } = await messages(queue, { state: sampled, limit: sampleSize }, signal).catch(() => ({})); // the page reports errors
-    if (!items) return;
-    const ranked = [...Map.groupBy(items.map(reasonOf).filter(Boolean), reason => reason)].sort(([, a], [, b]) => b.length - a.length);
-    element.hidden = !ranked.length;
-    set(scope, `in ${next ? 'the first ' : ''}${plural(items.length, `${sampled && `${stateNames[sampled].toLowerCase()} `}message`)}`);
-    say(list, ...ranked.slice(0, reasonsShown).map(([reason, { length }]) => h('li', {}, h('b', {}, count(length)), ' ', h('span', {}, reason))));
-  };
-  return { element, refresh };
 }

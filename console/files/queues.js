@@ -1,6 +1,7 @@
-import { dedupHits, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
-import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
+import { allQueues, dedupHits, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
+import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
+import { deadLetterCounter, deadLetterNotice } from './deadletters.js';
 import { askForQueue } from './settings.js';
 
 const pageSize = 25;
@@ -21,12 +22,17 @@ function queueRow(queue) {
   const { element, cells } = tableRow(columns);
   const line = new Line(), sent = new Rate(), acked = new Rate();
   const badge = h('span', { class: 'badge warn' });
-  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name), ' ', badge);
+  const dead = h('a', { class: 'badge bad' });
+  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name), ' ', badge, ' ', dead);
   const total = h('span', { class: 'beside' });
   cells[1].append(line.element, total);
   return {
     element, line,
-    update({ state, settings, stats }) {
+    update({ name, state, settings, stats, deadLetters }) {
+      const holds = deadLetters.has(name) && stats.total, inTarget = deadLetters.get(settings.deadLetterQueue);
+      dead.hidden = !holds && !(inTarget && stats.deadLetteredTotal);
+      dead.href = pageOf(holds ? name : settings.deadLetterQueue);
+      set(dead, dead.hidden ? '' : holds ? plural(holds, 'dead letter') : `${count(inTarget)} in ${settings.deadLetterQueue}`);
       set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`].filter(Boolean).join(', '));
       badge.hidden = !badge.textContent;
       line.push(stats.total);
@@ -45,26 +51,15 @@ function queueRow(queue) {
   };
 }
 
-/** Looks at all queues that match: the server lists by name, a thousand a call. */
-async function scan(match, signal) {
-  const found = [];
-  for (let after = ''; ;) {
-    const { queues: { items, next } } = await stats({ match, after, limit: 1000 }, signal);
-    found.push(...items);
-    if (!next) return found;
-    after = next;
-  }
-}
-
 /** The names of the queues that match: by name, or those that have something with the most of it first. */
 async function namesBy(most, match, signal) {
-  let found = await scan(match, signal);
+  let found = await allQueues(match, signal);
   if (!most) return found.map(({ name }) => name);
   let amount = ({ stats }) => typeof stats[most] === 'string' ? secondsSince(stats[most]) : stats[most];
   if (most.endsWith('Total')) { // that only grows: what counts is how much it does
     const before = new Map(found.map(queue => [queue.uid, amount(queue)]));
     await new Promise(resolve => setTimeout(resolve, 1000));
-    found = await scan(match, signal);
+    found = await allQueues(match, signal);
     amount = ({ uid, stats }) => stats[most] - (before.get(uid) ?? 0);
   }
   return found.filter(queue => amount(queue) > 0).sort((a, b) => amount(b) - amount(a)).map(({ name }) => name);
@@ -74,7 +69,8 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
-  const summary = h('p', { class: 'soft' });
+  const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
+  const countDeadLetters = deadLetterCounter(signal);
   const charts = trafficCharts({ dedupHits: true });
   const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
   queues.element.hidden = true;
@@ -104,7 +100,9 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const refresh = wrong.shown(async () => {
     const now = await list();
     charts.push(now.stats);
-    const { items } = now.queues;
+    const deadLetters = await countDeadLetters(spool.get(), now.stats);
+    say(warnings, ...[deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
+    const items = now.queues.items.map(queue => ({ ...queue, deadLetters }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
     queues.element.hidden = !items.length;
@@ -120,7 +118,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
 
   return [
     heading('Queues', chartsToggle('Charts'), mayInSpools('admin') && button('New queue…', askForQueue)),
-    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element,
+    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, warnings,
     h('div', { class: 'foldable' }, charts.element),
     h('form', { class: 'row', role: 'search', onsubmit: search },
       h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', { class: 'narrow' }, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),

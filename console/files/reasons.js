@@ -1,0 +1,93 @@
+// Failure reasons: grouping them by their constant part, and finding the messages that have one.
+
+import { messages } from './api.js';
+import { count, h, plural, say, set, stateNames } from './ui.js';
+import { reasonOf } from './message.js';
+
+const gap = '…'; // stands for the part of a reason that varies
+const sampleSize = 1000, reasonsShown = 5;
+const minVariants = 4; // A word that takes this many values in otherwise equal reasons is a variable.
+
+// Quoted text, and words with a digit or an @, usually name one message's data. A status code names the cause.
+const variable = /(\b(?:http(?:\/[\d.]+)?|status|code|error)[ :=]+\d{1,3}\b|⟨U\+\w+⟩)|"[^"]*"|(?<!\w)'[^']*'|[\p{L}\d][\p{L}\d_.@+/-]*/giu;
+
+const wordsOf = reason => reason.replace(variable, (word, kept) => kept ?? (/^["']|[\d@]/.test(word) ? gap : word)).trim().split(/\s+/);
+
+/** Groups reasons by their constant part. It returns [pattern, count] pairs, the most common first. */
+export function groupReasons(reasons) {
+  const shapes = [...Map.groupBy(reasons, reason => wordsOf(reason).join(' '))];
+  const withOneGap = shape => {
+    const words = shape.split(' ');
+    return words.length < 3 ? [] : words.map((_, i) => words.with(i, gap).join(' '));
+  };
+  const variants = Map.groupBy(shapes.flatMap(([shape]) => withOneGap(shape)), pattern => pattern);
+  const patternOf = ([shape]) => withOneGap(shape).find(pattern => variants.get(pattern).length >= minVariants) ?? shape;
+  return [...Map.groupBy(shapes, patternOf)].map(([pattern, some]) => {
+    const texts = some.flatMap(([, texts]) => texts);
+    return [new Set(texts).size === 1 ? texts[0].replace(/\s+/g, ' ') : pattern, texts.length];
+  }).sort(([, a], [, b]) => b - a);
+}
+
+/** Returns a test for the messages whose reason contains the parts of a pattern, in order and in any case. */
+export function hasReason(pattern) {
+  const plain = text => text.toLowerCase().replace(/\s+/g, ' ');
+  const parts = plain(pattern).trim().split(gap);
+  return message => {
+    const reason = plain(reasonOf(message));
+    let at = 0;
+    return reason !== '' && parts.every(part => {
+      const found = reason.indexOf(part, at);
+      at = found + part.length;
+      return found >= 0;
+    });
+  };
+}
+
+const maxSearched = 5 * sampleSize;
+
+/** Lists one page of the messages that pass a test. The server has no filter, so this reads at most maxSearched messages. */
+export async function searchMessages(queue, query, wanted, signal) {
+  const found = { items: [], next: query.after, searched: 0 };
+  do {
+    const { items, next, heldTo } = await messages(queue, { ...query, after: found.next, limit: sampleSize }, signal);
+    found.items.push(...items.filter(wanted));
+    Object.assign(found, { next, heldTo, searched: found.searched + items.length });
+  } while (found.next && found.items.length < query.limit && found.searched < maxSearched);
+  if (found.items.length > query.limit) {
+    found.items.length = query.limit;
+    found.next = found.items.at(-1).id;
+  }
+  return found;
+}
+
+/**
+ * The most common failure reasons among the first messages in a state, and the filter by reason. Without a state, it prefers the
+ * failed messages. addressOf returns the link to a filtered list.
+ */
+export function reasonSummary(queue, state, filter, addressOf, signal) {
+  const scope = h('span', { class: 'soft' }), list = h('ol');
+  const input = h('input', { name: 'reason', type: 'search', value: filter, maxlength: 1000, placeholder: 'Filter by reason', 'aria-label': 'Filter by reason', autocomplete: 'off', spellcheck: 'false' });
+  const onsubmit = event => {
+    event.preventDefault();
+    location.hash = addressOf({ reason: input.value.trim() });
+  };
+  const element = h('section', { class: 'panel reasons', hidden: !filter },
+    h('div', { class: 'row' }, h('h2', {}, 'Top failure reasons ', scope),
+      h('form', { class: `row ${filter ? '' : 'foldable'}`, role: 'search', onsubmit }, input, h('button', {}, 'Filter'), filter !== '' && h('a', { class: 'button', href: addressOf({}) }, 'Show all'))),
+    list);
+  let seen, seenAt;
+  const refresh = async counts => {
+    const sampled = state || (counts.failed ? 'failed' : '');
+    const size = counts[sampled || 'total'];
+    if (size === seen && performance.now() - seenAt < 10_000) return;
+    [seen, seenAt] = [size, performance.now()];
+    const { items, next } = await messages(queue, { state: sampled, limit: sampleSize }, signal).catch(() => ({})); // The page reports errors.
+    if (!items) return;
+    const ranked = groupReasons(items.map(reasonOf).filter(Boolean));
+    element.hidden = !ranked.length && !filter;
+    set(scope, `in ${next ? 'the first ' : ''}${plural(items.length, `${sampled && `${stateNames[sampled].toLowerCase()} `}message`)}`);
+    say(list, ...ranked.slice(0, reasonsShown).map(([reason, n]) =>
+      h('li', {}, h('b', {}, count(n)), ' ', h('span', {}, h('a', { href: addressOf({ state: sampled, reason }), 'aria-current': reason === filter && 'true' }, reason)))));
+  };
+  return { element, refresh };
+}

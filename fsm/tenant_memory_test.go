@@ -82,3 +82,12 @@ func BenchmarkTenantAmongMany(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkLargestBacklogs runs the query that the console repeats, among a million tenants.
+func BenchmarkLargestBacklogs(b *testing.B) {
+	l := newLoad(b)
+	l.fillTenants(1_000_000, 1_000_000)
+	for b.Loop() {
+		l.m.Image().Read(fsm.Query{Kind: fsm.QueryTenants, Spool: fsm.DefaultSpool, Queue: "q", Largest: true, Limit: 10})
+	}
+}

@@ -40,7 +40,8 @@ func (m *Machine) readTenants(nowMs int64, query *Query, a *Answer) {
 }
 
 // largestTenants returns the tenants with the most waiting messages. It looks at every tenant,
-// but holds at most twice the query's limit in memory.
+// but holds at most twice the query's limit in memory. Once it has enough tenants, it skips those
+// that rank behind the last of them, which are nearly all.
 func (q *queue) largestTenants(query *Query, nowMs int64) (largest []TenantInfo) {
 	trim := func() {
 		slices.SortFunc(largest, func(a, b TenantInfo) int {
@@ -49,10 +50,16 @@ func (q *queue) largestTenants(query *Query, nowMs int64) (largest []TenantInfo)
 		largest = largest[:min(len(largest), query.Limit)]
 	}
 	var r [8]uint64
+	var last *TenantInfo
 	records := q.tenants.records.seek(rowKey{})
 	for name, ok := records.next(&r); ok; name, ok = records.next(&r) {
-		if largest = append(largest, q.describeTenant(tenantFrom(&r, name), nowMs)); len(largest)/2 == query.Limit {
-			if trim(); query.abandoned() {
+		t := tenantFrom(&r, name)
+		if last != nil && (t.waiting < last.Waiting || t.waiting == last.Waiting && t.name > last.Name) {
+			continue
+		}
+		if largest = append(largest, q.describeTenant(t, nowMs)); len(largest)/2 == query.Limit {
+			trim()
+			if last = &largest[query.Limit-1]; query.abandoned() {
 				break
 			}
 		}

@@ -1,6 +1,8 @@
 package fsm_test
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -135,6 +137,26 @@ func TestTenantIDsWrapAround(t *testing.T) {
 	r.ok(sendAs("wrapped"))
 	if got := r.stats("q").Tenants; got != 4 {
 		t.Errorf("the queue has %d tenants, want 4", got)
+	}
+}
+
+// The listing skips most tenants without sorting them, so this test has many more tenants than
+// it asks for. Most of them have equal backlogs, which the listing orders by name.
+func TestTheLargestBacklogsAreListed(t *testing.T) {
+	r := tenantRig(t, 0)
+	for i := range 500 {
+		for range 1 + i%7*(i%3) {
+			r.ok(sendAs(tenantNumber(i)))
+		}
+	}
+	query := fsm.Query{Kind: fsm.QueryTenants, Spool: fsm.DefaultSpool, Queue: "q", Limit: 1000}
+	want := r.m.ImageAt(r.nowMs).Read(query).Tenants
+	slices.SortStableFunc(want, func(a, b fsm.TenantInfo) int { return cmp.Compare(b.Waiting, a.Waiting) })
+	for _, limit := range []int{1, 10, 100, 500} {
+		query.Largest, query.Limit = true, limit
+		if got := r.m.ImageAt(r.nowMs).Read(query).Tenants; !slices.Equal(got, want[:limit]) {
+			t.Errorf("the %d largest backlogs are %v, want %v", limit, got, want[:limit])
+		}
 	}
 }
 

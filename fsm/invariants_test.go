@@ -258,6 +258,7 @@ func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Resul
 		case now.Moves != x.Moves:
 			a.require(13, x.Failure == fsm.FailedByLease && !hasTarget, "failed message %v was retried", id)
 			x.State, x.Retries, x.Moves, a.notBefore[id] = fsm.StateVisible, x.Retries+1, x.Moves+1, 0
+			x.VisibleAtMs = after.atMs
 			cleared.messages[id] = x
 		default:
 			a.require(13, !ran || x.Failure != fsm.FailedByLease && (!hasTarget || x.Failure == fsm.FailedByExpiry), "message %v is still failed", id)

@@ -5,12 +5,12 @@ import (
 	"sort"
 )
 
-// ascending is a list of pointers sorted by number. Most entries are added at the end and
-// removed from the front.
+// ascending is a list of pointers sorted by number. Most entries are added at the end and removed from the
+// front.
 //
-// It is a single slice, which a fork copies before its first change. That is cheap, because one
-// entry stands for a few hundred messages. A B-tree would keep removed values reachable for
-// long, since the halves of a split node share an array, and here those values are payloads.
+// It is a single slice, which a fork copies before its first change. That is cheap, because one entry stands
+// for a few hundred messages. The B-tree library is not suitable here: the halves of a split node share an
+// array, so removed payloads would stay in memory for a long time.
 type ascending[T any] struct {
 	shared  bool // entries is still shared with the original of this fork
 	entries []entry[T]

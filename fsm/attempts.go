@@ -19,12 +19,13 @@ func (c *Command) attempt() attemptSet { return 1 << (c.Attempt - 1) }
 
 func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attempt > 0 }
 
-// invocations are the keys of a queue that came with attempt numbers. They have their own list,
-// because their window can be shorter than that of the other keys.
+// invocations holds the keys of a queue whose sends carried an attempt number (see [Command.Attempt]). They are
+// listed apart from the other keys, because their window can be shorter.
 type invocations struct {
 	claims claims
-	// seen holds the sets other than firstAttempt, by the number of the key's message. The
-	// chunks of claims cannot hold them, because images share those.
+	// seen holds the attempts that were applied under each key, by the number of the key's message. A key with only
+	// its first attempt has no entry. The sets change, so they cannot be stored in the chunks of claims, which
+	// images share.
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }
@@ -83,8 +84,8 @@ func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	return x.message, q.invocations.get(x.message)&(collided|c.attempt()) == 0
 }
 
-// sendAttempt applies a send with an attempt number. In case of doubt it stores the message,
-// because the key was chosen by a client library and may not be unique.
+// sendAttempt applies a send with an attempt number. Unless the send is clearly a retry, it stores the message,
+// because a client library chose the key and two different calls may share it.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {

@@ -12,8 +12,8 @@ type Birth struct {
 	AtMs int64
 }
 
-// impliedBirth returns the birth of a message that has none recorded. Messages that were never
-// moved, and most dead letters, therefore need no memory for it.
+// impliedBirth derives the birth of a message that has none recorded, from its id and origin. Messages that
+// were never moved, and most dead letters, therefore need no memory for their birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -29,7 +29,7 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
 }
 
-// births holds the births that are not implied, by the message's number.
+// births holds the births that impliedBirth cannot derive, by the message's number.
 type births = table[[4]uint64, struct{}]
 
 // recordedBirth returns the zero value if the message's birth is implied.
@@ -81,8 +81,8 @@ func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 // Locator finds the messages of an image by the ids that they were born with.
 type Locator struct {
 	image *Image
-	// moved has a table for each queue of birth. A row is the number at birth and the current id.
-	// It is built by the first search that needs it.
+	// moved has one table for each queue that moved messages were first sent to. A row holds a message's original
+	// number and its current id. The first search that needs the tables builds them.
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 

@@ -233,7 +233,8 @@ func (b *Builder) endQueue() error {
 	b.countQueue(q)
 	windowMs := q.windowMs()
 	if q.rules < SparingSweeps {
-		windowMs = never // The old rules swept an expired key before it was claimed again.
+		// Under the old rules, a key was removed before it was claimed again, so no key may appear twice.
+		windowMs = never
 	}
 	if !q.claims.index(windowMs) || !q.invocations.claims.index(q.attemptWindowMs()) {
 		return errBadKey(q)

@@ -2,8 +2,8 @@ package fsm
 
 import "cmp"
 
-// channel holds a channel's document, claims and marks. As with queues, a machine changes only
-// the channels of its own epoch.
+// channel holds a channel's document, claims and marks. An image may share a channel of an earlier epoch, so
+// the machine copies such a channel before it changes it (see Machine.own).
 type channel struct {
 	epoch    uint64
 	document document
@@ -104,7 +104,7 @@ func (m *Machine) claim(c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// withHolder adds the owner of the command's key to a result that rejects it as taken.
+// withHolder adds the key's current owner to a result that reports the key as settled or in flight.
 func (m *Machine) withHolder(r Result, ch *channel, c *Command) Result {
 	if m.rules >= ChannelOptions && (r.Code == CodeDuplicate || r.Code == CodeClaimInFlight) {
 		x, _ := ch.claims.byKey.Get(channelClaim{key: c.Key})

@@ -13,9 +13,9 @@ const (
 // chunk stores messages in columns, as offsets from its first message. The index i in its
 // methods counts from the first remaining message.
 type chunk struct {
-	epoch          uint64 // see queue
-	number         uint64 // the base of numbers
-	createdAtMs    int64  // the base of createdAfterMs
+	epoch          uint64 // an image may share a chunk of an earlier epoch; see Machine.own
+	number         uint64 // the number from which the offsets in the numbers column count
+	createdAtMs    int64  // the time from which the offsets in createdAfterMs count
 	dated          bool   // whether the messages have a firstVisibleMs
 	gone           int    // how many messages at the front have been removed
 	payloads       []stored
@@ -25,7 +25,8 @@ type chunk struct {
 	tenants        []tenantID     // nil in a chunk of the unnamed tenant's messages
 }
 
-// noChunk belongs to no machine's epoch, so it is never changed.
+// noChunk is the empty chunk that all queues share. Its epoch is that of no machine, so it is always copied
+// instead of changed.
 var noChunk = new(chunk)
 
 func (k *chunk) len() int { return len(k.numbers) - k.gone }

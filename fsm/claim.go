@@ -125,8 +125,8 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether a command would not increase the number of claims, because its key is
-// settled or has a claim that stays or is replaced.
+// has reports whether the command would leave the number of claims as it is. That is so if its key is settled,
+// or has a claim that the command would keep or replace.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)

@@ -35,7 +35,7 @@ type decoder struct {
 	b      []byte
 	err    error
 	nested bool   // it is reading the items of an OpSendInOrder
-	shared string // if not empty, the whole input, of which b is the unread end
+	shared string // if not empty, a copy of the whole input; b holds the unread rest of that input
 }
 
 // minSharedBytes is the length from which a string points into its entry instead of being

@@ -23,8 +23,9 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	return Result{ID: MessageID{Queue: to.number}}
 }
 
-// moveFailures dead-letters at most count messages in the order in which they failed, and reports
-// whether there were any. The sweep never does this, because the new ids would depend on its progress.
+// moveFailures dead-letters at most count messages in the order in which they failed, and reports whether there
+// were any. Only a command does this. If the sweep moved messages, their new ids would depend on how far it had
+// got.
 func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
 	moved := uint32(0)
 	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
@@ -42,8 +43,9 @@ func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int)
 	return moved > 0
 }
 
-// noticeFailures applies the overdue expiries that can fail a message, because those may precede
-// the failures that are known so far. It reports whether any work is left.
+// noticeFailures applies the overdue expiries that can fail a message, because such a message may have failed
+// earlier than those that are already listed as failed. It subtracts one from *work for each, and reports false
+// if *work reaches zero.
 func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -57,8 +59,8 @@ func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	return false
 }
 
-// clearFailures begins a receive with [Command.NoFailedState]. It returns the number of the queue
-// in which it has made messages visible, or 0.
+// clearFailures is the first step of a receive with [Command.NoFailedState], and dead-letters or retries the
+// failed messages. It returns the number of the queue in which it has made messages visible, or 0.
 func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
 	work := m.workOfReceive()
 	if !q.noticeFailures(m.nowMs, work) || !m.hasFailuresToClear(q) {
@@ -86,8 +88,9 @@ func (m *Machine) hasFailuresToClear(q *queue) bool {
 	return q.exhausted.Len() > 0 || q.failures.Len() > 0 && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
 
-// retriesForever reports whether the command's lease must return its message even without a retry
-// left. Waiting consumers are then woken when it ends, which they are not for a failure.
+// retriesForever reports whether a lease that the command grants or renews has unlimited retries. Its message
+// then becomes visible when the lease ends, which wakes waiting consumers. If the message failed instead,
+// nothing would wake them.
 func (m *Machine) retriesForever(q *queue, c *Command) bool {
 	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
@@ -104,8 +107,9 @@ func (m *Machine) findTarget(sp *spool, name string) (*queue, Code) {
 	}
 }
 
-// indexFailure lets a failed message move to the dead-letter queue. One that has expired must be
-// the head of its group first, because a predecessor's retention can end later than its own.
+// indexFailure lists a failed message as ready for the dead-letter queue. A grouped message that failed by
+// expiry is listed only once it is the head of its group. It could otherwise overtake an earlier message whose
+// retention ends later.
 func (q *queue) indexFailure(number uint64, x *message) {
 	if x.failure() != FailedByExpiry || x.group == nil || q.groups.members.head(x.group) == number {
 		q.failuresLike(x).Set(timed{x.dueMs, number})

@@ -41,7 +41,7 @@ func (c *claims) fork(image bool) claims {
 
 func (c *claims) len() int { return int(c.log.tail - c.log.head) }
 
-// reaches reports whether a claim was made at atMs or later.
+// reaches reports whether the newest claim was made at atMs or later.
 func (c *claims) reaches(atMs int64) bool { return c.len() > 0 && c.newestMs >= atMs }
 
 func (c *claims) get(key Fingerprint) (claim, bool) { return c.places.find(key, &c.log) }
@@ -178,7 +178,7 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near is like at, given only the lower 32 bits of a position.
+// near returns the claim at a position of which only the lower 32 bits are given.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }

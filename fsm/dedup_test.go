@@ -43,8 +43,8 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// The times of these claims are too far apart for the offsets of one chunk. That happens only
-// if nothing is swept for weeks.
+// This test claims keys weeks apart, so that their times do not fit into the offsets of one chunk. In
+// production, that happens only if nothing is swept for weeks.
 func TestKeysFarApart(t *testing.T) {
 	m := started(t)
 	fsm.SetSweepLimit(m, -1_000)

@@ -49,10 +49,10 @@ func (c *Command) Adds() bool {
 	return false
 }
 
-// Grows reports whether a command that [Command.Adds], or an OpAckAndSend, would make the state
-// larger. It would not if it is a repeat, replaces something at least as large, or will be
-// rejected anyway. For an OpSendInOrder only the first send counts, because rejecting the
-// command rejects that send.
+// Grows reports whether a command would make the state larger. It is for OpAckAndSend and the commands for
+// which [Command.Adds] is true. A command does not grow the state if it is a repeat, replaces something at
+// least as large, or will be rejected anyway. For an OpSendInOrder only the first send counts, because
+// rejecting the command rejects that send.
 func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	nowMs = max(nowMs, m.nowMs)
 	there := false
@@ -98,7 +98,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		x, _ := ch.marks.bySource.Get(mark{source: c.Source}) // Earlier records may still move this mark.
+		// The command need not match the mark yet, because earlier records in flight may still advance it.
+		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:
 		_, there = m.peek(c.Spool, c.Queue, nowMs)

@@ -7,9 +7,9 @@ type groups struct {
 	ready   timeline // visible and delayed heads, by the time from which they are ready
 	failed  int      // number of failed heads
 
-	// unblocked holds, by message, the latest time at which a predecessor was removed. A removed
-	// message passes its entry on to its successor. Taking the maximum makes the result
-	// independent of the order in which expiries are noticed.
+	// unblocked holds, for a message, the latest time at which an earlier message of its group was removed. When a
+	// message is removed, its successor gets the later of their two times. The result therefore does not depend on
+	// the order in which expiries are applied.
 	unblocked treeMap[uint64, int64]
 	content   uint64 // sum of the digests of unblocked
 }
@@ -122,8 +122,8 @@ func (q *queue) firstUnnamed() (timed, bool) {
 	return first, ok
 }
 
-// visibleSuccessor returns the message that follows another in its group, if it is visible.
-// Each expired message on the way is removed and costs one unit of work.
+// visibleSuccessor returns the message that follows another in its group, if it is visible. It removes expired
+// messages on the way, and subtracts one from *work for each.
 func (q *queue) visibleSuccessor(group *Fingerprint, number uint64, nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		_, _, next := q.groups.members.locate(group, number)
@@ -137,8 +137,9 @@ func (q *queue) visibleSuccessor(group *Fingerprint, number uint64, nowMs int64,
 	return 0, message{}, false
 }
 
-// liveHead returns the head of a group that has an unexpired message, after removing the
-// expired messages before it. It reports false if that takes more than the work that is left.
+// liveHead removes the expired messages at the front of a group, and returns the group's new head. The group
+// must have an unexpired message. Each removal subtracts one from *work, and liveHead reports false if *work
+// runs out.
 func (q *queue) liveHead(group *Fingerprint, nowMs int64, work *int) (uint64, bool) {
 	for ; *work > 0; *work-- {
 		head := q.groups.members.head(group)

@@ -12,7 +12,7 @@ type Image struct {
 	dueMs int64 // the time as of which it is read; 0 applies no expiries
 }
 
-// imageEpoch belongs to no machine, so an image forks whatever it changes.
+// imageEpoch is an epoch that no machine has. An image therefore copies any shared data before it changes it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not
@@ -38,7 +38,8 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 		if next.atMs > i.dueMs {
 			return false
 		}
-		// Fork now, because forking needs the lock and a later read does not hold it.
+		// Copy the queue and its spool now. Copying needs the machine's lock, which a later read of the image does
+		// not hold.
 		q, _ := i.m.queues.Get(next.number)
 		sp, _ := i.m.spools.Get(q.spool)
 		i.m.own(q)

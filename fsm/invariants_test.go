@@ -13,10 +13,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// The auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md, and that jobs touch only what was
-// counted. It compares listings from before and after each command and predicts no result, so
-// it also finds a mistake that the machine and the model share. The model only helps to draw
-// meaningful commands.
+// The auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks that a job changes only
+// messages that the operator saw before opening it. It compares listings from before and after each command and
+// predicts no result, so it also finds a mistake that the machine and the model share. The model only helps to
+// draw meaningful commands.
 type auditor struct {
 	*rapid.T
 	machine *subject
@@ -242,8 +242,8 @@ func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	}
 }
 
-// auditClearing checks that a receive with NoFailedState left no message failed that it could
-// move or retry. It returns the messages as the receive then found them.
+// auditClearing checks a receive with NoFailedState, which must first dead-letter or retry every failed message
+// that it can. It returns the messages as they were after that step, before any was leased.
 func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
 	settings, cleared := before.queues[c.Queue].Settings, before
 	cleared.messages = maps.Clone(before.messages)
@@ -376,7 +376,8 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	job := before.running[c.Queue]
 	count := a.jobs[[2]string{c.Queue, job.ID}]
 	for id, x := range before.messages {
-		// A reader whose clock was ahead did not count messages that were about to expire.
+		// Skip the messages that the job did not change. Also skip those that had expired by the reader's clock,
+		// because the reader could not count them.
 		if now, stored := after.messages[id]; stored && now.Moves == x.Moves || x.ExpiresAtMs <= count.atMs {
 			continue
 		}
@@ -387,7 +388,7 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// auditProspects checks what the leader relies on to wake consumers and to move dead letters.
+// auditProspects checks the predictions that the leader uses to wake consumers and to move dead letters.
 func (a *auditor) auditProspects() {
 	m, deliverable, failed := a.machine.m, map[string]bool{}, map[string]bool{}
 	for _, x := range a.view.messages {
@@ -396,7 +397,7 @@ func (a *auditor) auditProspects() {
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {
-		return // the leader proposes an entry first
+		return // An expiry is overdue, so the leader would propose an entry before it uses a prediction.
 	}
 	for name, q := range a.view.queues {
 		code := m.Receivable(fsm.DefaultSpool, name, m.NowMs()).Code
@@ -428,8 +429,9 @@ func (a *auditor) command() fsm.Command {
 	return c
 }
 
-// countAndDiscard acts like an operator who counts the messages in one state and discards them at
-// once. The operator's clock is ahead of log time, so some delays have ended only in the count.
+// countAndDiscard acts like an operator who counts the messages in one state and discards them at once. The
+// operator's clock is ahead of log time, so the count shows some messages as visible that are still delayed in
+// log time.
 func (a *auditor) countAndDiscard() {
 	count := a.look(a.view.atMs + oneOf[int64](a.T, "ahead", 2_000, 62_000))
 	a.counts = append(a.counts, count)

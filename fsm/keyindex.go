@@ -2,12 +2,12 @@ package fsm
 
 import "encoding/binary"
 
-// places is the index of a claimLog. It is a hash table with linear probing, whose slots hold
-// 32 bits of a key and the lower 32 bits of its log position. A lookup thus costs one cache
-// miss, which matters most when a node restores millions of keys.
+// places maps each key of a claimLog to its position in that log. It is a hash table with linear probing. A
+// slot holds a 32-bit hash of the key, called its part, and the lower 32 bits of the position. A lookup thus
+// costs one cache miss, which matters most when a node restores millions of keys.
 type places struct {
 	shards []shard // one, or manyShards so that resizing a shard stays fast
-	// others has the keys whose part is taken by another key, or that found no slot nearby.
+	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.
 	others  map[Fingerprint]uint64
 	fetched slot // keeps the reads of prefetch from being optimized away
 }
@@ -17,7 +17,8 @@ type shard struct {
 	used  int
 }
 
-// slot holds a part of a key, which is never 0, above the lower 32 bits of a log position.
+// slot holds a key's hash, which is never 0, in its upper half. The lower half holds the lower 32 bits of the
+// key's log position.
 type slot uint64
 
 func (s slot) part() uint32 { return uint32(s >> 32) }
@@ -49,7 +50,8 @@ func (p *places) shard(part uint32) *shard { return &p.shards[int(uint8(part))&(
 
 func (s *shard) home(part uint32) int { return int(uint64(part) * uint64(len(s.slots)) >> 32) }
 
-// probe returns the slot that has a part or is free for it, or nil if there is none nearby.
+// probe returns the slot that holds the given hash, or else the free slot where that hash belongs. It returns
+// nil if it finds neither within maxProbes slots.
 func (s *shard) probe(part uint32) (found *slot, i int) {
 	i = s.home(part)
 	for range maxProbes {
@@ -82,8 +84,8 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 			return x, true
 		}
 	}
-	// Check this even if no slot has the part, because the key that had it may have been
-	// removed.
+	// Look in the overflow map even if no slot has this hash. The key that occupied the slot may have been removed
+	// since.
 	if place, ok := p.others[key]; ok {
 		return log.at(place), true
 	}
@@ -149,7 +151,8 @@ func (p *places) remove(key Fingerprint, place uint64, log *claimLog) {
 		}
 		return
 	}
-	// Later slots move back into the hole, unless that is before their home.
+	// Fill the freed slot with a later entry, so that lookups do not stop at the gap. An entry may not move before
+	// the slot at which its lookup starts.
 	n := len(s.slots)
 	*at = 0
 	for i, gap := hole, 1; gap < maxProbes; gap++ {

@@ -9,7 +9,7 @@ import (
 const (
 	leafRows   = 128
 	maxColumns = 13
-	leafBytes  = 136 // the size of a leaf's fields without its bases, plus its entry in a page
+	leafBytes  = 136 // the size of a leaf's struct without the base array, plus its entry in a page
 	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
@@ -136,8 +136,8 @@ func (l *leaf[R, V]) write(i int, r *R, ref V) {
 	}
 }
 
-// restart prepares an empty leaf for a row. It keeps the widths, which the next rows will
-// probably need.
+// restart prepares an empty leaf for its first row. It keeps the column widths, because the next rows will
+// probably need the same ones.
 func (l *leaf[R, V]) restart(r *R, ref V) {
 	l.start, l.ref, l.refs = 0, ref, nil
 	for c := range len(*r) {
@@ -227,8 +227,8 @@ func (l *leaf[R, V]) pack(rows []R, refs []V) {
 		for i := range rows {
 			low, high = min(low, rows[i][c]), max(high, rows[i][c])
 		}
-		// The column's range is at least twice that of the values, with most of the slack above
-		// them.
+		// Make the column wide enough for twice the current range of its values. Most of the unused range lies
+		// above them, because new values are usually higher.
 		width := max(l.widths[c], widthOf(high-low), widthOf(2*(high-low)))
 		if l.base[c] = low - min(low, (widthMask(width)-(high-low))/4); widthOf(high) <= width {
 			l.base[c], width = 0, max(l.widths[c], widthOf(high))

@@ -27,8 +27,8 @@ func (r *rig) takeOver(next uint64) (generation uint64) {
 	return got.Version
 }
 
-// record returns the command for an unkeyed record at offset, whose reader expects the mark to
-// be at after.
+// record returns the command that stores a record without a key. The record has the given offset, and the
+// parameter after is the position at which the reader expects the mark.
 func record(generation, after, offset uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpMarkAndSend, Name: "in", Source: source, Generation: generation, After: after, Offset: offset, Queue: "q", Payload: "p"}
 }

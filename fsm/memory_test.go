@@ -198,7 +198,8 @@ func (l *load) cycle(c fsm.Command) {
 	l.apply(withLease(fsm.OpAck, l.apply(recv("q"))[0]))
 }
 
-// BenchmarkReceiveBehindBlocked measures cycles beside one blocked group. Its size must not matter.
+// BenchmarkReceiveBehindBlocked measures a send, a receive and an ack in a queue that also has one blocked
+// group. The size of that group must not affect the time.
 func BenchmarkReceiveBehindBlocked(b *testing.B) {
 	for _, n := range []int{100_000, 1_000_000} {
 		b.Run(fmt.Sprint("blocked=", n), func(b *testing.B) {

@@ -2,15 +2,16 @@ package fsm
 
 // message is a stored message. It is an immutable value.
 type message struct {
-	payload          stored
-	createdAtMs      int64
-	firstVisibleMs   int64        // the start of retention (see firstVisible); 0 if stored before [VisibleFirst]
-	dueMs            int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
-	firstReceivedMs  int64        // 0 if not received since [DeliveryOptions]
-	group            *Fingerprint // nil if ungrouped
-	change           uint64       // the queue's change count after this message's last change; see [Point]
-	tenant           tenantID     // not hashed; see [tenants]
-	backoffMs        uint32       // pending: the wait if the lease expires; waiting: the backoff that dueMs includes
+	payload         stored
+	createdAtMs     int64
+	firstVisibleMs  int64        // the start of retention (see firstVisible); 0 if stored before [VisibleFirst]
+	dueMs           int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
+	firstReceivedMs int64        // 0 if not received since [DeliveryOptions]
+	group           *Fingerprint // nil if ungrouped
+	// change is the value of the queue's changes counter when this message last changed; see [Point].
+	change           uint64
+	tenant           tenantID // not hashed; see [tenants]
+	backoffMs        uint32   // pending: the wait if the lease expires; waiting: the backoff that dueMs includes
 	moves            uint32
 	retries          uint16
 	leaseMaxRetries  uint16       // pending: the retry limit that applies if the lease expires; failed: its [Failure]

@@ -7,9 +7,9 @@ type messages struct {
 	grouped    untouched // untouched messages with a group
 	named      untouched // untouched messages with a tenant
 	others     touched
-	ready      timeline // the waiting messages in others that have no group or tenant
-	queued     timeline // the waiting messages in others that have a group
-	namedReady timeline // the waiting messages in others that have a tenant
+	ready      timeline // the waiting messages in the field others that have no group or tenant
+	queued     timeline // the waiting messages in the field others that have a group
+	namedReady timeline // the waiting messages in the field others that have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
@@ -44,7 +44,7 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns the index for x while it is a waiting message in others.
+// waitingOf returns the index that lists x while it is waiting and no longer untouched.
 func (m *messages) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
@@ -65,7 +65,7 @@ func (m *messages) add(number uint64, x message) {
 	m.index(number, &x)
 }
 
-// replace stores x in place of was.
+// replace stores x in place of the message's previous state.
 func (m *messages) replace(number uint64, was, x message) {
 	if !was.isUntouched() || !m.columnsOf(&was).remove(number) {
 		m.unindex(number, &was)

@@ -143,8 +143,8 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns where the texts of some messages end. The run may have been thinned since they
-// were taken. It reports false if the run has grown.
+// endsOf returns the offsets at which the texts of the given messages end. Those may be fewer messages than r
+// has, if some were removed since r was taken. It reports false if one of them was added since.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true

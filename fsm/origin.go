@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// Origin says where and why a message failed before it was moved to its queue. It is replaced if
-// the message fails and is moved again, but since [FirstOrigins] not while that is a dead letter.
-// An Origin is never modified.
+// Origin says where and why a message failed before it was moved to its queue. If the message fails and is
+// moved again, it gets a new origin. Since [FirstOrigins], a dead letter is an exception, and keeps its first
+// origin. An Origin is never modified.
 type Origin struct {
 	Queue      string // the queue's name
 	FailedAtMs int64  // 0 if unknown
@@ -19,10 +19,10 @@ type Origin struct {
 	ID          MessageID `json:",omitzero"`  // the id in the queue where it failed
 	CreatedAtMs int64     `json:",omitempty"` // the creation time in that queue
 
-	// DeadLettered says that the message's last move was an [OpDeadLetter]. Only then are the
-	// next two set. They accumulate over a chain of dead-letter queues.
+	// DeadLettered says that the message's last move was an [OpDeadLetter]. Receives and FirstReceivedAtMs are set
+	// only in that case. They accumulate over a chain of dead-letter queues.
 	DeadLettered      bool   `json:",omitempty"`
-	Receives          uint32 `json:",omitempty"` // before the move, each counted like a retry
+	Receives          uint32 `json:",omitempty"` // the number of deliveries before the move
 	FirstReceivedAtMs int64  `json:",omitempty"` // 0 if unknown
 }
 

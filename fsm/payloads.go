@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// stored describes a message's payload and the trace context and envelope that may precede it.
-// It depends only on their content. The state hash includes nothing else about them, so it does
-// not depend on their location.
+// stored holds the length and checksum of a message's stored text, which is its payload with any trace context
+// and envelope in front. The state hash includes only these two numbers, so it is the same whether the text is
+// in memory or on disk.
 type stored struct {
 	bytes uint32 // the length of envelope and payload, plus the flags below
 	sum   uint32 // the checksum of all that is stored
@@ -51,9 +51,9 @@ const (
 	runBytes    = 1 << 20
 )
 
-// payloads holds the stored texts of a queue's messages, in runs of ascending numbers. Each run
-// is either wholly in memory or wholly in a [Place]. A run that an image may hold has an
-// earlier epoch, and is copied before it changes.
+// payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds the
+// texts of consecutive messages. A run is either wholly in memory or wholly in a [Place]. An image may share a
+// run of an earlier epoch, so such a run is copied before it changes.
 type payloads struct {
 	epoch uint64
 	full  ascending[run] // all runs but the last, keyed by their first numbers
@@ -79,7 +79,8 @@ type run struct {
 	ends  []uint32 // the end of each payload, relative to at
 }
 
-// noRun belongs to no machine's epoch, so it is never changed.
+// noRun is the empty run that all queues share. Its epoch is that of no machine, so it is always copied instead
+// of changed.
 var noRun = new(run)
 
 // textOverhead is the approximate overhead of a payload in memory.
@@ -131,7 +132,7 @@ func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	p.size.Placed += uint64(x.Bytes)
 }
 
-// remove forgets the payload of a removed message. exists reports which messages remain.
+// remove forgets the payload of a removed message. The callback reports whether another message still exists.
 func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bool) {
 	was := p.run(number)
 	r := p.own(was)
@@ -155,8 +156,8 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 	}
 }
 
-// thinned returns a copy of r without the entries of messages that are gone. A message that
-// outlives its neighbors would otherwise keep them all, which no reserve covers.
+// thinned returns a copy of r without the entries of removed messages. A message that outlives its neighbors
+// would otherwise keep all their entries in memory, and [Machine.Reserve] does not account for that.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil

@@ -121,8 +121,8 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 	})
 }
 
-// A run that is thinned while it is being written still moves. Otherwise a compaction would
-// copy it in vain.
+// A compaction copies a run of payloads to a new place, while most of the run's messages are removed. The run
+// must still switch to the new place, or the compaction would have copied it in vain.
 func TestARunThatIsThinnedWhileItIsWrittenMoves(t *testing.T) {
 	p, plain := newPayloads(1), plainPayloads{}
 	for number := uint64(1); number <= 3*runMessages; number++ {

@@ -85,7 +85,8 @@ func (p *Placed) text(b []byte, err error) (string, error) {
 	return string(b[:p.Bytes]), nil
 }
 
-// load reads a placed payload into trace, envelope and payload. It clears from if it succeeds.
+// load reads a payload from its place, and splits it into the trace context, the envelope and the payload
+// itself. If that succeeds, it sets *from to nil.
 func load(trace *TraceContext, envelope *Envelope, payload *string, from **Placed) error {
 	p := *from
 	if p == nil {
@@ -214,8 +215,8 @@ func (r *Result) Withhold() (unread, behind []Token) {
 	if r.placed != nil {
 		unread = append(unread, lease(r.ID, r.Moves))
 	}
-	// The messages of a group are consecutive. The group of an unread message is in its
-	// envelope, so it is assumed to be that of the next message.
+	// The messages of a group are consecutive in a result. The group of an unread message is unknown, because its
+	// envelope is unread too. It is therefore assumed to be the group of the next message.
 	kept, afterUnread, blocked := r.Deliveries[:0], false, ""
 	for _, d := range r.Deliveries {
 		if d.placed != nil {

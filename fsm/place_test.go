@@ -11,8 +11,8 @@ import (
 // pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut moves every nth placed run to another place. It then spills the runs that are in
-// memory, except for every nth.
+// moveOut imitates a node that spills and compacts payloads. It moves every nth run of spilled payloads to a
+// new place. It then spills the runs that are still in memory, except for every nth.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {

@@ -1,9 +1,9 @@
 package fsm
 
-// Publication says which publish a message is a copy of. A move keeps it.
+// Publication identifies the publish that a message is a copy of. The message keeps it when it is moved.
 //
-// It is stored beside the message and not in its [Envelope]. The stored text thus stays the one
-// in the log entry, from which a node can repair a damaged payload.
+// It is stored beside the message and not in its [Envelope]. The stored text of a copy therefore equals the
+// text in the log entry, from which a node can repair a damaged payload.
 type Publication struct {
 	Topic       string
 	ID          MessageID // the publish id: the topic's number and the number of the publish
@@ -14,8 +14,8 @@ type Publication struct {
 	StableID StableID // the publish id in a form that differs between clusters
 }
 
-// copies holds the publications of a queue's messages. A row is the message's number, the publish
-// id and SNSEnvelope. The reference is the topic's name.
+// copies holds the publications of a queue's messages. The columns of a row are the message's number, the two
+// parts of the publish id, and SNSEnvelope. Each row also points to the topic's name.
 type copies = table[[4]uint64, *string]
 
 // copyOf is the stored part of a [Publication].

@@ -8,9 +8,9 @@ import (
 // MaxCopiesBytes limits the size of all copies of one publish together.
 const MaxCopiesBytes = 32 << 20
 
-// Route tells the machine how the filters of a topic judge a message. The node that accepts a
-// publish evaluates them, so that the machine parses no JSON and a correction of the matcher
-// cannot make nodes diverge. A nil Route equals the zero value, which fits a topic without filters.
+// Route tells the machine which subscriptions of a topic get a message. The node that accepts the publish
+// evaluates the filters. The machine therefore parses no JSON, and a bug fix in the matching code cannot make
+// nodes diverge. A nil Route equals the zero value, which fits a topic without filters.
 type Route struct {
 	Filters  FilterVersion // the filters that were evaluated
 	Excluded []uint64      // the numbers of the subscriptions whose filters do not match, in ascending order
@@ -86,9 +86,8 @@ func (q *queue) filterVersion() FilterVersion {
 	return FilterVersion{q.number, q.topic.filterRevision}
 }
 
-// routeIsStale reports whether a publish was routed by other filters than its topic has now. The
-// machine checks this before anything else, so that the command has no effect at all and can be
-// proposed again.
+// routeIsStale reports whether the topic's filters have changed since the route of a publish was computed. The
+// machine checks this before anything else, so that the command has no effect at all and can be proposed again.
 func (m *Machine) routeIsStale(c *Command) bool {
 	t, ok := m.peekTopic(c.Spool, c.Topic)
 	if !ok {

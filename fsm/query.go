@@ -61,15 +61,16 @@ type Stats struct {
 	ReadyGroups        uint64 `json:",omitempty"` // groups whose head is visible
 	FailedGroups       uint64 `json:",omitempty"` // groups whose head has failed
 	DeliverableSinceMs int64  `json:",omitempty"` // when the next message to deliver became ready
-	OldestActiveMs     int64  `json:",omitempty"` // the earliest time at which a visible message became visible, or a leased one first did
+	OldestActiveMs     int64  `json:",omitempty"` // when the oldest visible or leased message became visible
 	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
 	LastReceiveMs      int64  `json:",omitempty"` // when a message was last granted
 
 	// Exhausted counts the failed messages whose last lease expired, since [VisibilityTimeouts].
 	Exhausted uint64 `json:",omitempty"`
 
-	// Tenants counts the named tenants that have a message. In a queue that has one, QuietSinceMs
-	// is when the longest wait of a tenant with a visible message and no lease began.
+	// Tenants counts the named tenants that have a message. QuietSinceMs is since when a tenant with a visible
+	// message and no lease has been waiting, for the tenant that has waited longest. Both are 0 in a queue without
+	// named tenants.
 	Tenants      uint64 `json:",omitempty"`
 	QuietSinceMs int64  `json:",omitempty"`
 

@@ -1,8 +1,7 @@
 package fsm
 
-// queue holds a queue's settings, messages and indexes. A machine changes only queues of its
-// own epoch, because an image may hold the others (see Machine.own). A [topic] is also
-// stored as a queue.
+// queue holds a queue's settings, messages and indexes. An image may share a queue of an earlier epoch, so the
+// machine copies such a queue before it changes it (see Machine.own). A [topic] is also stored as a queue.
 type queue struct {
 	epoch       uint64
 	number      uint64
@@ -43,13 +42,13 @@ type queue struct {
 	keyed   keyedLeases
 
 	exhausted  timeline // messages that failed because a lease expired, by when they failed
-	failures   timeline // the same for other failed messages that may move: see indexFailure
+	failures   timeline // the other failed messages that can be dead-lettered now, by when they failed
 	failedKept timeline // failed messages by the start of their retention
 
 	changes        uint64 // see [Point]
 	lastReceiveMs  int64
-	unnamedGrantMs int64 // the unnamed tenant's last grant since [Tenants]
-	gaps           []Gap // replaced, never modified
+	unnamedGrantMs int64 // when a message without a tenant was last leased; set since [Tenants]
+	gaps           []Gap // the message numbers that restores skipped; the slice is replaced, never modified
 
 	metadata       Metadata
 	metadataDigest uint64
@@ -221,7 +220,7 @@ func (q *queue) change(number uint64, old, x message) {
 	q.replace(number, old, x)
 }
 
-// countChange lets jobs tell whether a message has changed after their [Point].
+// countChange numbers a change of a message, so that a job can tell whether it came after the job's [Point].
 func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -297,8 +296,8 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
-// remember claims a free key for a message. An expired claim of the same key stays until the
-// sweep reaches it. Before [SparingSweeps] it was removed first, together with all older
+// remember claims a free key for a message. If the key still has an expired claim, that claim stays until the
+// sweep reaches it. Before [SparingSweeps], the expired claim was removed first, together with all older
 // claims, which can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
@@ -309,9 +308,9 @@ func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	q.claims.add(claim{key: key, message: number, atMs: nowMs})
 }
 
-// resume advances log time and restarts the windows of the keys and receipts of the last
-// entries. A leader proposes it after an outage, because those entries carry a time from before
-// it, and their senders could not retry until it ended.
+// resume advances log time after an outage. It also restarts the windows of the keys and receipts that the last
+// entries before the outage created. Their senders could not retry during the outage, so those windows must not
+// run out because of it.
 func (m *Machine) resume(c *Command) Result {
 	was := m.nowMs
 	if m.nowMs = max(was, c.AtMs); m.nowMs == was {
@@ -343,8 +342,8 @@ func (q *queue) expireLease(number uint64, x message) message {
 	return q.replace(number, x, after)
 }
 
-// live applies any due expiry to a message, and returns the message as of nowMs. ok reports
-// whether it still exists, and noticed whether an expiry was applied.
+// live applies any due expiry to a message, and returns the message as of nowMs. The second result reports
+// whether the message still exists, and the third whether an expiry was applied.
 func (q *queue) live(number uint64, nowMs int64) (x message, ok, noticed bool) {
 	x, ok = q.messages.get(number)
 	switch {

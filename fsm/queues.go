@@ -98,8 +98,8 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// purge discards a queue's messages and keys. It visits only the messages with an overdue
-// expiry, which must be counted as such whether or not the sweep has reached them.
+// purge discards a queue's messages and keys. It visits only the messages with an overdue expiry. The totals
+// must count those as expired and not as discarded, whether or not the sweep has reached them.
 func (m *Machine) purge(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {

@@ -25,7 +25,7 @@ func show(v any) string {
 // zeroField matches the fields that would only make a failure harder to read.
 var zeroField = regexp.MustCompile(`"\w+":(0|false|null|""|\[0(,0)*\]),`)
 
-// listings returns the queries that show everything, plus the given page.
+// listings returns the given query for one page, and the queries that together list the whole state.
 func listings(page fsm.Query) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool, Limit: 1000},
@@ -161,10 +161,12 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	if got.Code != want.first && (got.Code != fsm.CodeOK || want.first != fsm.CodeEmpty) {
 		t.Fatalf("%s at %d ms: a receive from %q gives %d; Receivable says %+v", s.name, nowMs, queue, want.first, got)
 	}
-	if want.limited { // The count is a lower bound, and each woken consumer then wakes the next.
+	// Under a limit, the machine predicts only a lower bound. Each woken consumer then wakes the next.
+	if want.limited {
 		want.received = min(want.received, 1)
 	}
-	// Expired heads may hide any number of ready groups. One receive uncovers them all.
+	// An expired message at the head of a group hides that the group is ready. The prediction may then be too low,
+	// because the first receive removes all such messages.
 	dueMs, due := s.m.NextDueMs()
 	if hidden := due && dueMs <= nowMs && want.grouped && got.Visible > 0; got.Visible < want.received && !hidden {
 		t.Fatalf("%s at %d ms: %q has %d to receive; Receivable says %+v", s.name, nowMs, queue, want.received, got)

@@ -43,7 +43,8 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 	case fsm.OpSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
 		c = name(c)
 	case fsm.OpAckAndSend:
-		if !slices.Contains(a.settled, c) { // A repeat must stay a repeat.
+		// Changing the tenant of a repeated settlement would turn it into a new one.
+		if !slices.Contains(a.settled, c) {
 			c = name(c)
 		}
 	case fsm.OpSendInOrder:
@@ -56,7 +57,8 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 	return c
 }
 
-// tenantSetup follows deliverySetup. It gives the queue "a" a limit and a backlog.
+// tenantSetup returns the commands that give the queue "a" a limit and a backlog. Apply them after those of
+// deliverySetup.
 func tenantSetup(t *rapid.T) []fsm.Command {
 	cs := []fsm.Command{fsm.AdoptRules(fsm.Tenants, false), limitTenants("a", oneOf[uint32](t, "limit", 0, 1, 2))}
 	for range rapid.IntRange(0, 8).Draw(t, "backlog") {
@@ -101,8 +103,8 @@ func TestTenantsAreLikeTheModel(t *testing.T) {
 	})
 }
 
-// TestManyTenantsAreLikeTheModel stores enough messages to split the chunks and leaves that hold
-// them. The model takes long for that, so the test draws its few cases directly.
+// TestManyTenantsAreLikeTheModel stores enough messages to split the chunks and leaves that hold them. The
+// model is slow at that size, so the test runs only a few seeded cases instead of a full property test.
 func TestManyTenantsAreLikeTheModel(t *testing.T) {
 	for seed, tenants := range []int{3, 200} {
 		rapid.Custom(func(t *rapid.T) bool {

@@ -19,7 +19,8 @@ import (
 // everything observable. -rapid.checks=N and -rapid.steps=N make them run longer, and
 // -rapid.seed=N repeats a run.
 
-// noSweep is a sweep limit so low that no batch has enough commands to make it positive.
+// noSweep is a sweep limit that turns the sweep off. Each command of a batch raises the limit, so it must be
+// far below zero.
 const noSweep = -1 << 30
 
 // subject is a machine under test. It keeps its sweep limit when it is restored.
@@ -230,7 +231,8 @@ func reading(t *rapid.T, img *fsm.Image, want *model.Model) func() string {
 	return func() string { return readsDiffer(want, queries, img.Read) }
 }
 
-// writing returns a check that img still encodes as equal does now.
+// writing saves a snapshot of the second image, which has the same content as the first. It returns a check
+// that writes the first image later, and reports if the two snapshots differ.
 func writing(img, equal *fsm.Image) func() string {
 	var now bytes.Buffer
 	err := snapshot.Write(&now, equal)

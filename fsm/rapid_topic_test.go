@@ -74,7 +74,7 @@ func (a *author) topicCommand(t *rapid.T) fsm.Command {
 	return a.published(t, c)
 }
 
-// published usually redirects a command that stores messages to a topic.
+// published turns a command that stores messages into a publish to a topic, in most cases.
 func (a *author) published(t *rapid.T, c fsm.Command) fsm.Command {
 	sends := []fsm.Op{fsm.OpSend, fsm.OpSendInOrder, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend}
 	if !slices.Contains(sends, c.Op) || c.Topic != "" || seldom(t, "to a queue", 6) {
@@ -93,8 +93,8 @@ func (a *author) published(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// route draws how the filters of the command's topic judge it. Sometimes those are the filters
-// that a topic had earlier.
+// route draws the result of evaluating the topic's filters for the command. It sometimes returns a route for
+// filters that the topic had earlier, which the machine must reject.
 func (a *author) route(t *rapid.T, c *fsm.Command) *fsm.Route {
 	route := new(fsm.Route)
 	for _, topic := range a.preview.Read(fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic}).Topics {

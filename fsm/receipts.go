@@ -15,8 +15,8 @@ type receipts struct {
 	sent    tree[sentReceipt] // the messages that ack-and-sends appended
 	content uint64            // sum of the digests of sent
 
-	// unpaid counts the receipts for which no ack, discard or expiry has freed memory yet. Only
-	// [Machine.Ration] reads it. It is not replicated, and begins at 0 after a restore.
+	// unpaid is the number of receipts that were added, minus one for each ack, discard or expiry that has freed
+	// memory since. Only [Machine.Ration] reads it. It is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 

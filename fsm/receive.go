@@ -39,8 +39,8 @@ func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 	return r
 }
 
-// grant fills the empty slice all with at most count new leases, or with those that the
-// command's receive key already holds. If there are none, the result says why.
+// grant appends at most count new leases to an empty slice. If the command's receive key already holds leases,
+// it appends those instead. If there are none, the result says why.
 func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Delivery, Result) {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -187,8 +187,8 @@ func (q *queue) deliverableUnnamed(nowMs int64) int {
 	return q.messages.visiblePlain(nowMs) + q.groups.ready.dueBy(nowMs)
 }
 
-// nextVisible returns the message that has been ready longest in a queue without named tenants.
-// On the way it applies overdue expiries in time order, and each costs one unit of work.
+// nextVisible returns the message that has been ready longest in a queue without named tenants. On the way it
+// applies overdue expiries in time order, and subtracts one from *work for each.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		if q.groups.len() > 0 { // An expired head may block the message that should be delivered next.

@@ -65,7 +65,7 @@ type MessageRecord struct {
 	Enveloped         bool   // an [Envelope] follows the trace context
 	UnlimitedRetries  bool   // pending: an expiry ignores LeaseMaxRetries
 	BackoffMs         uint32 // pending: the wait if the lease expires; waiting: the backoff that DueMs includes
-	Change            uint64 // the queue's count of changes after the message's last one
+	Change            uint64 // the value of the queue's Changes when this message last changed
 	FirstReceivedAtMs int64
 	Reason            string
 	Group             Fingerprint // zero if ungrouped
@@ -73,7 +73,7 @@ type MessageRecord struct {
 	ReceiveKey        Fingerprint // pending: the key that it was granted under, or zero
 	Position          uint32      // its index in that grant
 
-	// Birth is set since [PayloadIdentity], and only if the other fields do not imply it. See
+	// Birth is set since [PayloadIdentity], and only if it cannot be derived from the other fields. See
 	// [MessageRecord.BirthIn].
 	Birth Birth
 	// KeptID is the [EarlierID] of a message that was stored before [StableIDs] and moved since.
@@ -81,8 +81,9 @@ type MessageRecord struct {
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
 
-	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is
-	// that tenant's last grant, if this is its next message and was visible before then.
+	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is the time of that
+	// tenant's last grant. It is set only in the tenant's next message, and only if that message was visible before
+	// the grant.
 	Tenant string
 	TurnMs int64
 }

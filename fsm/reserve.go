@@ -1,17 +1,17 @@
 package fsm
 
-// A message grows when it is received, delayed or failed, and none of that can be refused
-// without stopping the consumers that free memory. Each message is therefore charged its largest
-// size from the start. TestReserveCoversEveryState measures these figures.
+// A message needs more memory once it is received, delayed or failed. The machine cannot refuse those changes,
+// because that would stop the consumers that free memory. Each message is therefore counted at its largest size
+// from the start. TestReserveCoversEveryState measures these figures.
 const (
 	chargedBytes   = 64 // the record and index entries of a message
 	untouchedBytes = 14 // their size before the message's first change
-	groupedBytes   = 24 // more for a grouped message, since it leaves gaps in its columns
+	groupedBytes   = 24 // extra for a grouped message, which leaves gaps in the columns when it is removed
 	namedBytes     = 24 // more for a message with a tenant, which also has a row in the tenants' index
 	tenantRowBytes = 48 // the record and turn of a tenant, without its name
 
-	// A queue's first leaves are mostly empty. These extra amounts are therefore charged for
-	// each queue, and for each of its first messages.
+	// The tables of a small queue allocate leaves that stay mostly empty. These extra amounts cover them. They are
+	// counted for each queue, and for each of its first messages.
 	queueBytes    = 2560
 	startBytes    = 128
 	startMessages = 16
@@ -50,9 +50,9 @@ func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
 
-// RationExceptReceipts is like [Machine.Ration], without a limit on receipts. It is for nodes
-// that are short of memory only because of the [Machine.Reserve]. Receipts may borrow from the
-// reserve, because they expire soon.
+// RationExceptReceipts is like [Machine.Ration], without a limit on receipts. It is for nodes that would have
+// enough memory if they did not count the [Machine.Reserve] as used. Receipts may use that reserved memory,
+// because they expire soon.
 func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, true)
 }
@@ -62,7 +62,8 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
-	receivers, q := m.receivers(c, nowMs) // Grows rejects an ack-and-send with more than one.
+	// An ack-and-send to several queues needs no check here, because Grows rejects it.
+	receivers, q := m.receivers(c, nowMs)
 	if receivers == 0 {
 		return MaxReceiveCount
 	}
@@ -82,7 +83,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		if c.Envelope.Tenant() != "" {
 			return m.spare(q.tenants.len())
 		}
-	case OpDeadLetter, OpWork: // a move adds an origin, and can split a group or a run of payloads
+	case OpDeadLetter, OpWork: // A move needs memory for the origin, and can split a group or a run of payloads.
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {
 			return m.spare(to.messages.len())
 		}
@@ -98,7 +99,8 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 // receipts need: the settlement's own, and that of the receive before it.
 func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
-// spare returns what is left of a queue's share of spareMessages.
+// spare divides spareMessages equally among the queues, and returns what is left of one queue's share after the
+// given amount.
 func (m *Machine) spare(used int) uint32 {
 	share := min(max(spareMessages/(m.queues.Len()-m.topicCount), 1), MaxReceiveCount)
 	return uint32(max(share-used, 0))

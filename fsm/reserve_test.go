@@ -53,7 +53,8 @@ func (c *churn) settleAll(command func() fsm.Command) {
 	}
 }
 
-// The sum of the heap and the reserve never exceeds its value when the messages were accepted.
+// This test takes a backlog through every message state. The heap plus the reserve must never exceed what they
+// were when the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)
@@ -175,8 +176,9 @@ func TestRationKeepsConsumersWorking(t *testing.T) {
 	want("a keyed receive after an ack", all, keyedRecv("q", "new"))
 }
 
-// A full cluster accepts an ack-and-send of the same size. A message that fails among such
-// messages must therefore not keep the entries of its removed neighbors.
+// A cluster that is out of memory still accepts an ack-and-send that replaces a message with one of the same
+// size. If one message fails while its neighbors are replaced, it must not keep their entries in memory, or the
+// state would grow.
 func TestAckAndSendLeavesLittleBehind(t *testing.T) {
 	const n, failing = 2_000, 250
 	l := newLoad(t)

@@ -95,8 +95,8 @@ const (
 	CodeNotInitialised Code = 27 // no OpInit yet
 
 	CodeDocumentNotFound Code = 28 // for claims: the channel does not exist
-	// Version is that of the document or metadata, or 0 if there is none. For marks: the mark
-	// is at another position.
+	// For CodeVersionConflict, the result's Version is the current one of the document or metadata, or 0 if there
+	// is none. In a command on marks, the code means that the mark is at another position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses

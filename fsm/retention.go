@@ -20,8 +20,8 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept prepares x, the new state of the message was, for storing. It preserves the start of
-// retention, and clears the failure details that earlier rules did not record.
+// kept prepares a message's new state x for storing. It copies the start of retention from the previous state,
+// and clears the failure details that earlier rules did not record.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -41,9 +41,9 @@ func (q *queue) restarted(x message, restart bool) message {
 	return x
 }
 
-// restartSuccessors makes the retention of the messages behind a group's member count from
-// fromMs at the earliest. For a job, it stops after the next message that the job will recover,
-// so that the job visits each message once.
+// restartSuccessors restarts the retention of the messages that follow the given one in its group, so that it
+// counts from fromMs at the earliest. For a job, it stops after the next message that the job will recover
+// itself, so that the job visits each message only once.
 func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
 	if group == nil || q.rules < ExpiryOptions {
 		return
@@ -90,8 +90,8 @@ func (q *queue) current(x message, nowMs int64) (message, bool) {
 	return x, true
 }
 
-// afterRetention returns x as the end of its retention leaves it under
-// [Settings.DeadLetterExpired]: failed, and in the retention period that contains nowMs.
+// afterRetention returns x after its retention has ended in a queue with [Settings.DeadLetterExpired]. The
+// message is then failed. It gets a new retention period each time that one ends, until one contains nowMs.
 func (q *queue) afterRetention(x message, nowMs int64) message {
 	endMs := q.expiresAtMs(x)
 	if x.state != StateFailed {

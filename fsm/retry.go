@@ -16,9 +16,9 @@ func (b Backoff) valid() bool {
 	return b == Backoff{} || b.InitialSeconds >= 1 && b.InitialSeconds <= b.MaxSeconds && b.MaxSeconds <= MaxDelaySeconds
 }
 
-// WaitMs returns the wait before a retry, counted from 1. It lies between d/2 and d, where
-// d = min(max, initial × 2^(retry−1)). The jitter is a fixed hash of the message's id and
-// the moves of the lease that ended, so every node computes the same wait.
+// WaitMs returns the wait before a retry, counted from 1. It lies between d/2 and d, where d = min(max, initial
+// × 2^(retry−1)). The jitter is a fixed hash of the message's id and of its count of state changes, so every
+// node computes the same wait.
 func (b Backoff) WaitMs(retry uint32, id MessageID, moves uint32) int64 {
 	if b == (Backoff{}) {
 		return 0
@@ -40,9 +40,9 @@ func CleanReason(s string) string {
 
 func validReason(s string) bool { return len(s) <= MaxReasonBytes && utf8.ValidString(s) }
 
-// retried returns x after an unsuccessful delivery that ended at atMs, by the retry policy
-// that its lease captured. The message fails if it has no retry left. It also fails if
-// retention would end during the backoff, so that it can be dead-lettered instead of vanishing.
+// retried returns x after an unsuccessful delivery that ended at atMs. It uses the retry policy that was copied
+// into the message when it was leased. The message fails if it has no retry left. It also fails if retention
+// would end during the backoff, so that it can be dead-lettered instead of vanishing.
 func (q *queue) retried(x message, atMs int64, why Failure) message {
 	dueMs := atMs + int64(x.backoffMs)
 	if x.retries >= x.leaseMaxRetries && !x.unlimitedRetries || x.backoffMs > 0 && q.gone(x, dueMs) {

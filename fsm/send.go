@@ -72,7 +72,7 @@ func (m *Machine) peekDestination(c *Command, nowMs int64) (*queue, bool) {
 	return m.peek(c.Spool, c.Queue, nowMs)
 }
 
-// checkQuotas checks whether the spool's quotas allow a send that stores its message so many times.
+// checkQuotas checks whether the spool's quotas allow a send that stores the given number of copies.
 func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 	full := func(kind CapKind, limit, with uint64) bool { return limit > 0 && with > limit }
 	caps := &sp.caps

@@ -94,12 +94,12 @@ func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	case c.Op == OpAck, x.state == StatePending:
 		return true
 	}
-	// A new lease in a group could overtake a predecessor.
+	// A grouped message cannot get its lease back, because it could overtake an earlier message of its group.
 	return x.group == nil && (x.state == StateVisible || x.failure() == FailedByLease)
 }
 
-// refuseToken returns the result of a command whose token was not accepted. x is what
-// [Machine.named] found.
+// refuseToken returns the result of a command whose token was not accepted. x is the message that
+// [Machine.named] returned for the token, which is zero if there was none.
 func (m *Machine) refuseToken(code Code, x *message) Result {
 	return Result{Code: code, Stored: x.state != AnyState && m.rules >= DeliveryOptions}
 }

@@ -21,8 +21,8 @@ func EarlierID(id MessageID, o *Origin) StableID {
 	return StableID(id)
 }
 
-// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero before
-// [StableIDs], and never changes afterwards.
+// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero until the cluster
+// adopts [StableIDs], and never changes afterwards.
 type IDSpace struct {
 	Offset StableID
 	From   uint64 // the first message number that has the offset
@@ -36,8 +36,8 @@ func (s IDSpace) Of(id MessageID) StableID {
 	return StableID{id.Queue + s.Offset.Queue, id.Message + s.Offset.Message}
 }
 
-// IDOffset returns the offset of a cluster that adopts [StableIDs] under this secret. It is
-// beyond every queue's number, so no new id equals an [EarlierID].
+// IDOffset derives from the secret the offset that a cluster adds to its ids once it has adopted [StableIDs].
+// The offset is larger than any queue's number, so no new id equals an [EarlierID].
 func (s Secret) IDOffset() StableID {
 	h := hmac.New(sha256.New, s[:])
 	h.Write([]byte("message ids"))
@@ -69,7 +69,8 @@ func (id StableID) digest(number uint64) uint64 {
 	return uint64(digest(29).word(number).word(id.Queue).word(id.Message))
 }
 
-// keepID records a moved message's stable id, unless its birth implies it.
+// keepID records a moved message's stable id if that is an [EarlierID]. Any other stable id can be derived from
+// the message's birth.
 func (q *queue) keepID(number uint64, id StableID) {
 	if id != (StableID{}) && id.Queue < q.ids.Offset.Queue {
 		q.keptIDs.set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})
@@ -84,8 +85,8 @@ func (q *queue) removeKeptID(number uint64) {
 	}
 }
 
-// findStable finds the message of a stable id. Unless that is still in the queue that it was sent
-// to, the search visits every moved message of the spool.
+// findStable finds the message with a stable id. If the message is no longer in the queue that it was sent to,
+// the search visits every moved message of the spool.
 func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 	want, sent := StableID(query.Message), query.Message
 	if offset := m.idOffset; want.Queue > offset.Queue {
@@ -99,7 +100,7 @@ func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 		return ok
 	}
 	if q, ok := m.queues.Get(sent.Queue); ok && q.ids.Of(sent) == want {
-		// The message is reported as gone from there, unless it is found elsewhere.
+		// Report the message as gone from its original queue, unless the search below finds it.
 		m.findMessage(nowMs, &Query{Spool: query.Spool, Message: sent}, a)
 		if len(a.Found) > 0 && a.Found[0].State != AnyState {
 			a.Found = nil

@@ -80,7 +80,8 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
-			// Numbers follow creation, and no message is born after its creation.
+			// Skip the run if its last message was created before fromMs. Earlier messages were created earlier,
+			// and no message's birth is later than its creation.
 			older := false
 			q.messages.ascend(r.first+uint64(r.after[len(r.after)-1]), func(_ uint64, x message) bool {
 				older = x.createdAtMs < fromMs
@@ -132,8 +133,8 @@ func (q *queue) storedIn(r *run, yield func(Stored) bool) bool {
 	return true
 }
 
-// Payload returns the stored text of a message, or where it is if it is not in memory. It reports
-// false if the message does not exist, or if its text has another length or checksum than want.
+// Payload returns the stored text of a message, or its location if it is not in memory. It reports false if the
+// message does not exist, or if its text has another length or checksum than the one requested.
 func (m *Machine) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	q, ok := m.queues.Get(want.ID.Queue)
 	if !ok {

@@ -11,8 +11,8 @@ type numberedPlace int
 
 func (numberedPlace) ReadAt([]byte, int64) (int, error) { return 0, fsm.ErrBadCopy }
 
-// Payloads can be found by place and by birth in a dead-letter queue that has one extent per
-// message.
+// This test looks up payloads by the place that stores them and by the id that they were first sent with. It
+// uses a dead-letter queue in which every payload is a separate extent.
 func TestPayloadsAreFoundByPlaceAndByBirth(t *testing.T) {
 	m := fsm.New()
 	do := func(c fsm.Command) fsm.Result {

@@ -36,7 +36,7 @@ func validSubscriptionMetadata(text string) bool {
 // creation is counted in exactly one of the totals.
 type SubscriptionRecord struct {
 	Subscription
-	Queue    string // A subscription names its queue, so it outlives that queue.
+	Queue    string // The queue is referred to by name, so the subscription survives its deletion.
 	Number   uint64 // the revision with which it was created
 	Revision uint64 // Every write gets a revision that the topic has not used before.
 	Metadata string // a text that a protocol adapter keeps with the subscription
@@ -68,8 +68,8 @@ func (t *topic) find(queue string) (s SubscriptionRecord, i int, found bool) {
 	return s, i, found
 }
 
-// expects reports whether the command's condition holds for a subscription with the given
-// revision, which is 0 if there is no subscription.
+// expects reports whether the command's Version allows it to change a subscription with the given revision. A
+// revision of 0 means that there is no subscription.
 func (c *Command) expects(revision uint64) bool {
 	return c.Version == 0 || c.Version == revision || c.Version == IfAbsent && revision == 0
 }
@@ -130,7 +130,8 @@ func (q *queue) unsubscribe(c *Command) Result {
 	return Result{}
 }
 
-// reviseFilters makes the routes stale that were computed before a filter changed.
+// reviseFilters records that a filter has changed, so that the machine rejects routes that were computed
+// before.
 func (t *topic) reviseFilters() {
 	t.filterRevision = 0
 	if t.hasFilters() {

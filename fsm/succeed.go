@@ -12,8 +12,8 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is the unit in which a restored cluster skips numbers. It is far more than the
-// old cluster can have issued after the restored state.
+// successionGap is the unit in which a restored cluster skips queue and message numbers. The old cluster cannot
+// have issued nearly that many after the backup was taken.
 const successionGap = 1_000_000_000
 
 // gapOf returns how many numbers a new cluster skips. A backup can be restored twice, so the

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Without documents, the successor's state stays readable for older nodes.
+// A restore of a cluster that never had documents must leave the revision at 0, because older nodes could not
+// read its snapshots otherwise.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})
@@ -15,7 +16,7 @@ func TestSuccessionWithoutDocuments(t *testing.T) {
 	}
 }
 
-// A successor keeps the messages and keys, but accepts nothing that the old cluster issued.
+// A restored cluster keeps the messages and keys, but accepts no token that the old cluster issued.
 func TestSuccession(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.LeaseTimeoutSeconds = 10, 0 })
@@ -87,7 +88,8 @@ func TestTwoSuccessorsGiveDifferentNumbers(t *testing.T) {
 	}
 }
 
-// An id in a gap is not reported as gone, because the restore may have lost that message.
+// A restore skips a range of ids. A search must not report an id in that range as gone, because the old cluster
+// may have issued it for a message that the backup lacks.
 func TestIDsInAGapAreNotReportedAsGone(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	var acked []fsm.MessageID

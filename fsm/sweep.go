@@ -110,10 +110,9 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 	return max(done, 1)
 }
 
-// sweepSpool applies a spool's due expiries until enough reports true. If enough is nil, it
-// applies all of them, which makes the spool's usage exact. A send needs this only if the spool
-// seems full, and each expiry is processed only once. Before [SparingSweeps], all due expiries
-// were always applied.
+// sweepSpool applies a spool's due expiries, and stops as soon as the callback returns true. Without a callback
+// it applies all of them, which makes the spool's usage exact. A send calls it only if the spool seems full,
+// and each expiry is processed only once. Before [SparingSweeps], all due expiries were always applied.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	step := sweepBase
 	if enough == nil || m.rules < SparingSweeps {

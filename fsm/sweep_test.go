@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// After an outage, a command applies only as many of the due expiries as it needs, because
-// every node would stall at the same moment.
+// After an outage, many expiries are overdue. A command must apply only as many of them as it needs. Applying
+// them all would stall every node at the same moment.
 func TestOneCommandAfterAnOutage(t *testing.T) {
 	const n = 5_000
 	r := newRig(t)

@@ -4,14 +4,15 @@ import "slices"
 
 const (
 	pageLeaves = 128
-	// Two neighbors are merged if they have at most mergeAt rows, or leaves, together.
+	// Two neighboring leaves are merged if they have at most mergeAt rows together. Two neighboring pages are
+	// merged if they have at most that many leaves.
 	mergeAt = 96
 )
 
-// table is a sorted set of rows of numbers, each with a reference V. It is a B-tree of fixed
-// height whose leaves are compressed: neighboring rows are similar, so most fields take one or
-// two bytes, or none. Pages and leaves of an earlier epoch may be held by an image, and are
-// copied before they change. The zero value is an empty table.
+// table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference. The
+// table is a B-tree with two levels, pages and leaves. Leaves are compressed: neighboring rows are similar, so
+// most fields take two bytes or fewer. An image may share the pages and leaves of an earlier epoch, so the
+// table copies those before it changes them. The zero value is an empty table.
 type table[R row, V comparable] struct {
 	epoch  uint64
 	shared bool // the pages slice is shared with an image
@@ -25,7 +26,8 @@ type page[R row, V comparable] struct {
 	leaves []part[leaf[R, V]]
 }
 
-// part is a page or a leaf. Only the last leaf of an empty table has no rows.
+// part is the entry for a page in a table, or for a leaf in a page. No part is empty, except for the last leaf
+// of an empty table.
 type part[T any] struct {
 	from rowKey // a lower bound of its keys, except in the first part of a list
 	rows int
@@ -159,7 +161,7 @@ func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
 	return ref, false
 }
 
-// own returns a leaf that may be changed. Its page may then be changed too.
+// own returns a leaf that may be changed. It first copies the leaf and its page if an image may share them.
 func (t *table[R, V]) own(p, l int) *leaf[R, V] {
 	at := &t.ownPage(p).leaves[l]
 	if at.to.epoch != t.epoch {
@@ -298,7 +300,7 @@ func (t *table[R, V]) mergeLeaves(p, l int) {
 	t.dropLeaf(p, l+1)
 }
 
-// dropLeaf takes a leaf out of its page, which the table must own.
+// dropLeaf takes a leaf out of its page. The page must not be shared with an image.
 func (t *table[R, V]) dropLeaf(p, l int) {
 	in := t.pages[p].to
 	in.leaves = slices.Delete(in.leaves, l, l+1)

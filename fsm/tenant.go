@@ -113,15 +113,15 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone keeps a tenant's turn from coming before the time of a grant. The record needs no
-// other memory of the grant, because a message that starts to wait later is not visible earlier.
+// postpone moves a tenant's turn to the time of a grant, if the turn is earlier. A tenant without waiting
+// messages need not remember the grant: its next message becomes visible at that time or later.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)
 	}
 }
 
-// restoreTurn gives a tenant the turn time that saved returned.
+// restoreTurn sets a tenant's turn time from a snapshot. See [tenants.saved].
 func (s *tenants) restoreTurn(name string, turnMs int64) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)
@@ -131,8 +131,8 @@ func (s *tenants) restoreTurn(name string, turnMs int64) {
 	}
 }
 
-// saved returns the name of a message's tenant. If the message is the candidate and a grant has
-// postponed the turn, it also returns the turn's time.
+// saved returns what a snapshot records about a message's tenant. That is always the name. The tenant's turn
+// time is recorded with its candidate, and only if a grant has made it later than the candidate's time.
 func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) {
 	t := s.get(id)
 	if t.candidate.number == number && t.turnMs > t.candidate.atMs {
@@ -141,7 +141,8 @@ func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) 
 	return t.name, 0
 }
 
-// enter counts a message in its state.
+// enter adds a message to its tenant's count for the message's state. A waiting message also enters the index,
+// and may become the candidate.
 func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:

@@ -10,10 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// tenantNumber returns the name of a tenant. It has eight bytes, and is not in the order of i.
+// tenantNumber returns the name of the i-th tenant. Names have eight bytes, and do not sort in the order of i.
 func tenantNumber(i int) string { return fmt.Sprintf("%08x", uint32(i)*2_654_435_761) }
 
-// fillTenants sends n empty messages, which the given number of tenants take turns to send.
+// fillTenants sends n empty messages, and assigns them to the given number of tenants in rotation.
 func (l *load) fillTenants(n, tenants int) {
 	l.apply(fsm.AdoptRules(fsm.Tenants, false))
 	l.each(n, func(i int) fsm.Command { return sendAs(tenantNumber(i % tenants)) })

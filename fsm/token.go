@@ -27,9 +27,9 @@ const (
 	Handle TokenSort = 2
 )
 
-// Token identifies a message after a given number of state changes, which Moves counts. A lease
-// identifies a delivery, and a handle a message in any state. Both become stale with the next
-// state change.
+// Token identifies a message at one point in its life. Moves is the number of state changes that the message
+// had been through by then. A lease identifies a delivery, and a handle identifies a message in any state. Both
+// become stale with the message's next state change.
 type Token struct {
 	Sort    TokenSort
 	Moves   uint32

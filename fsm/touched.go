@@ -7,7 +7,8 @@ type touched struct {
 	table[messageRow, *Fingerprint]
 }
 
-// messageRow is a message and its number as a row of small or similar numbers.
+// messageRow encodes a message and its number as a row of a [table]. Its fields are small, or similar to those
+// of neighboring messages, so that they compress well.
 type messageRow [maxColumns]uint64
 
 // since encodes a time of a message by its distance from the creation. 0 stays 0.

@@ -2,7 +2,8 @@ package fsm
 
 // This file decides which tenant a receive serves. TENANTS.md explains the rule.
 
-// turn is a tenant's claim to the next grant. Among the turns whose time has come, the lowest wins.
+// turn is a tenant's position in the line for the next lease. A receive considers the turns whose time has
+// come, and serves the lowest one, comparing the fields in order.
 type turn struct {
 	load   uint64 // the number of the tenant's leases
 	atMs   int64  // the later of the candidate's ready time and the tenant's last grant
@@ -15,7 +16,8 @@ func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
 }
 
-// firstTurn returns the earliest turn of the named tenants with the lowest load from minLoad on.
+// firstTurn finds the lowest load of a named tenant that is at least minLoad, and returns the earliest turn
+// with that load.
 func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
 	k, ok := s.turns.ceiling(rowKey{first: minLoad})
 	return turn{k.first, int64(k.second), k.third}, ok
@@ -52,7 +54,7 @@ func (q *queue) namedTurns(yield func(turn) bool) {
 	}
 }
 
-// nextTurn returns the turn that the next grant goes to. No expiry may be overdue.
+// nextTurn returns the turn that the next grant goes to. The caller must have applied all overdue expiries.
 func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	unnamed, ok := q.unnamedTurn()
 	ok = ok && unnamed.atMs <= nowMs
@@ -68,7 +70,8 @@ func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	return unnamed, ok
 }
 
-// nextInTurn is like nextVisible, for a queue that takesTurns. No expiry may be overdue.
+// nextInTurn is like nextVisible, for a queue with named tenants or a limit. The caller must have applied all
+// overdue expiries.
 func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	t, ok := q.nextTurn(nowMs)
 	if !ok {
@@ -78,8 +81,9 @@ func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	return t.number, x, true
 }
 
-// applyOverdue applies all overdue ends of leases and retention, because any of them can change
-// a load or a candidate. Each costs one unit of work. It reports whether any work is left.
+// applyOverdue applies all overdue ends of leases and retention, because any of them can change a tenant's load
+// or candidate. It subtracts one from *work for each. It reports false if *work reaches zero, in which case
+// some may remain.
 func (q *queue) applyOverdue(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -103,11 +107,11 @@ func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 	return current && !q.limited(q.load(id))
 }
 
-// grantable returns how many receives could succeed, apart from overdue expiries, and when
-// the first could if none can now.
+// grantable returns how many receives could succeed now, without regard to overdue expiries. If none could, it
+// also returns when the first one can.
 //
-// Under a limit, the count is a lower bound, so that it takes no time per tenant: the first
-// eligible tenant of each load counts in full, and the others count once.
+// Under a limit, the count is a lower bound, because an exact one would have to visit every tenant. For each
+// load, it counts all free slots of the first eligible tenant, and one slot for each other tenant.
 func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	firstMs = never
 	limit := uint64(q.settings.TenantConcurrency)

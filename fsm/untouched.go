@@ -1,12 +1,11 @@
 package fsm
 
-// untouched holds the messages of a queue that were sent without a delay and have not changed
-// since, which is nearly all of a backlog. Their numbers and times ascend together, and their
-// other state is identical. They are therefore stored in columns, and need no index besides
-// their number order.
+// untouched holds the messages of a queue that were sent without a delay and have not changed since, which is
+// nearly all of a backlog. Their numbers and times ascend together, and their other state is identical. They
+// are therefore stored in columns, and need no index besides their number order.
 //
-// The columns are divided into chunks. A chunk that an image may hold has an earlier epoch, and
-// is copied before it changes.
+// The columns are divided into chunks. An image may share a chunk of an earlier epoch, so such a chunk is
+// copied before it changes.
 type untouched struct {
 	epoch uint64
 	count int
@@ -131,8 +130,8 @@ func (u *untouched) ceiling(from uint64) (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// merge is like ascend, and also yields the messages of rest, which must ascend from the same
-// number.
+// merge is like ascend, but also yields the messages of a second iterator, all in number order. That iterator
+// must start at the same number.
 func (u *untouched) merge(from uint64, yield func(uint64, message) bool, rest func(func(uint64, message) bool) bool) bool {
 	next, y, more := u.ceiling(from)
 	on := rest(func(number uint64, x message) bool {

@@ -197,8 +197,8 @@ func (d *decoder) deliveries() []Delivery {
 	return all
 }
 
-// expect fails the decoder unless ok is true. It rejects parts that are present but empty, so
-// that every value has one encoding.
+// expect fails the decoder unless ok is true. Callers use it to reject parts that are present but empty, so
+// that every value has only one encoding.
 func (d *decoder) expect(ok bool) {
 	if !ok {
 		d.fail()

@@ -3,8 +3,8 @@ package fsm
 // messageCredit is what moving one message costs a rate-limited job: see [Job].
 const messageCredit = 1000
 
-// work carries out the next piece of a queue's current job. The result's ID has the number of
-// the queue that holds the messages now. It is zero for a redrive, which has many targets.
+// work handles the next few messages of a queue's current job. The result's ID has the number of the queue that
+// holds those messages now. It is zero for a redrive, which has many targets.
 func (m *Machine) work(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -68,8 +68,8 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 	return more
 }
 
-// moveOrSkip handles one message of a move. It reports false if the message must wait for
-// the next piece, because the job is out of credit or work.
+// moveOrSkip handles one message of a move. It reports false if the message must wait for the next OpWork. That
+// happens if the job's rate limit is reached, or if the command has processed too many expiries.
 func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x message, work *int) bool {
 	blocked := false
 	if x.group != nil {
@@ -114,15 +114,15 @@ func (j *Job) creditAt(nowMs int64) uint64 {
 	return min(j.Credit+uint64(elapsedMs)*uint64(j.PerSecond), messageCredit*uint64(j.PerSecond))
 }
 
-// due reports whether a piece of the job is worth a log entry. A rate-limited job waits
-// until it may move a twentieth of a second's messages, and at least one.
+// due reports whether the job can move enough messages now to justify a log entry. A rate-limited job waits
+// until its limit allows a twentieth of one second's messages, and at least one message.
 func (j *Job) due(nowMs int64) bool {
 	return j.PerSecond == 0 || j.creditAt(nowMs) >= messageCredit*uint64(max(1, j.PerSecond/20))
 }
 
-// NextTasks returns the commands that the leader should propose at nowMs for one queue: an
-// [OpDeadLetter], an [OpWork], or both. The caller sets their Count. Passing the returned queue
-// number as after lets the queues take turns. Suspended spools have no tasks.
+// NextTasks returns the commands that the leader should propose at nowMs for one queue: an [OpDeadLetter], an
+// [OpWork], or both. The caller sets their Count. If the caller passes the returned queue number to its next
+// call, the queues take turns. Suspended spools have no tasks.
 func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number uint64) {
 	number = m.nextWorking(after, func(q *queue) bool {
 		if q.hasDeadLetters() && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue) {
@@ -147,8 +147,8 @@ func (m *Machine) NextWork(after uint64) (work Command, number uint64, ok bool) 
 	return work, number, ok
 }
 
-// nextWorking returns the first queue with background work that wanted accepts, or 0. It
-// starts after the given number and wraps around.
+// nextWorking returns the number of the first queue that has background work and for which the callback returns
+// true, or 0. The search starts after the given queue number and wraps around.
 func (m *Machine) nextWorking(after uint64, wanted func(*queue) bool) (found uint64) {
 	look := func(number uint64, _ struct{}) bool {
 		if q, _ := m.queues.Get(number); m.SpoolState(q.spool) == CodeOK && wanted(q) {

@@ -158,7 +158,7 @@ func (m *Model) keepFromVisible() {
 	}
 }
 
-// freezeIDs lets every stored message keep the id that SQS clients know it by.
+// freezeIDs gives each stored message, as its stable id, the id that SQS clients already know it by.
 func (m *Model) freezeIDs() {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -395,8 +395,8 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	return q, fsm.Result{}
 }
 
-// full checks the quotas as they would stand after the send. It does not count without, the
-// message that the same command removes.
+// full checks the quotas as they would stand after the send. If the same command also removes a message, the
+// parameter without is that message, and it is not counted.
 func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	copies := m.copies(c)
 	messages, dataBytes, keys := copies, copies*uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
@@ -491,7 +491,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		q.remove(msg, m.nowMs)
 	case fsm.OpRenew:
 		if msg.state == fsm.StateVisible {
-			msg.retries -= min(msg.retries, 1) // its delivery continues
+			// The renewal continues the last delivery, so the retry that was counted for it is taken back.
+			msg.retries -= min(msg.retries, 1)
 		}
 		if msg.state != fsm.StatePending {
 			msg.state = fsm.StatePending
@@ -506,7 +507,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 // inTime reports whether a late ack or renewal still takes effect.
 func (m *Model) inTime(c *fsm.Command, q *queue, msg *message) bool {
 	leased := msg.state == fsm.StatePending
-	if m.rules < 28 { // a move that grants a lease did not end one
+	// Before version 28, only the most recent lease is accepted, and only if no new lease has started.
+	if m.rules < 28 {
 		return msg.moves == c.Token.Moves+1 && !leased
 	}
 	parked := msg.state == fsm.StateFailed && !msg.exhausted()
@@ -550,7 +552,8 @@ func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartReten
 	}
 }
 
-// since27 returns a time that is only reported from version 27 on.
+// since27 returns its argument from version 27 on, and 0 before, because earlier versions do not report that
+// time.
 func (m *Model) since27(ms int64) int64 {
 	if m.rules < 27 {
 		return 0

@@ -28,8 +28,8 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 		known.attempts = append(slices.Clip(known.attempts), c.Attempt)
 		return fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: known.message}}
 	}
-	// The specification merges two calls only if no attempt number of both reached the log, so a
-	// collision counts even if its send is refused.
+	// A repeated attempt number shows that two different calls use this key. The model records that even if the
+	// send is refused, so that a retry of the send is not mistaken for a duplicate.
 	known.collided = true
 	r := m.send(&unkeyed)
 	r.Collision = r.Code == fsm.CodeOK

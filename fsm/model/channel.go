@@ -152,7 +152,7 @@ func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// take records a claim that admit has allowed.
+// take records the command's claim. The caller has checked it with admit.
 func (m *Model) take(d *document, c *fsm.Command, lapseMs int64) *channelClaim {
 	i := d.find(c.Key)
 	switch {

@@ -74,9 +74,9 @@ type message struct {
 	group             string // the envelope's, or empty
 	reason            string
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
-	change            uint64 // the queue's count of changes after the message's last one
+	change            uint64 // the value of the queue's changes counter when this message last changed
 	firstReceivedAtMs int64
-	retriedAtMs       int64 // when a nack or an expired lease started its wait, unless it has changed since
+	retriedAtMs       int64 // when a nack or an expired lease made it wait; 0 if the message has changed since
 }
 
 // size is what the message counts toward limits.
@@ -88,7 +88,7 @@ type claim struct {
 	atMs    int64
 
 	attempts []uint8 // the attempt numbers that were applied; empty for an ordinary key
-	collided bool    // an attempt number came twice
+	collided bool    // the same attempt number arrived twice, so two calls share the key
 }
 
 // New returns a model that has applied nothing.
@@ -196,8 +196,9 @@ func (m *Model) catchUpQueues() {
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
 }
 
-// spare keeps an expired message for the dead-letter queue. It fails unless it already has, and
-// each end of its retention starts another period.
+// spare handles the end of a message's retention in a queue that dead-letters expired messages. The message
+// fails instead of being deleted, unless it has failed already. It then gets a new retention period each time
+// that one ends.
 func (m *Model) spare(q *queue, msg *message) {
 	if msg.state != fsm.StateFailed {
 		m.fail(q, msg, m.expiresAtMs(q, msg), fsm.FailedByExpiry)

@@ -31,7 +31,8 @@ func wellFormedDestination(c *fsm.Command) bool {
 		slices.IsSorted(delayed) && len(slices.Compact(delayed)) == len(route.Delays)
 }
 
-// stale reports whether any message of a command was routed by other filters than its topic has.
+// stale reports whether the topic's filters have changed since the route of any of the command's messages was
+// computed.
 func (m *Model) stale(c *fsm.Command) bool {
 	t := m.topicNamed(c.Topic)
 	switch {
@@ -79,7 +80,8 @@ func (m *Model) checkCopies(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// publish sends an accepted message to each target, without its key, which the topic claims.
+// publish stores a copy of an accepted message in each target queue. The copies have no deduplication key,
+// because the topic remembers the key.
 func (m *Model) publish(c *fsm.Command) fsm.Result {
 	t := m.topicNamed(c.Topic)
 	t.messagesMade++
@@ -104,7 +106,7 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// addCopy returns the number of the subscription's queue.
+// addCopy stores one copy of a publish in a subscription's queue, and returns the number of that queue.
 func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.MessageID) uint64 {
 	send, q, offset := *c, m.queueNamed(s.Queue), m.secret.IDOffset()
 	send.Topic, send.Keyed = "", false

@@ -66,7 +66,8 @@ func (m *Model) Queue(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// listing is a queue's entry in a list, which has the metadata only if the query names the queue.
+// listing returns a queue's entry in a list of queues. The entry has the metadata only if the query names the
+// queue.
 func (m *Model) listing(q *queue, query fsm.Query) fsm.QueueStats {
 	item := fsm.QueueStats{QueueInfo: m.info(q), Stats: m.stats(q)}
 	if slices.Contains(query.Names, q.name) {

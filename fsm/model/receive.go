@@ -62,8 +62,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// clearFailed dead-letters the failed messages. If no queue takes them, it retries those that no
-// consumer has failed. It returns the queue that has gained visible messages.
+// clearFailed moves the failed messages to the dead-letter queue. If no such queue accepts them, it makes those
+// visible again that failed because a lease expired. The result has the number of the queue that has gained
+// visible messages.
 func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
 	if m.canDeadLetter(q) {
 		return m.deadLetter(&fsm.Command{Queue: q.name, Count: 1_000}).ID
@@ -118,9 +119,9 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	}
 }
 
-// deliveryOrder yields the messages of a receive, which must lease each before it takes the next.
-// Each head of a group is followed by as many consecutive visible messages of its group as the
-// command and the tenants' limit allow.
+// deliveryOrder yields the messages that a receive delivers. The caller must lease each message before it asks
+// for the next. The first message of a group is followed by as many consecutive visible messages of that group
+// as the command and the tenants' limit allow.
 func (m *Model) deliveryOrder(q *queue, c *fsm.Command) iter.Seq[*message] {
 	return func(yield func(*message) bool) {
 		for head := m.selected(q); head != nil && yield(head); head = m.selected(q) {

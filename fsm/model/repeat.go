@@ -46,8 +46,9 @@ func (m *Model) forgetRepeats() {
 	}
 }
 
-// request returns the part of a settlement that a repeat must match. A retry can belong to
-// another span or have another route, and a full leader omits the reason, so these do not count.
+// request returns the fields of a settlement that a repeat must match. It leaves out the trace context, the
+// route and the reason. The first two can differ between attempts, and a leader that is short of memory omits
+// the reason.
 func request(c *fsm.Command) fsm.Command {
 	r := *c
 	r.Trace, r.Route, r.Reason = fsm.TraceContext{}, nil, ""

@@ -10,7 +10,9 @@ import (
 // nil Pool is unlimited.
 //
 // Each request has an owner. One owner may use the pool's size, and the pool keeps a further
-// quarter of that as a reserve, so that other owners can work beside one that has used its share.
+// half of that as a reserve, so that other owners can work beside one that has used its share.
+// A request counts as at most half of a share, so that even one that is larger than the pool
+// succeeds. Only one reservation at a time may grow beyond that half.
 //
 // A request may take its memory in steps. The pool grants a step only if it could grant all that
 // the request may need. The request with the latest grant can therefore always finish, and
@@ -18,10 +20,11 @@ import (
 type Pool struct {
 	size, reserve int64
 
-	mu       sync.Mutex
-	taken    int64 // the sum of the accounts, each counted up to size
-	accounts map[uint64]*account
-	turns    []*account // the accounts with waiting requests; the least recently served is first
+	mu        sync.Mutex
+	oversized *Reservation // the one that has grown beyond half of a share, or nil
+	taken     int64        // the sum of the accounts, each counted up to size
+	accounts  map[uint64]*account
+	turns     []*account // the accounts with waiting requests; the least recently served is first
 }
 
 // account belongs to an owner that holds memory or waits for it.
@@ -33,10 +36,11 @@ type account struct {
 
 // request asks for one step of a reservation.
 type request struct {
-	bytes   int64         // the size of the step
-	held    int64         // what the reservation already holds
-	need    int64         // what must be available to the reservation, including held
-	granted chan struct{} // closed when a waiting request gets its bytes
+	bytes     int64         // the size of the step
+	held      int64         // what the reservation already holds
+	need      int64         // what must be available to the reservation, including held
+	oversized *Reservation  // the reservation, if this step takes it beyond half of a share
+	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 
 // NewPool returns a pool in which each owner may use the given number of bytes, or nil if that
@@ -45,7 +49,7 @@ func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
 	}
-	return &Pool{size: size, reserve: size / 4, accounts: make(map[uint64]*account)}
+	return &Pool{size: size, reserve: size / 2, accounts: make(map[uint64]*account)}
 }
 
 // Reservation is the memory that one request holds in a pool. It is not safe for concurrent use.
@@ -62,9 +66,11 @@ func (r *Reservation) Bytes() int64 { return r.bytes }
 // grant them. If the timeout ends first, it adds nothing and returns false.
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	if p := r.Pool; p != nil {
-		// For admission, a request's total is capped at half of the owner's share. Even a request that
-		// is larger than the pool then succeeds, although only one such request runs at a time.
-		if !p.take(r.Owner, request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}, timeout) {
+		step := request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}
+		if r.bytes+bytes > p.size/2 {
+			step.oversized = r
+		}
+		if !p.take(r.Owner, step, timeout) {
 			return false
 		}
 	}
@@ -74,6 +80,13 @@ func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 
 // Set changes the size of the reservation without waiting, even if the pool is full.
 func (r *Reservation) Set(bytes int64) {
+	if p := r.Pool; p != nil && r.bytes > p.size/2 && bytes <= p.size/2 {
+		p.mu.Lock()
+		if p.oversized == r {
+			p.oversized = nil
+		}
+		p.mu.Unlock()
+	}
 	r.Pool.add(r.Owner, bytes-r.bytes)
 	r.bytes = bytes
 }
@@ -81,7 +94,7 @@ func (r *Reservation) Set(bytes int64) {
 // Take waits until the pool has the bytes, and takes them for owner 0. If the timeout ends
 // first, it takes nothing and returns false.
 func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
-	return (&Reservation{Pool: p}).Grow(bytes, bytes, timeout)
+	return p == nil || p.take(0, request{bytes: bytes, need: min(bytes, p.size/2)}, timeout)
 }
 
 // Add counts bytes that owner 0 has already allocated, even if the pool is full. A negative
@@ -104,7 +117,7 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 	p.mu.Lock()
 	a := p.account(owner)
 	if len(p.turns) == 0 && p.fitsShare(a, &r) && p.fitsPool(a, &r) {
-		p.charge(a, r.bytes)
+		p.grant(a, &r)
 		p.mu.Unlock()
 		return true
 	}
@@ -154,8 +167,19 @@ func (p *Pool) charge(a *account, bytes int64) {
 	a.held += bytes
 }
 
-// fitsShare reports whether the owner's other requests leave enough of its share for r.
-func (p *Pool) fitsShare(a *account, r *request) bool { return a.held-r.held+r.need <= p.size }
+func (p *Pool) grant(a *account, r *request) {
+	p.charge(a, r.bytes)
+	if r.oversized != nil {
+		p.oversized = r.oversized
+	}
+}
+
+// fitsShare reports whether the owner's other requests leave enough of its share for r, and
+// whether r would avoid making a second reservation oversized.
+func (p *Pool) fitsShare(a *account, r *request) bool {
+	second := r.oversized != nil && p.oversized != nil && r.oversized != p.oversized
+	return !second && a.held-r.held+r.need <= p.size
+}
 
 // fitsPool reports whether all other requests leave enough of the pool for r.
 func (p *Pool) fitsPool(a *account, r *request) bool {
@@ -187,7 +211,7 @@ func (p *Pool) serve() {
 	for turn, at := p.next(); turn >= 0; turn, at = p.next() {
 		a := p.turns[turn]
 		p.turns = append(slices.Delete(p.turns, turn, turn+1), a)
-		p.charge(a, a.waiting[at].bytes)
+		p.grant(a, a.waiting[at])
 		close(a.waiting[at].granted)
 		p.dequeue(a, at)
 	}
@@ -199,12 +223,12 @@ func (p *Pool) serve() {
 //
 // A request that already holds memory waits for no other request, because the others may need it to
 // finish. A new request waits for the earlier requests of its owner. It overtakes the requests of
-// other owners only within the reserve, so that small requests cannot starve a large one.
+// other owners only within half of the reserve, so that small requests cannot starve a large one.
 func (p *Pool) next() (turn, at int) {
 	overtaking := false
 	for turn, a := range p.turns {
 		for at, r := range a.waiting {
-			if r.held == 0 && (at > 0 || overtaking && a.held+r.need > p.reserve) {
+			if r.held == 0 && (at > 0 || overtaking && a.held+r.need > p.reserve/2) {
 				break
 			}
 			if p.fitsShare(a, r) {

@@ -79,11 +79,15 @@ func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 		t.Error("an owner got more than its share")
 	}
 	other := Reservation{Pool: p, Owner: 2}
+	if !other.Grow(50, 1000, 0) {
+		t.Error("another owner cannot use the reserve for a request of unknown size")
+	}
 	if other.Grow(1, 1000, 0) {
 		t.Error("two requests that exceed the pool run at the same time")
 	}
-	if !other.Grow(25, 25, 0) {
-		t.Error("another owner cannot use the reserve")
+	greedy.Set(0)
+	if !other.Grow(950, 1000, 0) {
+		t.Error("a request cannot exceed the pool after the previous one has ended")
 	}
 }
 
@@ -94,6 +98,7 @@ func TestOwnersTakeTurns(t *testing.T) {
 		p := NewPool(100)
 		busy := Reservation{Pool: p, Owner: 1}
 		busy.Set(80)
+		(&Reservation{Pool: p, Owner: 4}).Set(25)
 		large := make(chan bool)
 		go func() { large <- (&Reservation{Pool: p, Owner: 2}).Grow(50, 50, time.Minute) }()
 		synctest.Wait()
@@ -128,7 +133,7 @@ func TestGrowingReservationsDoNotDeadlock(t *testing.T) {
 							t.Errorf("seed %d: a request is stuck with %d of %d bytes", seed, r.Bytes(), total)
 							return
 						}
-						if held := heldIn(p); held > size+size/4+largest {
+						if held := heldIn(p); held > size+size/2+largest {
 							t.Errorf("seed %d: the requests hold %d bytes", seed, held)
 						}
 						time.Sleep(time.Duration(dice.IntN(100)) * time.Millisecond) // This is virtual time.
@@ -136,7 +141,7 @@ func TestGrowingReservationsDoNotDeadlock(t *testing.T) {
 				})
 			}
 			requests.Wait()
-			if p.taken != 0 || len(p.accounts) != 0 || len(p.turns) != 0 {
+			if p.taken != 0 || p.oversized != nil || len(p.accounts) != 0 || len(p.turns) != 0 {
 				t.Errorf("seed %d: the idle pool has %d bytes, %d accounts and %d turns", seed, p.taken, len(p.accounts), len(p.turns))
 			}
 		})

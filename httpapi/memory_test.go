@@ -115,9 +115,10 @@ func TestStalledUploads(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newTestServer(t, &fakeBroker{}, func(c *Config) {
+				s := newTestServer(t, newLocalBroker(), func(c *Config) {
 					c.Memory, c.SQS = budget.New(share*bodiesDivisor, func() int64 { return 0 }), &SQSConfig{}
 				})
+				newQueue(t, s, "")
 				for range 4 {
 					h, r := test.request(s)
 					body, status := upload(h, r, test.length)
@@ -130,6 +131,12 @@ func TestStalledUploads(t *testing.T) {
 				}
 				payload, begun := strings.Repeat("x", 200_000), time.Now()
 				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer other-key"), 201)
+				batch, status := upload(s, newRequest("POST", testQueue+"/send-batch", "", header{"Authorization", "Bearer other-key"}), -1)
+				fmt.Fprintf(batch, `{"items": [{"payload": %q}]}`, payload)
+				batch.Close()
+				if got := <-status; got != 200 {
+					t.Errorf("another key's chunked batch got %d", got)
+				}
 				if time.Since(begun) > 0 { // This is virtual time.
 					t.Error("another key's send waited")
 				}

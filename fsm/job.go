@@ -9,8 +9,8 @@ const (
 	// MaxJobPerSecond is the highest rate limit of a move.
 	MaxJobPerSecond = 1_000_000
 
-	// maxLooks limits how many messages one piece of a job examines. Examining a message is
-	// cheaper than changing it.
+	// maxLooks limits how many messages one OpWork examines. It is higher than the number of messages that the
+	// command changes, because examining a message is cheaper.
 	maxLooks = 20_000
 )
 
@@ -83,7 +83,7 @@ type Job struct {
 	// Skipped counts the messages that a move left in place, because their origin was
 	// unavailable or an earlier message of their group stayed. A redrive also counts leased ones.
 	Skipped uint64 `json:",omitempty"`
-	// Blocked counts those of them that had a target, since [FirstOrigins].
+	// Blocked counts the skipped messages whose target queue was available. It is set since [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
 	// Credit is the token bucket of PerSecond at CreditAtMs, in thousandths of a message. Like
 	// Through, both are zero in an [Answer].
@@ -222,8 +222,9 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
 	default:
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
-		// The reader's clock may have been ahead of log time. An earlier time narrows every other
-		// job, but it would make messages that were counted as visible look delayed.
+		// The reader's clock may have been ahead of log time. Most jobs then use log time, which selects fewer
+		// messages. A job on delayed messages must keep the reader's time, or it would take messages that the
+		// reader counted as visible.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
@@ -276,8 +277,8 @@ func (m *Machine) stopJob(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// pick returns at most n next messages for a job, and whether there may be more. It advances
-// j.Through to the last message that it examined.
+// pick returns the next messages that a job applies to, at most n of them, and whether there may be more. It
+// advances j.Through to the last message that it examined.
 func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	tenant, known := q.tenants.ids.Get(j.Tenant)
 	if j.Tenant != "" && !known {

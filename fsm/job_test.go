@@ -101,8 +101,8 @@ func TestJobsSelectMessagesByRange(t *testing.T) {
 	r.wantStates("q", "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 ")
 }
 
-// A job takes the messages that were in its state at its point, regardless of when it was
-// opened or reaches them.
+// A job takes the messages that were in the selected state at the job's point. It does not matter how much
+// later the job is opened, or when it reaches a message.
 func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()
@@ -284,8 +284,9 @@ func TestFindMessages(t *testing.T) {
 	}
 }
 
-// TestAJobOnDelayedMessagesTakesOnlyThoseCounted covers each way to become delayed, before the
-// count and after it. No time passes around the count, so time cannot tell them apart.
+// TestAJobOnDelayedMessagesTakesOnlyThoseCounted delays messages in every possible way, both before and after a
+// reader counts them. The job must take only the former. All of this happens at the same log time, so the job
+// cannot tell them apart by time.
 func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	delayed := func(c fsm.Command) fsm.Command {
 		c.DelaySeconds, c.HasDelay = 60, c.Op == fsm.OpNack

@@ -72,8 +72,9 @@ func everyCargo() []cargo {
 	}
 }
 
-// TestNeedsIsTheMaximum combines every operation with any of the things that it can carry.
-// Nothing may hide the version of anything else, or nodes would diverge during an upgrade.
+// TestNeedsIsTheMaximum combines every operation with the optional fields that it can carry, and expects Needs
+// to return the highest of their versions. A lower result would let a command reach nodes that do not
+// understand it, and they would diverge during an upgrade.
 func TestNeedsIsTheMaximum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for op := fsm.OpInit; op <= fsm.LastOp; op++ {

@@ -6,8 +6,8 @@ package fsm
 type Version uint8
 
 const (
-	// BaseVersion is the version of a cluster that has adopted none. Up to it, a version is the
-	// number of its last command, and each command becomes usable without adoption.
+	// BaseVersion is the version of a cluster that has adopted none. Each version up to this one equals the number
+	// of the last command that it added, and a cluster can use those commands without adopting a version.
 	BaseVersion = Version(OpDeleteSpool)
 
 	// LastVersion is the latest version that this program supports. The first change after a
@@ -61,8 +61,8 @@ const (
 	// a mark without its epoch.
 	ReplayEpochs Version = 28
 
-	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also gives each channel_call its own
-	// key in a forwarded key header.
+	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also makes a channel that forwards a key header send
+	// a different key in each of its channel_call steps.
 	KeyStores Version = 28
 
 	// StableIDs gives each message a [StableID].

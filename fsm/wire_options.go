@@ -192,9 +192,9 @@ func (d *decoder) orderedSends() *OrderedSends {
 	return &OrderedSends{sends}
 }
 
-// extended reports whether the result has a field that came with [DeliveryOptions]. All bits
-// for the parts of a result were taken, so such a result has a zero id as its marker, and
-// ends with its real id and the new fields.
+// extended reports whether the result has a field that came with [DeliveryOptions]. The encoding of results had
+// no flag bit left for these fields. Such a result is therefore marked by an encoded id of zero, and its real
+// id and the new fields follow at the end.
 func (r *Result) extended() bool {
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
 		return true
@@ -238,7 +238,7 @@ func appendExtension(dst []byte, r *Result) []byte {
 	return dst
 }
 
-// What an extended result can end with. No result has both of the first two.
+// These flags say which optional parts follow an extended result. No result has both a holder and stable ids.
 const (
 	endsWithHolder    = 1
 	endsWithStableIDs = 2

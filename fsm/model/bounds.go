@@ -79,7 +79,7 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 	if j := c.JobOrder; j != nil && (j.ToOrigin || j.PerSecond > 0 || j.AsOf.Changes > 0) {
 		return true
 	}
-	// Without a lease there is nothing to record a receipt under.
+	// These commands ignore Repeatable unless their token is a lease, because a receipt belongs to a lease.
 	ignored := c.Token.Sort != fsm.Lease && (c.Op == fsm.OpAck || c.Op == fsm.OpRelease || c.Op == fsm.OpDiscard)
 	return c.Op >= fsm.OpSendInOrder || c.Envelope.Len() > 0 || c.Reason != "" || c.ReceiveKey != fsm.Fingerprint{} ||
 		c.PerGroup > 1 || c.HasLease || c.HasDelay || c.Repeatable && !ignored || c.RestartRetention ||

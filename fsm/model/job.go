@@ -71,7 +71,8 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	default:
 		j.AsOf.Last.Message = min(j.AsOf.Last.Message, asked.Last.Message)
-		// A reader's clock can be ahead of log time. What it saw as visible is not delayed.
+		// The reader's clock may have been ahead of log time. A job on delayed messages keeps the reader's time, so
+		// that it does not take messages that the reader saw as visible.
 		if asked.AtMs < m.nowMs || m.rules >= 27 && j.State == fsm.StateDelayed {
 			j.AsOf.AtMs = asked.AtMs
 		}
@@ -155,7 +156,7 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
 
-// piece applies a job to at most count of its next messages, and reports whether none are left.
+// piece applies a job to its next messages, at most count of them. It reports whether the job is finished.
 func (m *Model) piece(j *fsm.Job, q, to *queue, count int) (all bool) {
 	for _, msg := range slices.Clone(q.messages) {
 		if msg.number <= j.Through || msg.number > j.AsOf.Last.Message {
@@ -231,7 +232,8 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	case msg.visibleAtMs <= j.AsOf.AtMs:
 		return j.State == fsm.StateVisible
 	}
-	// The message was delayed at the job's point, unless a later retry delayed it.
+	// The message is delayed now. It was already delayed at the job's point, unless its delay is the backoff of a
+	// retry that began after that point.
 	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed
 }
@@ -300,7 +302,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 			o.Receives, o.FirstReceivedAtMs = msg.retries, msg.firstReceivedAtMs
 		}
 		if deadLetter && !expired {
-			o.Receives++ // the delivery that failed it
+			o.Receives++ // Count the last delivery, which made the message fail.
 		}
 		if before := msg.origin; deadLetter && before != nil && before.DeadLettered {
 			o.Receives, o.FirstReceivedAtMs = o.Receives+before.Receives, earliest(o.FirstReceivedAtMs, before.FirstReceivedAtMs)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,7 +75,14 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	case err != nil:
 		return partly(err, "only some nodes were prepared; run the same command again")
 	}
-	saved.API, saved.CA, saved.Key = result.API(), string(result.Trusted), cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
+	for _, name := range result.Dropped {
+		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
+	}
+	// The operator may have pointed the context at a load balancer or a forwarded port instead.
+	if saved.API == "" || listsOnly(saved.API, result.Previous) {
+		saved.API = result.API()
+	}
+	saved.CA, saved.Key = string(result.Trusted), cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
 	all.Contexts[context] = saved
 	if err := all.write(); err != nil {
 		return partly(err, "the nodes were prepared, but the context was not saved")
@@ -99,4 +107,10 @@ func belongsTo(saved savedContext, dir string) bool {
 	}
 	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile)) // Without one, only the key can match.
 	return saved.Key != "" && saved.Key == prepare.AdminKey(dir) || saved.CA != "" && saved.CA == string(ca)
+}
+
+// listsOnly reports whether every address in a context's list belongs to one of the nodes.
+func listsOnly(api string, nodes []prepare.Node) bool {
+	known := strings.Split(prepare.Layout{Nodes: nodes}.API(), ",")
+	return !slices.ContainsFunc(strings.Split(api, ","), func(address string) bool { return !slices.Contains(known, address) })
 }

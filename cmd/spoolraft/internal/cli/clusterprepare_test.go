@@ -160,3 +160,44 @@ func TestAContextTrustsItsOwnCA(t *testing.T) {
 		}
 	}
 }
+
+func TestPrepareWithMissingNodeDirectories(t *testing.T) {
+	inEmptyHome(t)
+	remove := func(path string) {
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	prepares(t, "prod n1 n2 n3", ExitDone, "")
+	remove("prod/nodes/n3")
+	prepares(t, "prod --renew", ExitDone, "node n3 is missing")
+	remove("prod/nodes/n1")
+	remove("prod/nodes/n2")
+	prepares(t, "prod n4", ExitUsage, "separate cluster")
+
+	// A first run that was interrupted also leaves no directories, and can be repeated.
+	prepares(t, "prod n1 n2", ExitDone, "")
+}
+
+func TestPrepareKeepsAnAddressThatTheOperatorChose(t *testing.T) {
+	inEmptyHome(t)
+	addressAfter := func(line string) string {
+		prepares(t, line, ExitDone, "")
+		all, err := readContexts()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all.Contexts["prod"].API
+	}
+	addressAfter("prod n1")
+	if got := addressAfter("prod n2"); got != "https://n1:8443,https://n2:8443" {
+		t.Errorf("after a node was added, the context has the address %s", got)
+	}
+	const balancer = "https://queue.internal:8443"
+	if got := runAlone("", []string{"context", "set", "prod", "--api", balancer, "--ca", "prod/ca.crt"}); got.code != ExitDone {
+		t.Fatalf("%+v", got)
+	}
+	if got := addressAfter("prod --renew"); got != balancer {
+		t.Errorf("after a renewal, the context has the address %s", got)
+	}
+}

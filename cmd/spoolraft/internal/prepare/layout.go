@@ -64,6 +64,10 @@ func (l Layout) with(more Layout) (Layout, error) {
 	return l, l.check()
 }
 
+func (l Layout) has(name string) bool {
+	return slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.Name == name })
+}
+
 func (l Layout) check() error {
 	if len(l.Nodes) == 0 {
 		return inputErrorf("no nodes are given: list them like n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3")

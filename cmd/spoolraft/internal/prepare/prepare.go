@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -45,6 +44,8 @@ type Request struct {
 type Result struct {
 	Layout
 	Added, Renewed []string // the names of nodes
+	Dropped        []string // the nodes that were left out because their directories are missing
+	Previous       []Node   // the nodes that cluster.json listed before this run
 	Trusted        []byte   // the CA certificates that clients must trust
 }
 
@@ -56,9 +57,23 @@ func AdminKey(dir string) string {
 
 // Run prepares the directory. After an error, the result lists the nodes that were finished.
 func (r Request) Run() (result Result, err error) {
-	before, err := r.readLayout()
+	listed, err := r.readLayout()
 	if err != nil {
 		return result, err
+	}
+	result.Previous = listed.Nodes
+	// A node without a directory was either deleted by the operator or never finished.
+	before := Layout{Hosts: listed.Hosts}
+	for _, n := range listed.Nodes {
+		if exists(r.dirOf(n)) {
+			before.Nodes = append(before.Nodes, n)
+		} else if !r.Add.has(n.Name) {
+			result.Dropped = append(result.Dropped, n.Name)
+		}
+	}
+	if len(before.Nodes) == 0 && len(result.Dropped) > 0 {
+		return result, inputErrorf("%s has none of the cluster's node directories, so a new node would get new keys and bootstrap a separate cluster. "+
+			"Put the directories back, or prepare a new cluster in another directory", filepath.Join(r.Dir, NodesDir))
 	}
 	if result.Layout, err = before.with(r.Add); err != nil {
 		return result, err
@@ -112,8 +127,7 @@ func (r Request) Run() (result Result, err error) {
 
 func (r Request) dirOf(n Node) string { return filepath.Join(r.Dir, NodesDir, n.Name) }
 
-// readLayout returns the nodes that have been prepared. A node whose directory is missing was
-// either deleted by the operator or never finished, and does not count.
+// readLayout reads cluster.json. It fails if that file does not list every node's directory.
 func (r Request) readLayout() (l Layout, err error) {
 	path := filepath.Join(r.Dir, layoutFile)
 	text, err := textfile.Read(path)
@@ -128,12 +142,10 @@ func (r Request) readLayout() (l Layout, err error) {
 		return l, err
 	}
 	for _, e := range entries {
-		listed := slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.Name == e.Name() })
-		if e.IsDir() && !listed && !strings.HasPrefix(e.Name(), ".") {
+		if e.IsDir() && !l.has(e.Name()) && !strings.HasPrefix(e.Name(), ".") {
 			return l, fmt.Errorf("%s does not list the node %s: restore that file, or move the node's directory away", path, e.Name())
 		}
 	}
-	l.Nodes = slices.DeleteFunc(l.Nodes, func(n Node) bool { return !exists(r.dirOf(n)) })
 	return l, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -189,18 +190,27 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 // no node has run yet. A node without data that started on dir could bootstrap an empty cluster,
 // which would look like a successful restore. Data that an operator has moved aside is allowed.
 func checkNothingRestoredInside(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		inside := filepath.Join(dir, e.Name())
-		if id, err := readIdentity(inside); err == nil && id.Unstarted {
+	for inside, id := range dataInside(dir) {
+		if id.Unstarted {
 			return fmt.Errorf("%s holds no cluster's data, but a restore or a recovery has written data to %s. "+
 				"To use that data, start the node with --data %[2]s, or move its contents up. To start empty, move it out of %[1]s", dir, inside)
 		}
 	}
 	return nil
+}
+
+// dataInside yields the subdirectories of dir that hold a cluster's data, with their identities.
+// It skips whatever it cannot read.
+func dataInside(dir string) iter.Seq2[string, *Identity] {
+	return func(yield func(string, *Identity) bool) {
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			inside := filepath.Join(dir, e.Name())
+			if id, err := readIdentity(inside); err == nil && id.Bootstrapped && !yield(inside, id) {
+				return
+			}
+		}
+	}
 }
 
 func readIdentity(dir string) (*Identity, error) {

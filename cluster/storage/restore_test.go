@@ -2,11 +2,14 @@ package storage
 
 import (
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -87,4 +90,20 @@ func TestRootWritesFilesForTheDirectorysOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("a recovery")
+}
+
+func TestANodeWithDataWarnsOfRestoredDataInside(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	restoreInto(t, filepath.Join(dir, "restored"), false)
+	var log strings.Builder
+	cfg := &Config{Dir: dir, NodeID: "a", Logger: slog.New(slog.NewTextHandler(&log, nil)), Tuning: DefaultTuning()}
+	s, err := Open(cfg, Hooks{Fsync: func(time.Duration) {}, Silence: func(bool) {}, Fatal: func(error) {}}, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	if !strings.Contains(log.String(), "subdirectory=") || !strings.Contains(log.String(), "restored cluster=") {
+		t.Errorf("the node logged %q", &log)
+	}
 }

@@ -137,6 +137,10 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {
 		return s, err
 	}
+	for inside, id := range dataInside(s.dir) {
+		cfg.Logger.Warn("a subdirectory of the data directory holds other data, which this node ignores; if it was restored or recovered for this node, restart the node with it as --data",
+			"data", s.dir, "subdirectory", inside, "cluster", id.ClusterID)
+	}
 	s.ID.Private = cfg.Private && (s.ID.Private || s.ID.Started == 0)
 	if err := s.ID.start(s.dir, time.Now()); err != nil {
 		cfg.Logger.Warn("cannot record this start in the data directory; if the address has changed, peers may take longer to find the node", "error", err)

@@ -17,7 +17,8 @@ securityContext:
 {{- end }}
 
 {{- if .Values.backup.to }}
-# Each of the three containers runs only if the one before it has succeeded.
+# Each of the three containers runs only if the one before it has succeeded. A backup that
+# lacks damaged payloads is uploaded, and the last container then fails the job.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -29,6 +30,9 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      podFailurePolicy: # Once a backup is uploaded, a retry would only upload another copy.
+        rules:
+          - {action: FailJob, onExitCodes: {containerName: confirm, operator: NotIn, values: [0]}}
       activeDeadlineSeconds: 18000 # A backup that hangs must not keep the next one from starting.
       template:
         metadata:
@@ -43,7 +47,7 @@ spec:
             {{- include "spoolraft.podSecurity" . | nindent 12 }}
           initContainers:
             - name: backup
-              args: [backup, /backup]
+              args: [backup, /backup, --allow-missing-payloads]
               {{- include "spoolraft.backupClient" . | nindent 14 }}
             - name: upload
               image: {{ quote .Values.backup.image }}
@@ -56,7 +60,7 @@ spec:
                 {{- include "spoolraft.containerSecurity" . | nindent 16 }}
           containers:
             - name: confirm
-              args: [backup, confirm]
+              args: [backup, confirm, /backup]
               {{- include "spoolraft.backupClient" . | nindent 14 }}
           volumes:
             - name: scratch

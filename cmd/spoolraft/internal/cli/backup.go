@@ -20,8 +20,9 @@ import (
 
 // backupFlags holds the flags for scheduled backups.
 type backupFlags struct {
-	keep  int
-	every seconds
+	keep         int
+	every        seconds
+	allowMissing bool
 }
 
 func backupCommand() *cobra.Command {
@@ -60,7 +61,8 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 	}
 	c.Flags().IntVar(&f.keep, "keep", 0, "number of backups to keep in the directory (0: all)")
 	c.Flags().Var(&f.every, "every", "interval between backups into the directory (0: back up once)")
-	r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+	c.Flags().BoolVar(&f.allowMissing, "allow-missing-payloads", false, "exit with 0 even if the backup lacks payloads, so that a job goes on to upload it")
+	run := func(c *cobra.Command, api *client.Client, args []string) error {
 		info, err := os.Stat(args[0])
 		dir := err == nil && info.IsDir() && args[0] != standardStream
 		switch {
@@ -80,23 +82,16 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 			return r.backUp(c, api, args[0]+partSuffix, args[0])
 		}
 		return r.backUpInto(c, api, args[0], f)
+	}
+	r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		err := run(c, api, args)
+		if f.allowMissing && errors.As(err, new(missingPayloads)) {
+			return nil
+		}
+		return err
 	})
 	c.AddCommand(backupVerifyCommand(), backupConfirmCommand())
 	return c
-}
-
-func backupConfirmCommand() *cobra.Command {
-	var r remote
-	c := &cobra.Command{
-		Use:   "confirm",
-		Short: "Tell the cluster that a backup is safely stored",
-		Long: `Tell the cluster that a backup is safely stored. Run this as the last step of a backup job,
-after the upload. The alert SpoolraftBackupOld fires if no backup is confirmed for a day.
-backup --every confirms its own backups.`,
-		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm`,
-		Args:    cobra.NoArgs,
-	}
-	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error { return api.ConfirmBackup(c.Context()) })
 }
 
 // retryBackupAfter is how long a schedule waits after a failure.
@@ -115,7 +110,7 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 			err = prune(dir, name, f.keep)
 		}
 		if err == nil && f.every != 0 {
-			err = partly(api.ConfirmBackup(ctx), "the backup was saved, but the cluster did not record it")
+			err = confirmIfSupported(ctx, api)
 		}
 		switch {
 		case f.every == 0:
@@ -138,6 +133,12 @@ const (
 	partSuffix = ".part" // marks a backup file that is still being written
 )
 
+// isBackupName reports whether the command could have generated a file name.
+func isBackupName(name string) bool {
+	at, err := time.Parse(backupName, name)
+	return err == nil && at.Format(backupName) == name
+}
+
 // prune removes the oldest backups until keep remain. It always keeps the backup just made,
 // even if the clock was set back. It ignores files whose names this command did not generate.
 func prune(dir, made string, keep int) error {
@@ -145,10 +146,7 @@ func prune(dir, made string, keep int) error {
 	if err != nil {
 		return partly(err, "the backup was saved, but older backups could not be listed")
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		at, err := time.Parse(backupName, e.Name())
-		return err != nil || at.Format(backupName) != e.Name() || e.Name() == made
-	})
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isBackupName(e.Name()) || e.Name() == made })
 	for _, e := range entries[:max(0, len(entries)-(keep-1))] {
 		err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 	}
@@ -174,10 +172,15 @@ func (r *remote) summarize(c *cobra.Command, to io.Writer, path string, s snapsh
 		err = outputError(err)
 	}
 	if err == nil && len(lost) > 0 {
-		return unfinished{fmt.Sprintf("the backup was saved, but %d of its %d messages have no payload", lost.Messages(), s.Messages)}
+		return missingPayloads{unfinished{fmt.Sprintf("the backup was saved, but %d of its %d messages have no payload", lost.Messages(), s.Messages)}}
 	}
 	return err
 }
+
+// missingPayloads is the error for a backup that was saved without some payloads.
+type missingPayloads struct{ unfinished }
+
+func (e missingPayloads) Unwrap() error { return e.unfinished }
 
 func warnOfLosses(stderr io.Writer, lost snapshot.Losses) {
 	if len(lost) > 0 {

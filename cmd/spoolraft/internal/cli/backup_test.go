@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
@@ -102,5 +103,29 @@ func TestAStalledBackupTimesOut(t *testing.T) {
 	entries, err := os.ReadDir(dir)
 	if got.code != 1 || !strings.Contains(got.stderr, "nothing more for 1s") || err != nil || len(entries) != 0 {
 		t.Errorf("%+v, left %v, %v", got, entries, err)
+	}
+}
+
+func TestConfirmChecksTheDirectory(t *testing.T) {
+	dir := t.TempDir()
+	if got, _ := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitFailed {
+		t.Errorf("without a backup: %+v", got)
+	}
+	run(t, "", []string{"backup", dir}, wholeBackup(t))
+	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitDone || len(requests) == 0 {
+		t.Errorf("with a backup: %+v after %d requests", got, len(requests))
+	}
+}
+
+func TestAScheduleToleratesANodeThatCannotRecordBackups(t *testing.T) {
+	for status, tolerated := range map[int]bool{http.StatusNotFound: true, http.StatusForbidden: false} {
+		r := remote{key: "secret", timeout: seconds(time.Minute)}
+		api, err := r.clientOf([]string{newServer(t, &fake{t: t, replies: []reply{{status: status, body: `{"message":"no"}`}}})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := confirmIfSupported(t.Context(), api); (err == nil) != tolerated {
+			t.Errorf("status %d: %v", status, err)
+		}
 	}
 }

@@ -30,6 +30,17 @@ func isFile(w io.Writer, info fs.FileInfo) bool {
 	return err == nil && os.SameFile(own, info)
 }
 
+// mixesWith reports whether both writers lead to one file or pipe, as they do after 2>&1 and under
+// nohup. They may share a device such as /dev/null.
+func mixesWith(w, other io.Writer) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&fs.ModeCharDevice == 0 && isFile(other, info)
+}
+
 // streamToFile streams a backup to a named pipe or a device, which a rename would replace.
 func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -46,8 +57,12 @@ func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string)
 // stream writes a backup to w, and checks it on the way. There is no file to remove after a
 // signal, so signals end the process at once, even while a write blocks.
 func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error {
-	if isTerminalWriter(w) {
+	if file, ok := w.(*os.File); ok && hasScreen(file) {
 		return usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")
+	}
+	if mixesWith(w, c.ErrOrStderr()) {
+		return usagef("no backup was made, because standard error goes to the same place and its messages would damage the backup: " +
+			"redirect it elsewhere, as in 2> backup.log")
 	}
 	ctx, stop := context.WithCancel(c.Context())
 	defer stop()

@@ -87,3 +87,18 @@ func TestVerifyNamesWhatIsNoBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestAStreamIsNotMixedWithStandardError(t *testing.T) {
+	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{wholeBackup(t)}}))
+	t.Setenv("SPOOLER_KEY", "secret")
+	for path, want := range map[string]int{filepath.Join(t.TempDir(), "both"): ExitUsage, os.DevNull: ExitDone} {
+		both, err := os.Create(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer both.Close()
+		if code := Run(t.Context(), []string{"backup", "-"}, strings.NewReader(""), both, both); code != want {
+			t.Errorf("backup - > %s 2>&1 exits with %d, want %d", path, code, want)
+		}
+	}
+}

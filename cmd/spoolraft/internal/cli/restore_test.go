@@ -109,6 +109,12 @@ func TestABackupThatLacksAPayload(t *testing.T) {
 		t.Errorf("backup: %+v; the older backup is kept: %v", got, storage.Exists(older))
 	}
 	file, _, _ := strings.Cut(got.stdout, ": ")
+	if got, _ := run(t, "", []string{"backup", dir, "--keep", "1", "--allow-missing-payloads"}, answer); got.code != ExitDone || !strings.Contains(got.stderr, named) || !storage.Exists(older) {
+		t.Errorf("backup --allow-missing-payloads: %+v", got)
+	}
+	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitFailed || !strings.Contains(got.stderr, "lacks the payloads of 2") || len(requests) > 0 {
+		t.Errorf("confirm: %+v after %d requests", got, len(requests))
+	}
 	if got := runAlone("", []string{"backup", "verify", file, "--json"}); got.code != 0 || !strings.Contains(got.stderr, named) || !strings.Contains(got.stdout, "lostPayloads") {
 		t.Errorf("verify: %+v", got)
 	}

@@ -22,6 +22,12 @@ func terminalWidth(f *os.File) int {
 	return int(size.Col)
 }
 
+// hasScreen reports whether f is a terminal, as opposed to a device such as /dev/null.
+func hasScreen(f *os.File) bool {
+	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	return err == nil
+}
+
 // readerIsGone reports whether w is a pipe whose other end is closed.
 func readerIsGone(w io.Writer) bool {
 	f, ok := w.(*os.File)

@@ -17,5 +17,7 @@ func terminalWidth(f *os.File) int {
 	return int(screen.Window.Right-screen.Window.Left) + 1
 }
 
+func hasScreen(f *os.File) bool { return terminalWidth(f) > 0 }
+
 // readerIsGone reports false, because Windows reveals a closed pipe only to a write.
 func readerIsGone(io.Writer) bool { return false }

@@ -93,3 +93,13 @@ func TestImportShowsProgress(t *testing.T) {
 		t.Errorf("exit code %d, and the terminal shows %q", code, got)
 	}
 }
+
+// A terminal without a size, as ssh -tt opens for a script, would still alter a backup's bytes.
+func TestABackupIsNotWrittenToATerminal(t *testing.T) {
+	_, terminal := openTerminal(t, 0)
+	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{wholeBackup(t)}}))
+	t.Setenv("SPOOLER_KEY", "secret")
+	if code := Run(t.Context(), []string{"backup", "-"}, nil, terminal, terminal); code != ExitUsage {
+		t.Errorf("exit code %d", code)
+	}
+}

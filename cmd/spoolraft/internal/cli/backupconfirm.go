@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/snapshot"
+)
+
+func backupConfirmCommand() *cobra.Command {
+	var r remote
+	c := &cobra.Command{
+		Use:   "confirm [DIR]",
+		Short: "Tell the cluster that a backup is safely stored",
+		Long: `Tell the cluster that a backup is safely stored. Run this as the last step of a backup job,
+after the upload. The alert SpoolraftBackupOld fires if no backup is confirmed for a day.
+backup --every confirms its own backups.
+
+Given a directory, the command fails instead if the newest backup there is damaged or lacks payloads.`,
+		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm`,
+		Args:    cobra.MaximumNArgs(1),
+	}
+	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if len(args) > 0 {
+			if err := checkNewestBackup(args[0]); err != nil {
+				return Failure{fmt.Errorf("no backup was confirmed: %w", err)}
+			}
+		}
+		return api.ConfirmBackup(c.Context())
+	})
+}
+
+// checkNewestBackup returns an error unless the newest backup in a directory has every payload.
+func checkNewestBackup(dir string) error {
+	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
+	if err != nil {
+		return err
+	}
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !isBackupName(e.Name()) })
+	if len(entries) == 0 {
+		return fmt.Errorf("spoolraft backup has not written a backup into %s", dir)
+	}
+	file, err := os.Open(filepath.Join(dir, entries[len(entries)-1].Name()))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	_, lost, err := snapshot.Scan(file, nil)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file.Name(), err)
+	}
+	if len(lost) > 0 {
+		return fmt.Errorf("%s lacks the payloads of %d messages. If a node was down, back up again once it has returned", file.Name(), lost.Messages())
+	}
+	return nil
+}
+
+// confirmIfSupported confirms a scheduled backup. Nodes of earlier releases do not record
+// backups, which is not an error.
+func confirmIfSupported(ctx context.Context, api *client.Client) error {
+	err := api.ConfirmBackup(ctx)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusNotFound {
+		return nil
+	}
+	return partly(err, "the backup was saved, but the cluster did not record it")
+}

@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// onFullDisk runs the program with a file system of half a megabyte at dir. It also returns the
-// names of the files left there.
+// onFullDisk mounts a file system of half a megabyte at dir and runs the program. It returns the
+// result, and the names of the files that the program left in dir.
 func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, left string) {
 	t.Helper()
 	if err := os.Mkdir(dir, 0o700); err != nil {

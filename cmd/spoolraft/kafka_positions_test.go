@@ -34,7 +34,8 @@ func testKafkaPositions(t *testing.T) {
 	}
 	r.kafka.PurgeTopicsFromClient(b.topic)
 	r.create(b.topic, 1)
-	await.UntilState(t, "an empty topic", func() (bool, error) { // Until then, the broker accepts records for the old topic.
+	// Until the new topic is empty, the broker may still write to the deleted one.
+	await.UntilState(t, "an empty topic", func() (bool, error) {
 		ends, err := r.admin.ListEndOffsets(t.Context(), b.topic)
 		end, listed := ends.Lookup(b.topic, 0)
 		return listed && end.Err == nil && end.Offset == 0, err
@@ -100,8 +101,9 @@ func (r *kafkaRig) restore(t *testing.T, backup string) {
 	}
 }
 
-// backlog is a topic that two rate-limited channels read: one exactly once, and one through two
-// steps. Each channel has a queue and a consumer group with the channel's name.
+// backlog is a Kafka topic that two rate-limited channels read. One channel stores each record
+// exactly once, and the other passes it through two steps. Each channel has a queue and a consumer
+// group with the channel's name.
 type backlog struct {
 	*kafkaRig
 	topic, once, steps string
@@ -166,7 +168,8 @@ func (b *backlog) awaitMembers(want int) {
 	})
 }
 
-// check waits for the values in both queues. Steps may repeat unless the cluster stayed healthy.
+// check waits until both queues have received every wanted value. A repeated value is an error,
+// except in the queue of the two-step channel after the cluster had a fault.
 func (b *backlog) check(want []string, healthy bool) {
 	b.Helper()
 	for _, queue := range []string{b.once, b.steps} {
@@ -238,7 +241,8 @@ func (n *peerNetwork) relay(caller net.Conn, to *member) {
 	_, _ = io.Copy(caller, callee)
 }
 
-// callerOf reads the start of a peer connection: a header, the cluster's id and the caller's.
+// callerOf returns the id of the node that opened a peer connection. Such a connection starts with
+// a header, the cluster's id and that node's id.
 func callerOf(r io.Reader) string {
 	read := func(n byte) []byte {
 		b := make([]byte, n)

@@ -242,8 +242,8 @@ func keyPath(n int) string { return fmt.Sprintf("/v1/keys/%064x", n) }
 // capped is the value to which the test sets each configurable limit.
 const capped = 3
 
-// counted maps each count limit to a function that builds the nth request, and to the number of
-// items that already exist.
+// counted describes each limit on a number of items. An entry has a function that builds the
+// request for the nth item, and the number of items that exist before the test.
 var counted = map[string]struct {
 	before int
 	nth    func(n int) request
@@ -267,8 +267,8 @@ var counted = map[string]struct {
 	}},
 }
 
-// started maps each limit on a node's configuration to a function that returns flags with a
-// value of size n.
+// started describes each limit on a node's configuration. An entry is a function that returns the
+// flags for a setting of size n.
 var started = map[string]func(t *testing.T, n int) []string{
 	"API key in a `--keys` file": func(t *testing.T, n int) []string {
 		file := filepath.Join(t.TempDir(), "keys")

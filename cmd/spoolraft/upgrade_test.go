@@ -17,9 +17,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade replaces a cluster's binary node by node, under load, and rolls nodes back on the
-// way. Every release runs beside one and beside two upgraded nodes, and the latest release runs
-// in every mix. New features work once all nodes are upgraded, and a rollback is then refused.
+// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. It
+// tests every release in a cluster with one upgraded node and with two. It tests the latest release
+// in every combination of old and new nodes. Once all nodes are upgraded, the new features must
+// work and a rollback must be refused.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, upgradeFrom)
@@ -300,8 +301,9 @@ var featuresOf26 = features{
 	},
 }
 
-// featuresOf27 omits receive keys, repeatable settlements and failure reasons, for which the client
-// falls back to plain requests. Every cycle of the upgrade tries the first two, and keepsReceipts checks all three.
+// featuresOf27 omits receive keys, repeatable settlements and failure reasons. They cause no error
+// in an older cluster, because the client then falls back to plain requests. The method
+// keepsReceipts checks all three after the upgrade.
 var featuresOf27 = features{
 	"channel that forwards headers": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "forwarding", []byte(`{"steps": [{"enqueue": {"queue": "steps"}}], "forward_headers": ["X-Tenant"]}`))
@@ -342,7 +344,8 @@ var featuresOf28 = features{
 		return err
 	},
 	"publish": func(t *testing.T, c *api.Client) error {
-		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{}) // The publish must fail or succeed by itself.
+		// Ignore this error, because only the publish is being tested.
+		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
 		_, err := c.Publish(t.Context(), "events", api.Message{})
 		return err
 	},

@@ -132,7 +132,8 @@ func parseWildcard(pattern string) (condition, error) {
 	if len(parts) == 0 {
 		return equalTo(last), nil
 	}
-	// The earliest match of each part leaves the most text for the others, so nothing is retried.
+	// Take the earliest match of each part. That leaves the most text for the later parts, so no
+	// backtracking is needed.
 	return onString(func(text string) bool {
 		text, ok := strings.CutPrefix(text, parts[0])
 		for i := 1; ok && i < len(parts); i++ {

@@ -247,8 +247,8 @@ func TestMatchingAllocatesNothingForEachValue(t *testing.T) {
 	}
 }
 
-// FuzzFilter checks that no input panics, and that a filter gives the same result when it is
-// offered twice as alternatives.
+// FuzzFilter checks that no input causes a panic. It also checks that a filter F gives the same
+// result as {"$or": [F, F]}.
 func FuzzFilter(f *testing.F) {
 	for _, c := range conditionCases {
 		f.Add(`{"x": `+c.conditions+`}`, `{"x": `+c.matching+`}`, "String.Array")

@@ -141,7 +141,8 @@ func notInList(name string, condition any) error {
 	return fmt.Errorf("the conditions of %.80q must be in a list, such as [%s]", name, show(condition))
 }
 
-// isFilter reports whether a value can only be meant as a filter, because it is not a condition.
+// isFilter reports whether an element of a list should be read as a filter. That is the case if it
+// is not a valid condition.
 func isFilter(value any) bool {
 	_, err := parseCondition(value)
 	return err != nil

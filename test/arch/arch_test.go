@@ -121,7 +121,8 @@ var nodeParts = []string{
 	"capacity", "admission", "snapshotter", "repair", "leadership", "membership",
 }
 
-// maxClusterFiles keeps package cluster to the work of connecting the parts.
+// maxClusterFiles limits the size of package cluster, which should only connect the packages in
+// nodeParts.
 const maxClusterFiles = 30
 
 func TestThePartsOfANodeAreLayered(t *testing.T) {

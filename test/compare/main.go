@@ -71,7 +71,7 @@ func parse(args []string) (*options, error) {
 		custom = append(custom, t)
 		return err
 	})
-	_ = f.Parse(args) // exits on an error
+	_ = f.Parse(args) // Parse exits on an error.
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q; see -help", f.Arg(0))
 	}

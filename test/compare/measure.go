@@ -147,8 +147,8 @@ func (m *measurement) newQueue(ctx context.Context, count int) ([]load.Client, e
 	return clients, nil
 }
 
-// runMixed times large messages one at a time, and then small sends to another queue while all
-// large clients send.
+// runMixed first measures large messages, one at a time. It then measures small sends to another
+// queue, while all clients of the large messages send at once.
 func (m *measurement) runMixed(ctx context.Context, large []load.Client) (s sample, err error) {
 	small, err := m.newQueue(ctx, openLoopClients)
 	if err != nil {

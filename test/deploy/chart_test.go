@@ -19,7 +19,8 @@ import (
 
 const chart = root + "/deploy/helm"
 
-// variants use every value of the chart between them.
+// variants lists the configurations to test. Each value of the chart is set in at least one of
+// them.
 var variants = map[string][]string{
 	"default":     nil,
 	"five nodes":  {"replicas=5", "partition=1", "storage.size=1Ti", "storage.className=fast", "stopSeconds=300", "quotas.dataBytes=900000000000"},

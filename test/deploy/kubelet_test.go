@@ -121,7 +121,7 @@ func (p pod) command(program string, c corev1.Container, args ...string) *exec.C
 	for _, arg := range args {
 		cmd.Args = append(cmd.Args, local(arg))
 	}
-	// A pod has its address to itself, so these are the server's defaults.
+	// Listen on the server's default ports, but only at this pod's loopback address.
 	cmd.Env = []string{"HOME=" + p.path("/"), "SPOOLRAFT_HTTPS=" + local(":8443"), "SPOOLRAFT_PEER=" + local(":7000"), "SPOOLRAFT_GOSSIP=" + local(":7946")}
 	for _, from := range c.EnvFrom {
 		for name, value := range p.secrets[from.SecretRef.Name] {

@@ -26,8 +26,9 @@ const (
 	dropRate   = 0.2
 )
 
-// filters holds the filter of each subscribed queue. The one filter matches every message, so
-// that each node must evaluate it while its state lags and its leader changes.
+// filters holds the filter of each subscribed queue. Only one queue has a filter, and it matches
+// every message. Its purpose is to make the nodes evaluate a filter while their state lags and
+// their leader changes.
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {

@@ -46,7 +46,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestRunbooksRunTheirCommands: a command that only the text names could be wrong unnoticed.
+// Every command that a runbook mentions in its text must also appear in one of its examples. Only
+// the examples are run, so any other command could be wrong unnoticed.
 func TestRunbooksRunTheirCommands(t *testing.T) {
 	named, run := regexp.MustCompile("`(spoolraft [^`]+)`"), regexp.MustCompile("(?s)```console\n.*?```")
 	for _, page := range []string{"backup-and-restore", "damaged-data", "membership", "quorum-loss", "stale-copies"} {

@@ -44,8 +44,8 @@ func BenchmarkReplaceAtTheDiskLimit(b *testing.B) {
 	b.ReportMetric(float64(failed), "other-errors")
 }
 
-// BenchmarkCatchUpAtTheDiskLimit brings back a follower with a full disk, none of whose messages
-// still exist.
+// BenchmarkCatchUpAtTheDiskLimit restarts a follower whose disk is full. While it was down, the
+// other nodes consumed all of its messages and filled their disks with new ones.
 func BenchmarkCatchUpAtTheDiskLimit(b *testing.B) {
 	c := start(b, true)
 	c.fill(math.MaxInt)

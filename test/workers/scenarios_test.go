@@ -77,9 +77,9 @@ func outage(t *testing.T, k kind, on target) {
 	worker := s.start("--concurrency", "8")
 	s.awaitLines("start ", 100)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
-	// Wait for evidence of retries, because a slow machine might not have used up even
-	// immediate retries by now. On a legacy cluster, messages back off under their leases and
-	// count as pending.
+	// Wait until the counts show retries, because on a slow machine three seconds may be too short
+	// for a worker without backoff to fail a message. On a legacy cluster, a message keeps its
+	// lease while it backs off, so it counts as pending.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()

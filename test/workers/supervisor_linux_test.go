@@ -50,8 +50,9 @@ var (
 	}
 )
 
-// workLeftovers starts a worker for the scripts. Their steps start when the script has exited,
-// and end when the file "go" exists.
+// workLeftovers sends each script as a message, and starts a worker that runs them. A script calls
+// the shell function step in a process that it leaves behind. That function waits until the script
+// has exited, and then until the file "go" exists.
 func (s shellSite) workLeftovers(scripts []string, flags ...string) *process {
 	s.send(scripts...)
 	const script = `export script=$$
@@ -104,8 +105,8 @@ func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesTimer checks that a leftover sleep gets no time, even if it holds a filter's
-// pipe open.
+// commandLeavesTimer checks that the worker stops a leftover sleep process without waiting for it,
+// even if that process holds an output filter's pipe open.
 func commandLeavesTimer(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "600", "--", "bash", "-c", `exec > >(sort); sleep 600 & echo done now`)

@@ -168,10 +168,11 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	}
 }
 
-// windowStart returns the latest time at which the window of a key may have started, given the
-// time at which the key was claimed. After an outage, the leader cannot know whether clients
-// received responses for the entries that were in flight, so it restarts the windows of their
-// keys. This cannot apply to the key if a clearly later entry entered the log before any fault.
+// windowStart returns the latest time at which the deduplication window of a key may have started.
+//
+// The window normally starts when the key is claimed. After an outage, however, the leader restarts
+// the windows of the entries that were in flight, because their clients may have got no response. A
+// key is not affected if a clearly later entry reached the log before any fault began.
 func (x *index) windowStart(claimed int64, hit *history.Op) int64 {
 	next := hit.End
 	for _, o := range x.h.Ops {

@@ -123,8 +123,9 @@ func (l *ledger) addSettlement(g *grant, o *history.Op) {
 	}
 }
 
-// addUnseen records a receive key for which a response was lost and no response returned
-// messages. Its leases may have expired before the client could repeat the request.
+// addUnseen records a receive that may have leased messages which no client saw. That is possible
+// if one of its responses was lost and no other returned messages, because the leases may have
+// expired before the client repeated the request.
 func (l *ledger) addUnseen(attempts []*history.Op) {
 	if !slices.ContainsFunc(attempts, isUnknown) || slices.ContainsFunc(attempts, func(o *history.Op) bool { return len(o.Deliveries) > 0 }) {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkReceiveKeys verifies that a key is granted messages once, and that each replay
-// returns exactly the leases of that grant that are still live.
+// checkReceiveKeys verifies that a receive key leases messages only once. Each repeated request
+// with that key must return exactly those of its leases that are still live.
 func (l *ledger) checkReceiveKeys(r *report) {
 	replays := 0
 	for _, attempts := range inOrder(l.receives) {

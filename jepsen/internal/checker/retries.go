@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// checkExclusive verifies that a message has one live lease at a time, which is disclosed
-// under one receive key.
+// checkExclusive verifies that a message has one live lease at a time, and that all responses with
+// that lease belong to the same receive key.
 func (l *ledger) checkExclusive(r *report) {
 	r.Checked = len(l.grants)
 	for _, o := range l.h.Ops {

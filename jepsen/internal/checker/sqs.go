@@ -77,8 +77,9 @@ func newSQSLedger(x *index) *sqsLedger {
 	return l
 }
 
-// lateUses returns the requests with earlier receipt handles that may have taken effect after a
-// grant. A FIFO queue accepts none.
+// lateUses returns the requests that used the receipt handle of an earlier delivery, and that may
+// have taken effect after the grant g. It returns none for a FIFO queue, which rejects such
+// handles.
 func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
 	for _, earlier := range l.stays[g.ID].grants {
 		if l.fifo || earlier.Retries >= g.Retries || earlier.recv.Queue != g.recv.Queue {

@@ -49,7 +49,7 @@ func (c *Client) sqs(ctx context.Context, at Attempt, action string, body member
 	})
 	batch := strings.HasSuffix(action, "Batch")
 	if batch && whole.Outcome == history.Refused && whole.Status != 0 {
-		whole.Outcome = history.Unknown // an error for one entry can fail the whole request
+		whole.Outcome = history.Unknown // Some entries may have taken effect before one failed the whole request.
 	}
 	for _, o := range list {
 		if o.Status = whole.Status; o.Outcome == "" || whole.Outcome != history.OK {
@@ -75,8 +75,9 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 // sqsName returns the name that SQS clients use for a queue. Histories hold the native name.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
-// nativeID gives a MessageId the form of a native id. Its numbers are those of the queue and the
-// message plus a constant, so they keep their order.
+// nativeID converts an SQS MessageId to the form of a native message id. The two numbers in the
+// result differ from the real queue and message numbers by a constant, so the ids still sort in the
+// same order.
 func nativeID(uuid string) (string, error) {
 	digits := strings.ReplaceAll(uuid, "-", "")
 	if len(digits) == 32 && digits[12] == '8' {

@@ -115,10 +115,10 @@ type Movable interface {
 type Growable interface {
 	// Add creates a new node with an empty data directory, but does not start it.
 	Add() (node string, err error)
-	// Retire removes the node from the cluster, terminates it and empties its data directory.
-	// If permanent is true, the node can never be started again. The result byItself reports
-	// whether the node exited without being killed, as a removed node should. If the cluster
-	// refuses the removal, Retire returns ErrRefused and the node keeps running.
+	// Retire removes the node from the cluster, terminates it and empties its data directory. If
+	// permanent is true, the node can never be started again. The boolean result reports whether
+	// the node exited without being killed, as a removed node should. If the cluster refuses the
+	// removal, Retire returns ErrRefused and the node keeps running.
 	Retire(ctx context.Context, node string, permanent bool) (byItself bool, err error)
 	// Transfer asks the cluster to transfer leadership to the node, and returns the response
 	// status.

@@ -26,9 +26,9 @@ func clock(_ context.Context, e *env) (activeFault, error) {
 	return activeFault{target: node, detail: offset.String(), heal: func(context.Context) error { return c.SetClock(node, 0) }}, err
 }
 
-// clockBesideDead kills one node and shifts the clock of another, which is the leader at least
-// half of the time. With three nodes, no third clock then remains to show which of the two is
-// right.
+// clockBesideDead kills one node and shifts the clock of another, which is the leader at least half
+// of the time. In a cluster of three, the two remaining nodes then disagree about the time, and no
+// third clock can break the tie.
 func clockBesideDead(ctx context.Context, e *env) (activeFault, error) {
 	wrong, err := e.leaderOrAny(ctx)
 	if err != nil {
@@ -178,9 +178,10 @@ const (
 	headStart = 10 * time.Second
 )
 
-// powerHung lets only a minority store the last entries, cuts the power of all nodes, and lets
-// the majority elect a leader before the minority restarts. If the cluster acknowledged any of
-// those entries, the checkers report it as lost.
+// powerHung blocks fsync on a majority of the nodes, so that only a minority stores the last
+// entries. It then cuts the power of all nodes, and lets the majority elect a leader before the
+// minority restarts. If the cluster acknowledged any of those entries, the checkers report it as
+// lost.
 func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {
@@ -190,7 +191,7 @@ func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	followers := slices.DeleteFunc(e.some(len(nodes)), func(node string) bool { return node == leader })
 	hung := append(followers[:e.majority()-1], leader)
 	var errs []error
-	for _, node := range hung { // The leader is last, so that the others lack its last entry.
+	for _, node := range hung { // The leader's disk hangs last, so the hung followers miss its last entry.
 		errs = append(errs, d.HangSyncs(node, true))
 		e.sleep(ctx, hangTime)
 	}

@@ -265,8 +265,8 @@ func TestPowerHungRestartsTheHungMajorityFirst(t *testing.T) {
 	}
 }
 
-// TestHungIdleMeasuresElapsedTime: slow responses must not postpone the verdict until the
-// run has ended.
+// The hung-idle fault must time the leader by the clock, not by counting its polls. Otherwise slow
+// responses could postpone the verdict until the run has ended.
 func TestHungIdleMeasuresElapsedTime(t *testing.T) {
 	b := newRecordingCluster(t)
 	b.response = time.Second

@@ -133,8 +133,8 @@ func (m *Mesh) condition(l Link) (c Condition, changed <-chan struct{}, closed b
 	return c, m.changed, m.closed
 }
 
-// passable waits until none of the links is cut. It returns false if gone or the mesh is closed
-// first.
+// passable waits until none of the links is cut. It returns false if the mesh or the channel gone
+// is closed first.
 func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 	for {
 		open := true
@@ -145,7 +145,7 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 				return false
 			}
 			if changed == nil {
-				changed = ch // The first channel is closed by any change during this loop.
+				changed = ch // Keep the oldest channel, so that a change during this loop ends the wait below.
 			}
 			open = open && !c.Cut
 		}

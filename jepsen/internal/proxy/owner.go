@@ -90,8 +90,8 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 	defer f.Close()
 	for s := bufio.NewScanner(f); s.Scan(); {
-		// Splitting every line is too slow under the race detector. Dials would time out, and
-		// each would add another line.
+		// Avoid splitting every line, which is slow under the race detector. Dials would time out,
+		// and each new attempt would make the table longer.
 		_, line, _ := strings.Cut(s.Text(), ": ")
 		own, line, _ := strings.Cut(line, " ")
 		peer, line, _ := strings.Cut(line, " ")

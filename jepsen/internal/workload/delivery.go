@@ -180,8 +180,9 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	})
 }
 
-// probeWakeUps fails the head of a group while one long poll waits for its successor and
-// another for the dead letter. The move must wake both.
+// probeWakeUps fails the first message of a group, which moves it to the dead-letter queue. One
+// long poll is waiting for the group's next message, and another for the dead letter. The move must
+// wake both.
 func probeWakeUps(ctx context.Context, session *Session) {
 	s := newResolver(session)
 	s.send(s.message(probeQueue, "g", "probe.1"), s.message(probeQueue, "g", "probe.2"))

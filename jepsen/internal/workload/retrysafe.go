@@ -104,8 +104,8 @@ type receiveKeys struct {
 	unused []client.KeyedRecvRequest
 }
 
-// receive repeats the queue's oldest empty receive, or makes r if there is none. It returns
-// the request that it made and the response.
+// receive repeats the oldest receive that came back empty from the same queue. If there is none, it
+// sends the new request r. It returns the request that it sent and the response.
 func (k *receiveKeys) receive(s resolver, r client.KeyedRecvRequest) (client.KeyedRecvRequest, *history.Op) {
 	k.mu.Lock()
 	if i := slices.IndexFunc(k.unused, func(u client.KeyedRecvRequest) bool { return u.Queue == r.Queue }); i >= 0 {

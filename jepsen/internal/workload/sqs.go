@@ -106,8 +106,9 @@ func (w sqs) messages(s resolver, queue string) []client.SendRequest {
 	return list
 }
 
-// produceStandard relies on the SDK's retries alone. Some calls reuse an invocation id, with
-// other messages or, like a cloned process, with the same ones.
+// produceStandard sends to the standard queue, and retries only as an SDK does. Some calls reuse an
+// invocation id for different messages. Others repeat both the id and the messages, as a cloned
+// process would.
 func (w sqs) produceStandard(s resolver) {
 	list := w.messages(s, sqsStandardQueue)
 	send := func(at client.Attempt) []*history.Op { return s.API.SQSSend(requestContext(), at, list...) }

@@ -125,9 +125,8 @@ func TestOpenLoopLatencyIncludesAStall(t *testing.T) {
 		due, begun := r.Latencies[0], r.Latencies[1]
 		near(t, "the median", due.P50Ms, 1)
 		near(t, "the maximum", due.MaxMs, 1000)
-		// The stalled operation and the next 111 have latencies from 1,000 ms down to 1 ms.
-		// Each is 9 ms less than the last, because they are scheduled 10 ms apart and take 1
-		// ms.
+		// The stalled operation takes 1,000 ms, and the next 111 wait behind it. They are scheduled
+		// 10 ms apart and take 1 ms each, so each latency is 9 ms lower than the previous one.
 		near(t, "p99, with ten above", due.P99Ms, 1000-10*9)
 		near(t, "p90, with a hundred above", due.P90Ms, 1000-100*9)
 		near(t, "p99 of operations once begun", begun.P99Ms, 1)

@@ -69,8 +69,8 @@ func (c *client) appendKey(b []byte) []byte {
 	return strconv.AppendInt(append(b, '-'), int64(c.sends), 10)
 }
 
-// measured sends the prepared request like try, and also records its latency in the given
-// series.
+// measured sends the prepared request as the method try does. It also records the latency in the
+// given series.
 func (c *client) measured(series int, due time.Time, wait time.Duration, want int) (response, bool) {
 	begun := time.Now()
 	res, ok := c.try(due, wait, want)
@@ -129,8 +129,8 @@ func (c *client) prepareSend() {
 	c.finish(c.payload)
 }
 
-// randomHeader adds a header line that consists of prefix and one of n numbers. It adds nothing
-// if n is 0.
+// randomHeader adds a header line that starts with prefix and ends with a random number. The number
+// has n possible values. If n is 0, no header is added.
 func (c *client) randomHeader(prefix string, n int) {
 	if n > 0 {
 		c.request = append(c.request, prefix...)

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// firstToExpire returns the certificate whose expiry ends the validity of c: c itself, or one of
-// the intermediates and CAs above it. If there are several chains, as during the renewal of a
-// CA, the one that lasts longest counts.
+// firstToExpire returns the certificate that expires first in the chain of c, which consists of c,
+// its intermediates and its CA. While a CA is being renewed, c can have several chains. The
+// function then uses the chain that stays valid longest.
 func firstToExpire(c *x509.Certificate, intermediates, authorities []*x509.Certificate) *x509.Certificate {
 	if slices.ContainsFunc(authorities, c.Equal) || bytes.Equal(c.RawIssuer, c.RawSubject) && signedBy(c, c) {
 		return c
@@ -18,7 +18,8 @@ func firstToExpire(c *x509.Certificate, intermediates, authorities []*x509.Certi
 		if !signedBy(c, issuer) {
 			continue
 		}
-		rest := slices.DeleteFunc(slices.Clone(intermediates), issuer.Equal) // Certificates can sign each other.
+		// Use each issuer once, because certificates can sign each other in a cycle.
+		rest := slices.DeleteFunc(slices.Clone(intermediates), issuer.Equal)
 		if first := firstToExpire(issuer, rest, authorities); above == nil || first.NotAfter.After(above.NotAfter) {
 			above = first
 		}

@@ -52,10 +52,11 @@ func (i *Identity) Files() []string {
 	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.keyDir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }
 
-// Reload reads the files again. If a file is invalid or the certificate would fail
-// verification, it returns an error and keeps the previous certificate. However, it accepts a
-// certificate that would fail verification if lenient is set or the previous one would fail
-// too. In that case, it returns a warning.
+// Reload reads the files again. If a file is invalid, Reload returns an error and keeps the
+// previous certificate.
+//
+// A certificate that would fail verification is normally rejected in the same way. It is accepted
+// with a warning if lenient is set, or if the previous certificate would fail verification too.
 func (i *Identity) Reload(lenient bool) (warning string, err error) {
 	next, err := i.read()
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// issueFor issues a certificate for n1, after differ has modified a valid template.
+// issueFor issues a certificate for n1. It starts with a valid template, which the function differ
+// may modify.
 func issueFor(t *testing.T, ca *Authority, dir string, differ func(*x509.Certificate)) {
 	t.Helper()
 	key, keyPEM, err := newKey()

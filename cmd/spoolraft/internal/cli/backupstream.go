@@ -20,7 +20,8 @@ import (
 // standardStream is the file name that stands for standard input or output.
 const standardStream = "-"
 
-// isFile reports whether w is the given file, as standard output is for the name /dev/stdout.
+// isFile reports whether w writes to the file that info describes. For example, standard output
+// writes to /dev/stdout.
 func isFile(w io.Writer, info fs.FileInfo) bool {
 	file, ok := w.(*os.File)
 	if !ok {
@@ -54,8 +55,9 @@ func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string)
 	return err
 }
 
-// stream writes a backup to w, and checks it on the way. There is no file to remove after a
-// signal, so signals end the process at once, even while a write blocks.
+// stream writes a backup to w, and verifies its checksums on the way. It does not catch signals,
+// because it has no temporary file to remove. A signal therefore ends the process at once, even
+// while a write blocks.
 func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error {
 	if file, ok := w.(*os.File); ok && hasScreen(file) {
 		return usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")

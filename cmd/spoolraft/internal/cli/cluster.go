@@ -282,8 +282,8 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 	}
 }
 
-// progressFilter suppresses repeated progress messages. It lets a message that differs only in
-// its numbers through once per numbersEvery.
+// progressFilter suppresses repeated progress messages. If a message differs from the previous one
+// only in its numbers, it is printed at most once in the interval numbersEvery.
 type progressFilter struct {
 	last string
 	at   time.Time
@@ -330,8 +330,8 @@ func named(o client.Cluster, name string) (found []client.Node) {
 	return slices.DeleteFunc(slices.Clone(o.Nodes), func(n client.Node) bool { return n.Name != name })
 }
 
-// gone waits for a removal with an unknown outcome to take effect. It returns the original
-// error if the node is still a member.
+// gone is called after a removal request whose outcome is unknown. It waits until the node has left
+// the cluster, and returns the request's error if the node stays a member.
 func (w watcher) gone(unknown error, name, instance string) error {
 	is := func(n client.Node) bool { return n.Name == name && (instance == "" || n.Instance == instance) }
 	there := true

@@ -103,9 +103,10 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 // belongsTo reports whether a context has the admin key or the CAs of a prepared directory.
 func belongsTo(saved savedContext, dir string) bool {
 	if _, err := os.Stat(filepath.Join(dir, prepare.NodesDir)); err != nil {
-		return false // The cluster is new, even if its CA is not.
+		return false // No node was prepared yet, so a context with the same CA is another cluster's.
 	}
-	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile)) // Without one, only the key can match.
+	// If the file is unreadable, only the admin key can match.
+	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile))
 	return saved.Key != "" && saved.Key == prepare.AdminKey(dir) || saved.CA != "" && saved.CA == string(ca)
 }
 

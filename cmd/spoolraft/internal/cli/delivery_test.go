@@ -146,7 +146,8 @@ func TestReceiveKeyAndRepeatableSettlements(t *testing.T) {
 	s.holds("q", "c")
 }
 
-// Every first attempt takes effect and loses its response. No lease is stranded and no retry counted.
+// The node applies the first attempt of each receive and each ack, but drops the response. The CLI
+// must still print and ack every message once, without a nack or a release.
 func TestLostResponses(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -14,7 +14,8 @@ var (
 	// loop starts with an empty --after.
 	emptyFlags = []string{"after", "handle", "reason", "report", "separator"}
 
-	// dataCommands take the user's own data, which may be empty, after their first argument.
+	// dataCommands lists the commands whose arguments after the first are the user's own data,
+	// which may be empty.
 	dataCommands = []string{"send", "publish", "work"}
 )
 

@@ -137,7 +137,8 @@ type pipeOf struct {
 
 func (p pipeOf) Stat() (os.FileInfo, error) { return p.pipe.Stat() }
 
-// Ctrl-C ends the writer of a pipe in the middle of a line, a moment before the import notices it.
+// Ctrl-C can kill the program that writes to the pipe in the middle of a line, before the import
+// sees the signal. The import must not send that partial line.
 func TestInterruptedPipeSendsNoPartialLine(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -232,7 +233,7 @@ func TestExportCanBeImported(t *testing.T) {
 	s.prints("peek to", "Group g Attribute a=b")
 }
 
-// A file of long lines fills its requests, like a batch does.
+// An import of long lines must put many lines into each request, as an import of a batch does.
 func TestLinesShareRequests(t *testing.T) {
 	im := importer{}
 	input := input{Reader: strings.NewReader(strings.Repeat(strings.Repeat("x", 4000)+"\n", 2000))}

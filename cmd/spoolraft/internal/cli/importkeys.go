@@ -49,8 +49,9 @@ func newImportKeys(prefix string) importKeys {
 
 func (k importKeys) ofPosition(line int) string { return k.prefix + ":" + strconv.Itoa(line) }
 
-// ofContent returns the key for the next occurrence of a content. Counting occurrences keeps
-// identical lines apart without tying them to a position.
+// ofContent returns the deduplication key for the next message with this content. The key includes
+// how often the content has occurred so far. Identical lines therefore get different keys, which do
+// not depend on their line numbers.
 func (k importKeys) ofContent(content []byte) string {
 	id := idOf(content)
 	n := k.seen[id]
@@ -67,10 +68,10 @@ const probeLines = 4
 
 var errConsumed = errors.New("some of its messages have already left the queue")
 
-// adoptPositionKeys looks for an earlier import with the same prefix that used line numbers as
-// keys, as earlier releases did. It reads the messages stored under those keys, so that the same
-// content gets the same key again even if its line has moved. firstLine is the line number of
-// the input's first message.
+// adoptPositionKeys continues an import that an earlier release began. Those releases built
+// deduplication keys from the prefix and the line number. The function reads the messages that are
+// stored under such keys, so that each content keeps its key even if its line has moved. firstLine
+// is the line number of the input's first message.
 func (im *importer) adoptPositionKeys(ctx context.Context, firstLine int) error {
 	for from, count := 1, firstLine-1+probeLines; ; from, count = from+count, batchItems {
 		var found atomic.Bool
@@ -105,7 +106,9 @@ func (im *importer) adoptPositionKeys(ctx context.Context, firstLine int) error 
 	}
 }
 
-// lookupFailed lets the import continue if the API key or the server can never look up keys.
+// lookupFailed handles a failed lookup of a deduplication key. If the API key lacks permission or
+// the server lacks the route, it prints a note and returns nil, so that the import continues. It
+// returns any other error.
 func (im *importer) lookupFailed(err error) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.Kind == client.SpoolNotFound || !slices.Contains([]int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}, e.Status) {

@@ -75,10 +75,12 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 	}
 }
 
-// reportPassedOver reports the leased messages that a finished move of all states has skipped.
-// The job itself counts them only if it is a redrive in a fully upgraded cluster, so this
-// function counts the remaining messages that are older than the job. Skipped messages are an
-// error only for a redrive, because a move from a queue with consumers normally leaves some.
+// reportPassedOver runs after a job has moved the messages in all states. It reports the messages
+// that the job skipped because they were leased.
+//
+// Only a redrive in a fully upgraded cluster counts those messages itself. This function therefore
+// counts the remaining messages that are older than the job. They are an error only after a
+// redrive, because a move from a queue with consumers normally leaves some behind.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
 	if j.Tenant != "" {
 		noteTenantLeases(c, api, queue)

@@ -49,7 +49,8 @@ Exits with code 3 if there are none.`,
 		if err != nil {
 			return err
 		}
-		// A count that stops short of the end asks only for a sample, which needs no note.
+		// If the user chose a count below the maximum and more messages exist, the user wants only
+		// a sample. That case needs no note about the omitted messages.
 		if limit > 1 && (page.Next == "" || limit == maxPeek) {
 			notePeekLeftOut(c, api, args[0], page.Next != "")
 		}

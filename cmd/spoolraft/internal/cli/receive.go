@@ -227,7 +227,9 @@ func (r *receiver) request(ctx context.Context, api *client.Client, key string) 
 
 func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key string, wait time.Duration) ([]*client.Delivery, error) {
 	o := client.ReceiveOptions{Wait: wait, LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
-	size := 1 // Prefer single receives, because the leases of a batch would run down while its messages wait for a slow reader.
+	// Receive one message if possible. The leases of a batch could expire while a slow reader takes
+	// the output.
+	size := 1
 	switch {
 	case r.follow:
 		size = r.perGroup
@@ -245,8 +247,9 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 	return []*client.Delivery{d}, err
 }
 
-// handle prints and acknowledges messages in order, and releases those that it does not print.
-// It starts no further message once ctx has ended, and gives up the current one when finishing ends.
+// handle prints and acknowledges messages in order, and releases those that it does not print. Once
+// the context ctx has ended, it starts no further message. Once the context finishing has ended, it
+// also abandons the current message.
 func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.Delivery) error {
 	defer func() { r.release(deliveries) }()
 	for len(deliveries) > 0 && ctx.Err() == nil {
@@ -317,7 +320,7 @@ func (r *receiver) release(deliveries []*client.Delivery) {
 	}
 }
 
-// abandon releases whatever a receive without a response has leased.
+// abandon releases the messages that a receive may have leased although its response never arrived.
 func (r *receiver) abandon(key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()

@@ -148,7 +148,8 @@ func TestReceiveStaysWithTheNodeThatResponds(t *testing.T) {
 	}
 }
 
-// The deadline is shorter than the pause, so only a command that does not pause makes a second request.
+// recv --follow must pause after an empty receive. The test ends the command before that pause is
+// over, so a second request shows that the command did not pause.
 func TestFollowPausesBetweenEmptyReceives(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), emptyPause*3/4)
 	defer cancel()

@@ -49,8 +49,9 @@ func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Clie
 	return r.spoolless(c, run)
 }
 
-// spoolless adds the connection flags to c, and makes it call run with a client. A wrong number
-// of arguments is reported with the command's usage line.
+// spoolless sets up a command that needs no --spool flag. It adds the connection flags, and makes
+// the command call the given function with a client. A wrong number of arguments is reported with
+// the command's usage line.
 func (r *remote) spoolless(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&r.api, "api", "", "API address; separate several nodes with commas for failover (env SPOOLER_API, default "+defaultAPI+")")

@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// notesOnKafka lists the Kafka channels that can skip records after a restore. Before
-// [fsm.ChannelOptions], they cannot tell the old cluster's later commits from their own.
+// notesOnKafka lists the Kafka channels that can skip records after a restore. This affects backups
+// from before the log version [fsm.ChannelOptions]. Their channels cannot tell that an offset was
+// committed by the old cluster after the backup, so they continue from that offset.
 func notesOnKafka(m *fsm.Machine) (notes string) {
 	if m.Rules() >= fsm.ChannelOptions {
 		return ""

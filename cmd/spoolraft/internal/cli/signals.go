@@ -14,8 +14,9 @@ const (
 	// stopGrace is how long an interrupted command waits for a step that is in progress.
 	stopGrace = 5 * time.Second
 
-	// sameRequest is how long after the first signal further ones count as the same stop request.
-	// timeout(1) signals both the process and its group, and systemd can add SIGHUP to SIGTERM.
+	// sameRequest is the period after a first signal in which further signals count as the same
+	// stop request. One request can cause several signals: timeout(1) signals both the process and
+	// its group, and systemd can send SIGHUP along with SIGTERM.
 	sameRequest = 500 * time.Millisecond
 )
 
@@ -68,8 +69,9 @@ func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Con
 	})
 }
 
-// awaitTwoRequests cancels at the first signal, drops those that arrive until settle returns, and
-// returns the next one. It reports false if the channel is closed first.
+// awaitTwoRequests waits for a first signal and calls cancel. It ignores further signals until the
+// function settle returns, and then waits for a second signal, which it returns. It reports false
+// if the channel is closed first.
 func awaitTwoRequests(signals <-chan os.Signal, cancel context.CancelCauseFunc, settle func()) (interruption, bool) {
 	if first, ok := (<-signals).(syscall.Signal); ok {
 		cancel(interruption{first})

@@ -50,8 +50,8 @@ Messages without a tenant are not listed.`,
 	})
 }
 
-// noteTenantLeases follows a finished move of one tenant's messages, and warns that leased ones
-// were not moved. A message listing names no tenants, so it cannot count them.
+// noteTenantLeases runs after a job has moved one tenant's messages, and warns that leased messages
+// were not moved. It cannot count them, because a message listing does not show tenants.
 func noteTenantLeases(c *cobra.Command, api *client.Client, queue string) {
 	if q, err := api.QueueCounts(c.Context(), queue); err != nil || q.Stats.Pending > 0 {
 		notef(c.ErrOrStderr(), "any leased messages of the tenant stay in %s. Check with: spoolraft queue tenants %[1]s", queue)

@@ -40,8 +40,9 @@ func TestTenantCommands(t *testing.T) {
 	s.exits(ExitDone, "at most 1 messages of each tenant", "", "recv q --count 3 --wait 0")
 }
 
-// If the key ignored the tenant, removing one tenant's item from a file would give its key to
-// another tenant's equal item, which would then be dropped as a duplicate.
+// Two items that differ only in their tenant must get unrelated deduplication keys. Otherwise, if
+// the first item were removed from the file, the second would take over its key and be dropped as a
+// duplicate.
 func TestImportKeysIncludeTheTenant(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -22,7 +22,8 @@ const (
 	// stopJobWithin is far longer than it takes to end a command's processes, even on an overloaded
 	// machine. A cancelled message must not return before they have ended.
 	stopJobWithin = time.Minute
-	// sharedSignalWait is how long a stop signal that ended a command may take to reach the worker too.
+	// sharedSignalWait is how long the worker waits after a stop signal has ended a command. A
+	// supervisor may be sending the same signal to the worker.
 	sharedSignalWait = 500 * time.Millisecond
 	// outageLogEvery is the minimum interval between log lines about failed requests.
 	outageLogEvery = 10 * time.Second

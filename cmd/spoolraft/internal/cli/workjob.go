@@ -94,8 +94,9 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	return commandError(err, tail)
 }
 
-// lingerWithin keeps the default wait short of the timeout. Otherwise a command that always
-// leaves a helper behind would time out in every attempt.
+// lingerWithin returns how long to wait for the processes that a command leaves behind. Unless
+// --linger was given, that is at most half of the time until the timeout. Otherwise a command that
+// always leaves a process behind would time out in every attempt.
 func (j workJob) lingerWithin(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && !j.lingerIsSet {
 		return min(j.linger, time.Until(deadline)/2)
@@ -103,8 +104,9 @@ func (j workJob) lingerWithin(ctx context.Context) time.Duration {
 	return j.linger
 }
 
-// startWithPipes starts a command with pipes that Wait does not wait for, because background
-// processes inherit them.
+// startWithPipes starts a command with pipes for its standard input and standard error. It creates
+// the pipes itself, because cmd.Wait would wait for pipes that os/exec creates, and a background
+// process can keep them open.
 func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail, log *slog.Logger) (tree *proctree.Tree, err error) {
 	inRead, inWrite, err := os.Pipe()
 	if err != nil {
@@ -210,8 +212,8 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// awaitEnd waits for the rest of standard error, for up to stderrWait. Time spent writing to a
-// slow log does not count, unless hurry reports true.
+// awaitEnd waits up to stderrWait for the rest of standard error. Time spent writing to a slow log
+// extends the wait, unless the function hurry reports true.
 func (t *stderrTail) awaitEnd(hurry func() bool) {
 	const step = stderrWait / 20
 	for left := stderrWait; left > 0; {

@@ -125,8 +125,8 @@ func (l Layout) API() string {
 
 // config returns the config.yaml of a node.
 //
-// Every node expects all nodes that are known when it is prepared. Nodes that are added later
-// therefore cannot bootstrap a second cluster among themselves.
+// The setting expect counts all nodes that are known so far, including the running ones. Nodes that
+// are added later are therefore too few to bootstrap a second cluster among themselves.
 func (l Layout) config(n Node) []byte {
 	var join []string
 	for _, other := range l.Nodes {
@@ -136,7 +136,7 @@ func (l Layout) config(n Node) []byte {
 	advertise, listen := "# advertise: ADDRESS  # Set this if the machine has several private addresses.", ""
 	if ip, err := netip.ParseAddr(n.Host); err == nil {
 		advertise = fmt.Sprintf("advertise: %q", n.Host)
-		if ip.IsLoopback() { // Nodes on loopback addresses share a machine, and so its ports.
+		if ip.IsLoopback() { // Loopback nodes share a machine, so each must listen only on its own address.
 			listen = n.Host
 		}
 	}

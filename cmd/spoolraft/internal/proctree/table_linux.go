@@ -58,7 +58,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 	names, err := dir.Readdirnames(0)
 	// Kernel threads have no session.
 	selected := func(id int) bool { return id > 0 && (session == anySession || id == session) }
-	inner := map[int]int{} // pids by their entries in /proc, which differ after "unshare --pid"
+	inner := map[int]int{} // maps a name in /proc to the pid in our namespace; they differ after "unshare --pid"
 	for _, name := range names {
 		entry, err := strconv.Atoi(name)
 		if err != nil {
@@ -111,8 +111,9 @@ func namespace(entry string) string {
 	return name
 }
 
-// readFromOuterProc reads a process of this PID namespace from the /proc of an outer one, as
-// after "unshare --pid". The parent is still an entry of that /proc.
+// readFromOuterProc reads a process when /proc belongs to an outer PID namespace, as it does after
+// "unshare --pid". It skips processes outside our namespace. The result identifies the parent by
+// its pid in the outer namespace.
 func readFromOuterProc(outer int) (p process, started int, running bool) {
 	if namespace(strconv.Itoa(outer)) != namespace("self") {
 		return p, 0, false

@@ -58,8 +58,8 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 		background = without(func(p process) bool { return p.filter })
 		filters    = without(func(p process) bool { return !p.filter })
 	)
-	// A script leaves a sleep process behind whenever it kills a timer's subshell. Do not wait for
-	// those, or for the filters whose pipes they may hold open.
+	// A script often starts a timer in a subshell. Killing that subshell leaves its sleep process
+	// behind. Do not wait for such a process, or for an output filter whose pipe it may hold open.
 	idle := func(p process) bool { return p.name == "sleep" && !p.filter }
 	working := func() []process {
 		all := t.members()

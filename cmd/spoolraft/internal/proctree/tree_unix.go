@@ -70,8 +70,8 @@ func (s *system) descendants() []process {
 // anySession selects all processes in a listing.
 const anySession = 0
 
-// propagate calls add for each process for which missing reports true, and repeats until there
-// is none.
+// propagate grows a set of processes until it is complete. The function missing reports whether a
+// process belongs in the set but is not in it yet, and the function add puts it there.
 func propagate(all []process, missing func(process) bool, add func(process)) {
 	for again := true; again; {
 		again = false

@@ -29,14 +29,15 @@ const noKeys = "none"
 // shorten keeps enough of a hash to tell files apart.
 func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
 
-// fileReport is what a node tells the other members about its key and certificate files. Its
-// JSON form is the node's note, so its field names must not change.
+// fileReport is what a node tells the other members about its key and certificate files. Nodes of
+// different versions exchange it as JSON, so its field names must not change.
 type fileReport struct {
 	Warnings     []string          `json:",omitempty"`
 	Fingerprints map[string]string // by flag
 }
 
-// fileStatus publishes the state of a node's files, as its note and as metrics.
+// fileStatus publishes the state of a node's files in two ways: as metrics, and as a note, which is
+// a short text that the cluster passes to the other members.
 type fileStatus struct {
 	node    string
 	secrets *secrets
@@ -63,7 +64,8 @@ func (f *fileStatus) collectors() []prometheus.Collector {
 	return []prometheus.Collector{f.expiry, f.rejected, f.differs}
 }
 
-// note is the node's cluster.Config.Note.
+// note returns the text that this node shares with the other members. It implements
+// cluster.Config.Note.
 func (f *fileStatus) note() string { return *f.encoded.Load() }
 
 // update refreshes the note and the metrics, given the members' notes. It must not run during a
@@ -109,8 +111,9 @@ func oneIf(condition bool) float64 {
 // expiryNotice is how long before a certificate expires the status warns.
 const expiryNotice = 14 * 24 * time.Hour
 
-// describeExpiry returns "" unless the certificate needs attention. A short-lived certificate
-// does so only in the last quarter of its life, because tools renew it before then.
+// describeExpiry describes a certificate that expires soon, and returns "" for any other. A
+// short-lived certificate counts only in the last quarter of its life, because tools renew it
+// before then.
 func describeExpiry(c *x509.Certificate) string {
 	at := c.NotAfter.UTC().Format(time.RFC3339)
 	switch left := time.Until(c.NotAfter); {

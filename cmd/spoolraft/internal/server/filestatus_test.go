@@ -46,7 +46,7 @@ func TestFileStatus(t *testing.T) {
 	want := func(warning, metrics string) {
 		t.Helper()
 		notes := make(map[string]string)
-		for range 2 { // The second round sees the notes of the first.
+		for range 2 { // Each node sees the others' new reports only in the second round.
 			for _, n := range nodes {
 				for _, f := range n.secrets.files {
 					f.reloadIfChanged(slog.New(slog.DiscardHandler))

@@ -28,8 +28,9 @@ import (
 )
 
 const (
-	// These timeouts add up to less than 30 s, and a running channel delivery adds its own. The
-	// files in deploy allow 90 s. Docker's default is 10 s, and by then another node leads.
+	// These shutdown timeouts add up to less than 30 s. A running channel delivery extends the
+	// shutdown by its own timeout, so the files in deploy/ allow 90 s. Docker kills a node after 10
+	// s by default, but the node has transferred leadership by then.
 	resignTimeout = 4 * time.Second
 	// drainTimeout bounds how long requests other than channel deliveries may take to end.
 	drainTimeout = 10 * time.Second
@@ -169,8 +170,8 @@ func (n *node) stop() error {
 	return n.leave(ctx)
 }
 
-// leave closes the channels and then the cluster node. The channels go first because they need
-// the cluster to settle their claims, for which they have until draining ends.
+// leave closes the channels and then the cluster node. The channels close first, because they need
+// the cluster to settle their claims. They may take until the context draining ends.
 func (n *node) leave(draining context.Context) error {
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

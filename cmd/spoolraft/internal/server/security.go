@@ -207,7 +207,7 @@ func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloa
 			return "", fmt.Errorf("%s: %w", path, err)
 		}
 		replace(keys)
-		// The order does not count, because a node accepts all of its keys.
+		// Sort the keys first. A node accepts all of its keys, so their order is irrelevant here.
 		s.fingerprints[flag] = shorten(sha256.Sum256(bytes.Join(slices.SortedFunc(slices.Values(keys), bytes.Compare), nil)))
 		return "", nil
 	}

@@ -9,8 +9,11 @@ type Line struct {
 }
 
 // Splitter splits a stream into lines as its blocks arrive. It accepts the same encodings as
-// [Decode]. Lines are payloads, so it keeps a carriage return inside a line, unless the stream
-// has no other line endings. Such streams, and UTF-16, yield their lines with the last block.
+// [Decode].
+//
+// Lines become payloads, so a carriage return inside a line is kept. It ends a line only if the
+// stream has no other line endings. For such a stream, and for UTF-16, all lines are returned with
+// the last block.
 type Splitter struct {
 	File string // the name that errors use
 	Raw  bool   // split at LF only, and neither decode nor check the bytes

@@ -152,7 +152,7 @@ func (s *Site) start(node int, binary string, args ...string) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	s.processes.Go(func() {
-		runtime.LockOSThread() // the slow disk and Pdeathsig both belong to the thread
+		runtime.LockOSThread() // The slow disk's filter and Pdeathsig both apply to the starting thread.
 		if s.Fsync > 0 {
 			if err := s.disk.Attach(); err != nil {
 				started <- err

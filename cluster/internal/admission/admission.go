@@ -56,9 +56,27 @@ func (a *Controller) weigh(items []*propose.Item) {
 	for _, i := range items {
 		if c := i.Command(); c.Topic != "" {
 			_, subscriptions := a.cfg.Replica.Fanout(c.Spool, c.Topic)
-			i.Charge(max(subscriptions-1, 0) * (c.DataBytes() + max(len(c.Sends()), 1)*copyOverheadBytes))
+			i.Charge(a.copyBytes(c, subscriptions))
 		}
 	}
+}
+
+// copyBytes estimates the size of a publish's copies beyond the first. A duplicate counts as
+// nothing, so that a client makes progress by repeating a batch that was only partly accepted.
+func (a *Controller) copyBytes(c *fsm.Command, subscriptions int) (bytes int) {
+	if c.Op == fsm.OpSendInOrder {
+		for i := range c.Sends() {
+			bytes += a.copyBytes(&c.Sends()[i], subscriptions)
+		}
+		return bytes
+	}
+	if c.Route != nil {
+		subscriptions -= len(c.Route.Excluded)
+	}
+	if subscriptions <= 1 || c.Op == fsm.OpSend && c.Keyed && !a.cfg.Replica.Grows(c) {
+		return 0
+	}
+	return (subscriptions - 1) * (c.DataBytes() + copyOverheadBytes)
 }
 
 func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }

@@ -2,6 +2,8 @@ package admission
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -111,6 +113,33 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 	for _, c := range []fsm.Command{receive, send("stored by the next leader")} {
 		if out, _ := l.do(c); out.Err != fsm.ErrNoLeader {
 			t.Errorf("command %d got %+v", c.Op, out)
+		}
+	}
+}
+
+// The copies of this batch exceed what the leader queues at one time.
+func TestRepeatingABatchWithALargeFanOutMakesProgress(t *testing.T) {
+	l := newLeader(t)
+	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})
+	for i := range 33 {
+		queue := fmt.Sprint("q", i)
+		l.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue})
+		l.do(fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "t", Queue: queue, Subscription: &fsm.Subscription{}})
+	}
+	batch, payload := make([]fsm.Command, 12), strings.Repeat("x", 512<<10)
+	for i := range batch {
+		batch[i] = send(fmt.Sprint(i))
+		batch[i].Queue, batch[i].Topic, batch[i].Payload = "", "t", payload
+	}
+	for attempt, stored := 1, 0; stored < len(batch); attempt++ {
+		before := stored
+		for _, out := range l.dispatcher.DoAll(t.Context(), batch) {
+			if out.Err == nil && out.Result.Code == fsm.CodeOK {
+				stored++
+			}
+		}
+		if stored == before || stored-before == len(batch) {
+			t.Fatalf("attempt %d stored %d publishes, want some but not all", attempt, stored-before)
 		}
 	}
 }

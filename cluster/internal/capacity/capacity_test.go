@@ -68,3 +68,12 @@ func TestOneMembersMemoryFillsTheClusterButOneDiskDoesNot(t *testing.T) {
 		}
 	}
 }
+
+func TestEachCopyCountsTowardTheMemory(t *testing.T) {
+	send := fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: "a lamp"}
+	publish := fsm.Command{Op: fsm.OpSend, Topic: "t", Payload: "a lamp"}
+	got := footprint(&fsm.Batch{Commands: []fsm.Command{send, publish}}, []fsm.Result{{}, {Targets: []uint64{1, 2, 3}}})
+	if want := int64(4 * send.Footprint()); got != want {
+		t.Errorf("a send and three copies count as %d bytes, want %d", got, want)
+	}
+}

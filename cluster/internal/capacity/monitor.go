@@ -166,12 +166,16 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 
 // OnApplied adds a batch's estimated memory to the budget.
 func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
-	bytes := 0
-	for i := range b.Commands {
-		bytes += b.Commands[i].Footprint() * max(len(results[i].Targets), 1)
-	}
-	c.cfg.Memory.Add(int64(bytes))
+	c.cfg.Memory.Add(footprint(b, results))
 	c.reserve()
+}
+
+// footprint estimates the memory that a batch has added. A publish counts once for each copy.
+func footprint(b *fsm.Batch, results []fsm.Result) (bytes int64) {
+	for i := range b.Commands {
+		bytes += int64(b.Commands[i].Footprint() * max(len(results[i].Targets), 1))
+	}
+	return bytes
 }
 
 // reserve updates the memory that the budget reserves for the growth of stored messages.

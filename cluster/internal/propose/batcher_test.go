@@ -156,6 +156,40 @@ func TestBatcherRefuses(t *testing.T) {
 	}
 }
 
+func TestATopicAndAQueueOfOneNameHaveSeparateKeysInFlight(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	publish := keyed("", "k", "")
+	publish.Topic = "q"
+	other := publish
+	other.Topic = "other"
+	b.Submit(o.item(0, keyed("q", "k", "")), o.item(1, publish), o.item(2, other), o.item(3, publish))
+	if len(o.got) != 1 || o.got[3].Result.Code != fsm.CodeDedupInFlight {
+		t.Errorf("only the repeated publish should be rejected, but the outcomes are %+v", o.got)
+	}
+}
+
+func TestALargeFanOutDelaysOnlyOtherPublishes(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	send := fsm.Command{Op: fsm.OpSend, Queue: "q"}
+	publish := func(slot int) *Item {
+		i := o.item(slot, fsm.Command{Op: fsm.OpSend, Topic: "t"})
+		i.Charge(2 * maxQueueBytes)
+		return i
+	}
+	b.Submit(o.item(0, send), publish(1), o.item(2, send), publish(3))
+	if len(o.got) != 1 || o.got[3].Err != ErrBusy {
+		t.Fatalf("only the second publish should be rejected, but the outcomes are %+v", o.got)
+	}
+	for entry := range 3 {
+		if items := b.queue.take().items; len(items) != 1 {
+			t.Fatalf("entry %d has %d commands, but the publish should have an entry to itself", entry, len(items))
+		}
+	}
+	if b.Submit(publish(4)); len(o.got) != 1 {
+		t.Errorf("a publish to the emptied queue got %+v", o.got[4])
+	}
+}
+
 func TestBatcherBoundsAnEntry(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	half := strings.Repeat("x", MaxBatchBytes/2)

@@ -8,25 +8,34 @@ const smallCommandBytes = 8 << 10
 // commandQueue holds the commands that wait for a log entry or a frame. Its owner must
 // synchronize access.
 type commandQueue struct {
-	items []*Item
-	bytes int
-	small int // the number of items of at most smallCommandBytes
+	items     []*Item
+	bytes     int
+	copyBytes int // the part of bytes that stands for the copies of publishes
+	small     int // the number of items of at most smallCommandBytes
 }
 
 // fits reports whether the queue can take an item. An empty queue takes any item.
+//
+// The copies of publishes have a separate allowance of maxBytes, which the last publish may
+// exceed. A large fan-out therefore neither displaces other commands nor needs an empty queue.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
-	return len(q.items) == 0 || len(q.items) < maxQueueCommands && q.bytes+i.bytes() <= maxBytes
+	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
+		return false
+	}
+	return len(q.items) == 0 || len(q.items) < maxQueueCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
 }
 
 func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
 
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
-	q.count(i.bytes(), 1)
+	q.count(i, 1)
 }
 
-func (q *commandQueue) count(size, sign int) {
+func (q *commandQueue) count(i *Item, sign int) {
+	size := i.bytes()
 	q.bytes += sign * size
+	q.copyBytes += sign * i.copyBytes
 	if size <= smallCommandBytes {
 		q.small += sign
 	}
@@ -52,7 +61,7 @@ func (b *batch) add(from *commandQueue, i *Item) bool {
 	if len(b.items) == maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
 		return false
 	}
-	from.count(size, -1)
+	from.count(i, -1)
 	if !i.take() {
 		i.leave()
 		return true

@@ -135,6 +135,9 @@ func queueText(c commandLine) string {
 
 // details formats the fields that only some commands have.
 func details(c commandLine) (d []string) {
+	if c.Topic != "" {
+		d = append(d, "topic "+c.Topic)
+	}
 	if t := c.Token; t != nil {
 		d = append(d, fmt.Sprintf("%s %s.%d", t.Sort, t.ID, t.Moves))
 	}

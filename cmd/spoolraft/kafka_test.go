@@ -88,10 +88,16 @@ func (r *kafkaRig) list(of func(*kafkatest.Broker) string) string {
 func (r *kafkaRig) read(topic, reach string) {
 	r.Helper()
 	r.nodes[0].put("/v1/spools/default/queues/"+topic, `{"maxRetries": 0, "leaseTimeoutSeconds": 0}`)
+	r.readInto(fmt.Sprintf(`{"enqueue": {"queue": %q}}`, topic), topic, reach)
+}
+
+// readInto creates a channel that passes the topic's records to one step.
+func (r *kafkaRig) readInto(step, topic, reach string) {
+	r.Helper()
 	r.nodes[0].put("/v1/channels/"+topic, fmt.Sprintf(`{
 		"deduplication": {"header": "Idempotency-Key", "window_secs": 3600},
-		"steps": [{"enqueue": {"queue": %q}}],
-		"ingress": {"kafka": {"topic": %q, "group": %q, %s}}}`, topic, topic, topic, reach))
+		"steps": [%s],
+		"ingress": {"kafka": {"topic": %q, "group": %q, %s}}}`, step, topic, topic, reach))
 }
 
 // stored returns the number of messages in a queue.
@@ -125,6 +131,21 @@ func (r *kafkaRig) newEvents(topic string, partitions int32, repeat int) *events
 	r.create(topic, partitions)
 	r.read(topic, r.secured())
 	return &events{kafkaRig: r, topic: topic, repeat: repeat, next: make([]int, partitions)}
+}
+
+// newPublishedEvents is like newEvents, but the channel publishes to a topic with two subscribers.
+// One is the queue with the name of the Kafka topic. The filter of the other matches nothing.
+func (r *kafkaRig) newPublishedEvents(topic string) *events {
+	r.Helper()
+	const spool = "/v1/spools/default"
+	r.create(topic, 2)
+	r.nodes[0].put(spool+"/topics/"+topic, "")
+	for queue, subscription := range map[string]string{topic: "", "idle": `{"filter": {"type": ["none"]}}`} {
+		r.nodes[0].put(spool+"/queues/"+queue, `{"maxRetries": 0, "leaseTimeoutSeconds": 0}`)
+		r.nodes[0].put(spool+"/topics/"+topic+"/subscriptions/"+queue, subscription)
+	}
+	r.readInto(fmt.Sprintf(`{"publish": {"topic": %q}}`, topic), topic, r.secured())
+	return &events{kafkaRig: r, topic: topic, repeat: 5, next: make([]int, 2)}
 }
 
 // produce keeps appending records to all partitions until stop is closed.
@@ -270,7 +291,7 @@ func testKafkaFailures(t *testing.T) {
 		brokers = 3
 	}
 	r := newKafkaRig(t, brokers, startAll)
-	topics := []*events{r.newEvents("keyed", 8, 5), r.newEvents("unkeyed", 8, 0)}
+	topics := []*events{r.newEvents("keyed", 8, 5), r.newEvents("unkeyed", 8, 0), r.newPublishedEvents("published")}
 	stop := make(chan struct{})
 	var producing sync.WaitGroup
 	t.Cleanup(producing.Wait) // Wait for the producers even if the test fails.
@@ -287,6 +308,9 @@ func testKafkaFailures(t *testing.T) {
 	for _, e := range topics {
 		e.awaitStored(e.topic, e.n.Load())
 		e.check()
+	}
+	if n, err := r.stored("idle"); n != 0 || err != nil {
+		t.Errorf("the subscriber whose filter matches nothing has %d messages, %v", n, err)
 	}
 }
 

@@ -96,7 +96,7 @@ func (c stateCollector) queues(nowMs int64, ch series) {
 		s.report(ch)
 	}
 	reportTopics(topics, maxTopicsReported, ch)
-	reportSubscribers(topics, queues, spools, ch)
+	reportSubscribers(topics, queues, spools, c.n.capacity.Resources(), ch)
 	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.Serving()
 	for _, q := range shown {
 		q.report(nowMs, ch)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -17,11 +18,13 @@ var (
 	descFiltered             = desc("subscription_filtered_total", "Publishes that did not match a subscription's filter. Every node reports the same value.", "spool", "topic", "queue")
 	descSkipped              = desc("subscription_skipped_total", "Publishes that a subscription missed because its queue was missing or draining. Every node reports the same value.", "spool", "topic", "queue")
 	descSubscriberUsed       = desc("subscriber_used_ratio", "The fraction of a spool's quota that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "cap")
+	descSubscriberNode       = desc("subscriber_node_ratio", "The estimated fraction of this node's memory budget or disk that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "resource")
 	descTopicsOmitted        = desc("topics_omitted", "Topics that have no metrics of their own. Only the 1,000 with the most publishes are reported.")
 	descSubscriptionsOmitted = desc("subscriptions_omitted", "Subscriptions that have no metrics of their own. Only 1,000 are reported, starting with those that are skipping publishes.")
 
 	topicDescs = []*prometheus.Desc{
-		descPublished, descUnrouted, descTopicKeys, descCopied, descFiltered, descSkipped, descSubscriberUsed, descTopicsOmitted, descSubscriptionsOmitted,
+		descPublished, descUnrouted, descTopicKeys, descCopied, descFiltered, descSkipped, descSubscriberUsed, descSubscriberNode,
+		descTopicsOmitted, descSubscriptionsOmitted,
 	}
 )
 
@@ -88,10 +91,20 @@ func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	return slices.Concat(skipping, skipped, others)
 }
 
+<<<<<<< Updated upstream
 // reportSubscribers reports the subscribed queues that use at least a tenth of one of their spool's
 // quotas. If the spool exceeds the quota, a queue must use a tenth of the spool's actual usage
 // instead. Each quota therefore has at most ten series.
 func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, ch series) {
+=======
+// copyMemoryBytes is roughly the memory that a copy needs once its payload is on disk.
+const copyMemoryBytes = 120
+
+// reportSubscribers reports the subscribed queues that use at least a tenth of a quota, or of the
+// node's memory or disk. If a spool exceeds its quota, a queue must hold a tenth of what the spool
+// uses, so that no quota has more than ten series.
+func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, ch series) {
+>>>>>>> Stashed changes
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {
 		for i := range t.Subscriptions {
@@ -102,13 +115,15 @@ func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[
 		if !subscribed[[2]string{q.spool, q.name}] {
 			continue
 		}
-		report := func(name string, usedByQueue, usedBySpool, quota uint64) {
-			if quota > 0 && 10*usedByQueue >= max(quota, usedBySpool) {
-				ch.gauge(descSubscriberUsed, float64(usedByQueue)/float64(quota), q.spool, q.name, name)
+		report := func(d *prometheus.Desc, name string, usedByQueue, usedBySpool, limit uint64) {
+			if limit > 0 && 10*usedByQueue >= max(limit, usedBySpool) {
+				ch.gauge(d, float64(usedByQueue)/float64(limit), q.spool, q.name, name)
 			}
 		}
 		s := spools[q.spool]
-		report("messages", q.stats.Total, s.stats.Total, s.Caps.MaxMessages)
-		report("data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Caps.MaxDataBytes)
+		report(descSubscriberUsed, "messages", q.stats.Total, s.stats.Total, s.Caps.MaxMessages)
+		report(descSubscriberUsed, "data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Caps.MaxDataBytes)
+		report(descSubscriberNode, fsm.OnMemory, q.stats.Total*copyMemoryBytes, 0, uint64(node.Memory))
+		report(descSubscriberNode, fsm.OnDisk, q.stats.DataBytes, 0, node.Disk)
 	}
 }

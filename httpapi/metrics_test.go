@@ -139,7 +139,10 @@ func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
 		registry.MustRegister(v)
 	}
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "deleted_total", Help: "Records."}, []string{"channel"})
-	registry.MustRegister(counter)
+	subscribers := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "spoolraft_subscriber_used_ratio", Help: "A fraction."}, []string{"queue"})
+	subscribers.WithLabelValues("secret-a").Set(0.25)
+	subscribers.WithLabelValues("secret-b").Set(0.5)
+	registry.MustRegister(counter, subscribers)
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Metrics, c.Nameless = registry, true })
 	want := func(lines ...string) {
 		t.Helper()
@@ -157,7 +160,7 @@ func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
 		`waiting_seconds{spool="(hidden)",state="failed"} 1`, `used_ratio{spool="(hidden)",state="failed"} 1`, `degraded{spool="(hidden)",state="failed"} 1`)
 	counter.DeleteLabelValues("secret-a")
 	counter.WithLabelValues("secret-b").Add(1)
-	want(`deleted_total{channel="(hidden)"} 9`)
+	want(`deleted_total{channel="(hidden)"} 9`, `spoolraft_subscriber_used_ratio{queue="(hidden)"} 0.5`)
 }
 
 // TestMetricsAreCompressed checks that a client that accepts gzip gets it.

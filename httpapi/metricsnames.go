@@ -16,11 +16,10 @@ const hiddenName = "(hidden)"
 var (
 	nameLabels = []string{"spool", "channel", "queue", "topic"}
 	// Only some queues and topics have series of their own, so a sum over them would mislead.
-	// Alerts use the series of spools instead, except for skippedCopies.
+	// Such series are omitted, unless they belong to one of the alertMetrics.
 	partialLabels = []string{"queue", "topic"}
+	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
 )
-
-const skippedCopies = "spoolraft_subscription_skipped_total"
 
 // nameless is a [prometheus.Gatherer] that hides the names that users have chosen. Series that
 // differ only in those names become one series.
@@ -44,7 +43,7 @@ func (n *nameless) Gather() ([]*dto.MetricFamily, error) {
 	families, err := n.from.Gather()
 	families = slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
 		mergeable := f.GetType() == dto.MetricType_GAUGE || f.GetType() == dto.MetricType_COUNTER
-		return hasLabel(f, partialLabels) && f.GetName() != skippedCopies || hasLabel(f, nameLabels) && !mergeable
+		return hasLabel(f, partialLabels) && !slices.Contains(alertMetrics, f.GetName()) || hasLabel(f, nameLabels) && !mergeable
 	})
 	before := n.parts
 	n.parts = make(map[string]float64, len(before))

@@ -197,6 +197,19 @@ groups:
           summary: "The subscribed queue {{ $labels.queue }} uses {{ $value | humanizePercentage }} of the {{ $labels.cap }} quota of spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota."
 
+      - alert: SpoolraftSubscriberFillsNode
+        # A node is full at 70% of its memory budget.
+        expr: |
+          max by (job, spool, queue, resource) (
+            spoolraft_subscriber_node_ratio{resource="memory"} and on (job, instance) spoolraft_memory_used_bytes > 0.6 * spoolraft_memory_limit_bytes
+            or spoolraft_subscriber_node_ratio{resource="disk"} and on (job, instance) spoolraft_disk_free_bytes < 2 * spoolraft_disk_reserved_bytes
+          )
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The subscribed queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the {{ $labels.resource }} of a nearly full node"
+          description: "A full cluster rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or give the nodes more capacity."
+
       - alert: SpoolraftSubscriptionSkipped
         # The counter falls while a restarted node replays its log, which increase() would mistake for a reset.
         # The second comparison covers skips before the first scrape and during an outage.

@@ -180,6 +180,19 @@ tests:
               summary: The subscribed queue audit uses 75% of the messages quota of spool default of spoolraft
               description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota.
 
+  - name: a slow subscriber is named once a node is short of what that subscriber uses
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_memory_limit_bytes{job="spoolraft", instance="a"}', values: 100x9}
+      - {series: 'spoolraft_memory_used_bytes{job="spoolraft", instance="a"}', values: 60x4 65x5}
+      - {series: 'spoolraft_disk_reserved_bytes{job="spoolraft", instance="a"}', values: 10x9}
+      - {series: 'spoolraft_disk_free_bytes{job="spoolraft", instance="a"}', values: 50x9}
+      - {series: 'spoolraft_subscriber_node_ratio{job="spoolraft", instance="a", spool="default", queue="audit", resource="memory"}', values: 0.4x9}
+      - {series: 'spoolraft_subscriber_node_ratio{job="spoolraft", instance="a", spool="default", queue="mail", resource="disk"}', values: 0.3x9}
+    promql_expr_test:
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 4m}
+      - {expr: 'count by (queue) (ALERTS{alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{queue="audit"}', value: 1}]}
+
   - name: skipped publishes alert for an hour, even before the first scrape, and not again when a node replays its log
     interval: 1m
     input_series:

@@ -86,6 +86,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1), neglectSubscribers, []string{"SpoolraftSubscriberFillsSpool", "SpoolraftSubscriptionSkipped"}},
+		{"spoolraft-subscriber", parts.StartClusterOf(t, binary, 1), fillDiskWithCopies, []string{"SpoolraftSubscriberFillsNode"}},
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted"}},
@@ -238,17 +239,22 @@ func setClock(t *testing.T, n *parts.Node, offset string) {
 // fillDisk gives a node a disk that is smaller than the node's reserve.
 func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Kill()
-	if out, err := testtool.Command(t, testtool.Mount, "-t", "tmpfs", "-o", "size=128m", "tmpfs", nodes[0].Data).CombinedOutput(); err != nil {
+	mountSmallDisk(t, nodes[0])
+	must(t, os.WriteFile(filepath.Join(nodes[0].Data, "else"), make([]byte, 70<<20), 0o600))
+	nodes[0].Start(t)
+}
+
+// mountSmallDisk replaces the data directory of a stopped node with an empty disk of 128 MiB.
+func mountSmallDisk(t *testing.T, node *parts.Node) {
+	if out, err := testtool.Command(t, testtool.Mount, "-t", "tmpfs", "-o", "size=128m", "tmpfs", node.Data).CombinedOutput(); err != nil {
 		t.Fatalf("mount: %v\n%s", err, out)
 	}
 	t.Cleanup(func() {
-		nodes[0].Kill()
-		if out, err := exec.Command("umount", nodes[0].Data).CombinedOutput(); err != nil {
+		node.Kill()
+		if out, err := exec.Command("umount", node.Data).CombinedOutput(); err != nil {
 			t.Errorf("umount: %s", out)
 		}
 	})
-	must(t, os.WriteFile(filepath.Join(nodes[0].Data, "else"), make([]byte, 70<<20), 0o600))
-	nodes[0].Start(t)
 }
 
 // stallFollower sends more than one node's log has space for, which takes only a few entries.

@@ -32,3 +32,23 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsSpool", spool="events", queue="slow"}`)
 	s.awaitData(t, "an alert names the deleted queue", `ALERTS{alertname="SpoolraftSubscriptionSkipped", topic="orders", queue="deleted"}`)
 }
+
+// fillDiskWithCopies gives a node a small disk, and publishes more than a tenth of its size to a
+// subscriber without consumers. The disk never has twice its reserve free.
+func fillDiskWithCopies(t *testing.T, nodes []*parts.Node, s server) {
+	nodes[0].Kill()
+	mountSmallDisk(t, nodes[0])
+	nodes[0].Start(t)
+	c := clientOf(t, nodes...)
+	_, err := c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
+	must(t, err)
+	_, err = c.CreateQueue(t.Context(), "slow", client.Settings{})
+	must(t, err)
+	_, err = c.Subscribe(t.Context(), "orders", "slow", client.SubscribeOptions{})
+	must(t, err)
+	for range 13 {
+		_, err = c.Publish(t.Context(), "orders", client.Message{Payload: make([]byte, 1<<20)})
+		must(t, err)
+	}
+	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsNode", queue="slow", resource="disk"}`)
+}

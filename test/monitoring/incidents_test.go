@@ -257,7 +257,8 @@ func mountSmallDisk(t *testing.T, node *parts.Node) {
 	})
 }
 
-// stallFollower sends more than one node's log has space for, which takes only a few entries.
+// stallFollower gives one node a small disk, and sends large messages until that node cannot append
+// to its log.
 func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
 	fillDisk(t, nodes[2:], s)
 	c := clientOf(t, nodes[:2]...)
@@ -275,8 +276,9 @@ func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
 	})
 }
 
-// damagePayloads damages one payload on both nodes and another on one node, where it also makes a
-// file unreadable. A backup then reads every payload, so that the test need not wait for the scrubber.
+// damagePayloads damages one payload on both nodes, and a second payload on only one node. It also
+// makes a file unreadable on that node. A backup then reads every payload, so that the test need
+// not wait for the background check to find the damage.
 func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
@@ -384,7 +386,8 @@ func failDeliveries(t *testing.T, nodes []*parts.Node, _ server) {
 	}
 }
 
-// deleteUnreadRecords leaves a consumer group with a committed offset that retention has overtaken.
+// deleteUnreadRecords deletes records that a consumer group has not read yet, as Kafka's retention
+// would.
 func deleteUnreadRecords(t *testing.T, brokers []string, topic, group string) {
 	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic))
 	must(t, err)

@@ -215,7 +215,7 @@ func (b *batch) part(items []int) []int {
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
-		k.effect = once // Every item is safe to retry, so the request need not wait long for a hung leader.
+		k.effect = once // Every item is safe to retry, so the client can give up early on a leader that hangs.
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)

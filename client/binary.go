@@ -67,8 +67,8 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendBatch appends an encoded batch to b. The function item encodes each item into a reused
-// buffer.
+// appendBatch appends an encoded batch to b. It calls the function item to encode each item into a
+// reused buffer.
 func appendBatch(b []byte, sort byte, items []int, item func(b []byte, i int) []byte) []byte {
 	b = binary.AppendUvarint(append(b, batchVersion, sort), uint64(len(items)))
 	var buf []byte

@@ -44,7 +44,7 @@ type call struct {
 
 	timeout  time.Duration   // limits one attempt, not counting wait; 0 selects the timeout of the [pace]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
-	fallback *call           // the request for a cluster that does not support this one
+	fallback *call           // a simpler request to send if the cluster does not support this one
 
 	ownRateWait bool // the caller waits out a rate limit, so RateLimited is not retried
 
@@ -91,8 +91,8 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	}
 }
 
-// receiptWindow is how long the client relies on the receipt of a repeatable settlement.
-// The server keeps it for 120 seconds by its own clock.
+// receiptWindow is how long the client trusts the server to remember a repeatable settlement. The
+// server remembers it for 120 seconds by its own clock.
 const receiptWindow = 100 * time.Second
 
 // attemptLog tracks whether any failed attempt at one change may have taken effect.
@@ -105,7 +105,9 @@ func (l *attemptLog) record(e *Error, p *pace) {
 	l.unknown = l.unknown || e.Outcome == Unknown
 	l.withoutReceipt = l.withoutReceipt || !e.repeatable
 	if e.Kind == StaleToken && !l.withoutReceipt && time.Since(p.start) < receiptWindow {
-		l.unknown = false // A successful attempt would have left a receipt.
+		// If an earlier attempt had succeeded, the server would have remembered it and reported
+		// success again.
+		l.unknown = false
 	}
 }
 
@@ -137,7 +139,9 @@ type pace struct {
 	timeout  time.Duration // timeout of the next attempt
 	pause    time.Duration
 	attempts int
-	shortcut bool // whether the first attempt went directly to the leader, in which case it does not count toward a round over the nodes
+	// shortcut is set if the first attempt went directly to the leader. That attempt does not count as
+	// part of a round over the nodes.
+	shortcut bool
 }
 
 func (c *Client) newPace() *pace {
@@ -282,7 +286,7 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response,
 	return a, nil
 }
 
-// exchange sends a request, and survives the failure of a transport that the user supplied.
+// exchange sends a request. It returns an error if a transport that the user supplied panics.
 func (c *Client) exchange(req *http.Request) (res *http.Response, err error) {
 	if c.config.Transport == sharedTransport() {
 		return c.http.Do(req)

@@ -24,9 +24,9 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n\n%s", e.value, e.stack) }
 
-// isolate calls the user's code in its own goroutine, and turns a panic or runtime.Goexit into an
-// error. If ctx ends first, it abandons the goroutine, so the caller may read what f writes
-// only if the error is nil. The name is the subject of the error's text.
+// isolate calls the user's function f in its own goroutine, and turns a panic or runtime.Goexit into
+// an error that begins with name. If ctx ends first, isolate returns while f is still running. The
+// caller may therefore read what f writes only if the error is nil.
 func isolate(ctx context.Context, name string, f func()) error {
 	result := make(chan error, 1)
 	go func() {

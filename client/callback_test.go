@@ -68,7 +68,8 @@ func TestFailingCallbacks(t *testing.T) {
 	}
 }
 
-// The handler returns an error with a nil pointer, which panics when the error is unwrapped.
+// The handler returns a nil pointer as its error, so unwrapping that error panics. The consumer must
+// survive this.
 func TestErrorThatPanics(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{MaxRetries: new(0)})

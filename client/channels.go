@@ -45,7 +45,8 @@ type ChannelKafka struct {
 	DeadLettersTotal        int64    `json:"deadLettersTotal"`
 	DeadLetterFailuresTotal int64    `json:"deadLetterFailuresTotal"` // failed attempts to write a dead letter to Kafka
 	RebalancesTotal         int64    `json:"rebalancesTotal"`
-	// records that were skipped as duplicates by their Kafka key although their body differed
+	// LostUpdatesTotal counts the records that were skipped as duplicates because of their Kafka key,
+	// although their bodies differed.
 	LostUpdatesTotal    int64     `json:"lostUpdatesTotal"`
 	DeletedRecordsTotal int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
 	LastError           string    `json:"lastError"`           // empty if no error has occurred

@@ -76,9 +76,10 @@ type clusterState struct {
 	shortcut       shortcut
 }
 
-// WithRetries returns a client that retries for retryFor and calls onRetry, which may be nil.
-// It tries the next node if one is silent for failoverAfter, a limit that doubles with each
-// round over the nodes, up to [Config.Timeout]. Both durations must be positive.
+// WithRetries returns a client that retries for the duration retryFor, and calls onRetry, which may be
+// nil, before each retry. It tries the next node if one does not respond within failoverAfter. That
+// limit doubles with each round over the nodes, up to [Config.Timeout]. Both durations must be
+// positive.
 //
 // The two clients share what they learn about the cluster, such as which node responds.
 func (c *Client) WithRetries(retryFor, failoverAfter time.Duration, onRetry func(*Error)) *Client {

@@ -30,7 +30,8 @@ const (
 	defaultAbandonAfter = 2 * time.Second
 	// settleGrace is how long a settlement is still tried after the drain deadline or the end of its lease.
 	settleGrace = 5 * time.Second
-	// maxHeld limits the failed messages that wait out their backoff without occupying a worker.
+	// maxHeld limits the failed messages that the consumer keeps leased during their backoff, on a
+	// cluster that cannot delay a nack. These messages do not occupy a worker.
 	maxHeld = 1000
 )
 
@@ -139,8 +140,9 @@ func (r *consumerRun) work() error {
 	return nil
 }
 
-// next polls with one receive key until it gets a message, learns that no attempt leased one,
-// or the shutdown begins. It returns [RateLimited] only after it has waited for the next token.
+// next polls with one receive key. It returns when it gets a message, when it knows that no attempt
+// leased one, or when the shutdown begins. If the queue is rate limited, next waits until the limit
+// allows another delivery, and then returns [RateLimited].
 func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	k := c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}).keyed(key)

@@ -240,8 +240,8 @@ func TestLeaseIsGone(t *testing.T) {
 	}
 }
 
-// Under a rate limit, the number of receives depends on the number of messages and not of
-// workers. This holds even if the server does not let a receive wait for the limit.
+// Under a rate limit, the number of receives must grow with the number of messages, and not with the
+// number of workers. This holds even if the server does not let a receive wait for the limit.
 func TestIdleWorkersCostNothing(t *testing.T) {
 	t.Parallel()
 	const messages, workers = 30, 100

@@ -21,8 +21,8 @@ const (
 	legacyFor = 5 * time.Second
 )
 
-// withFallback returns a copy of the call, to which the caller adds optional features. The
-// original becomes the copy's fallback.
+// withFallback returns a copy of the call, to which the caller adds optional features. If the cluster
+// rejects those, the client sends the original call instead.
 func (k call) withFallback() call {
 	if k.fallback == nil {
 		k.fallback = new(k)
@@ -41,7 +41,8 @@ func (k call) keyed(key string) call {
 	return k
 }
 
-// repeatable asks for a receipt of the settlement, if the client is configured to.
+// repeatable asks the server to remember the settlement, so that a retry gets the same result. It does
+// so only if the client is configured for that.
 func (c *Client) repeatable(k call) call {
 	if c.config.Repeatable {
 		k = k.withFallback()
@@ -56,8 +57,8 @@ func (c *Client) isLegacy() bool { return c.upgradeCheck.Load() != nil }
 
 func (c *Client) markLegacy() { c.upgradeCheck.Store(new(time.Now().Add(legacyFor))) }
 
-// checkUpgrade asks a legacy cluster for its features, if that is due. Trying a feature again
-// would stall the caller, because a half-upgraded cluster can take seconds to reject it.
+// checkUpgrade periodically asks a legacy cluster which features it supports. The client does not
+// simply try a feature again, because a half-upgraded cluster can take seconds to reject it.
 func (c *Client) checkUpgrade(ctx context.Context, p *pace) {
 	due := c.upgradeCheck.Load()
 	if due == nil || time.Now().Before(*due) || !c.upgradeCheck.CompareAndSwap(due, new(time.Now().Add(legacyFor))) {
@@ -73,7 +74,7 @@ func (c *Client) checkUpgrade(ctx context.Context, p *pace) {
 	}
 }
 
-// unsupported reports whether a legacy cluster would reject an optional feature this way.
+// unsupported reports whether e is an error with which a legacy cluster rejects an optional feature.
 func unsupported(e *Error) bool {
 	return e != nil && !e.foreign && (e.Kind == UpgradePending || e.Kind == UnknownHeader || e.Status == http.StatusBadRequest && e.Kind == "")
 }
@@ -94,7 +95,9 @@ func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*respo
 	fallback.read = k.read
 	a, err := c.attempt(ctx, p, fallback)
 	if err != nil {
-		return nil, err // The rejection may be due to the caller's mistake, so it does not prove that the cluster is a legacy one.
+		// The rejection may be due to the caller's mistake, so it does not prove that the cluster is a
+		// legacy one.
+		return nil, err
 	}
 	if !known {
 		c.markLegacy()

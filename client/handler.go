@@ -48,8 +48,9 @@ func failureReason(err error) string {
 	return fmt.Sprint(err) // Unlike err.Error, this survives a nil pointer in the interface.
 }
 
-// handle runs the handler in its own goroutine, so that it can be abandoned after its timeout
-// or the drain deadline. A handler that only lost its lease keeps its worker until it returns.
+// handle runs the handler in its own goroutine, so that the consumer can abandon it after its timeout
+// or the drain deadline. Losing the lease only cancels the handler's context: the worker still waits
+// for the handler to return.
 func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	ctx, cancel := r.withTimeout(leased)
 	defer cancel()

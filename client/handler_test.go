@@ -68,7 +68,7 @@ func TestAbandonAfter(t *testing.T) {
 	go func() {
 		defer close(defaultPassed)
 		<-cancelled
-		// This returns when the handler of a second message has been abandoned.
+		// Wait until another consumer has timed out and abandoned the handler of a second message.
 		_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, Handle: func(context.Context, *client.Delivery) error {
 			<-defaultPassed
 			return nil

@@ -22,8 +22,8 @@ const (
 	// searchAfter is the number of consecutive forwarded writes that start a search. A program
 	// that makes fewer would exit before it could benefit.
 	searchAfter = 3
-	// The pause between searches doubles until a write takes the shortcut. The client may not
-	// have the leader's address, or may write too rarely to use it.
+	// The pause between searches doubles until a write goes directly to the leader. Searching often
+	// would be wasteful if the client lacks the leader's address or seldom writes.
 	firstSearchPause, maxSearchPause = time.Second, time.Minute
 	// avoidFor is how long searches skip an address at which the shortcut has failed. Such a
 	// node may still respond to probes.
@@ -31,8 +31,9 @@ const (
 	// shortcutTimeout limits a probe, and a retriable request that takes the shortcut. The
 	// other nodes replace a hung leader in less time.
 	shortcutTimeout = 3 * time.Second
-	// freshFor is how recently the leader must have responded to get a write that cannot be
-	// retried. A follower would forward such writes to a hung leader for longer.
+	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only
+	// if the leader has responded within this time. A follower takes longer than that to notice a hung
+	// leader, so the shortcut adds no risk.
 	freshFor = time.Second
 )
 
@@ -93,8 +94,8 @@ func (s *shortcut) failed(address string) {
 	}
 }
 
-// noteLeader records what the response to a successful write says about its node. Older
-// servers say nothing.
+// noteLeader records whether the node that accepted a write is the leader. Older servers do not report
+// that.
 func (c *Client) noteLeader(address string, header http.Header) {
 	s := &c.shortcut
 	s.mu.Lock()

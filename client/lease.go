@@ -23,8 +23,9 @@ type keptLease struct {
 	stopRenewing context.CancelFunc
 	renewer      sync.WaitGroup
 
-	// settlements is read-locked while the handler settles. A renewal that finds the lease
-	// used up must not cancel the very request that used it up.
+	// The handler's own settlement holds a read lock on settlements while it is in flight. A
+	// concurrent renewal may find that this settlement has ended the lease. It then waits for the lock
+	// before it cancels the handler's context, so that the settlement still gets its response.
 	settlements sync.RWMutex
 }
 
@@ -56,7 +57,7 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	attemptTimeout := failoverAfter
-	if d.left > 0 { // This fits four attempts between the first renewal and the end of the lease.
+	if d.left > 0 { // A sixth of the lease allows four attempts between the first renewal and the end of the lease.
 		attemptTimeout = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
@@ -118,8 +119,8 @@ func (l *keptLease) settle(s Settle) {
 	case err == nil:
 	case !leaseGone(err):
 		l.run.report(l.delivery, err)
-	// A stale token after an unknown outcome is not reported, because an earlier attempt
-	// probably succeeded without a receipt.
+	// A stale token after an unknown outcome is not reported. An earlier attempt probably succeeded,
+	// on a cluster that does not remember settlements.
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}

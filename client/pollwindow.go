@@ -5,10 +5,9 @@ import (
 	"sync"
 )
 
-// pollWindow limits how many idle workers of a consumer poll at a time, so that its requests
-// follow the supply of messages and not the number of workers. The window grows by one with
-// each message, which doubles it with every round trip while there is a backlog, and halves
-// with each poll that gets none.
+// pollWindow limits how many idle workers of a consumer poll at a time, so that the number of requests
+// depends on the supply of messages and not on the number of workers. Each received message raises the
+// limit by one, so during a backlog it doubles with every round trip. Each empty poll halves it.
 type pollWindow struct {
 	mu      sync.Mutex
 	changed sync.Cond

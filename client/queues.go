@@ -118,8 +118,8 @@ type Counts struct {
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
 
-	// QuietSince is when the longest-waiting tenant without a lease became due. If it is
-	// old, the queue lacks consumers. It is zero in a queue without named tenants.
+	// QuietSince is the time since which some tenant has had a deliverable message but no lease. If it
+	// is long ago, the queue has too few consumers. It is zero in a queue without named tenants.
 	QuietSince time.Time `json:"quietSince,omitzero"`
 }
 

@@ -150,7 +150,8 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	if c.config.RetryFor > 0 { // The client would retry a 429 anyway, so the server may as well wait.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
-	// Giving up on a receive without a key can strand a lease, so it always gets the full timeout.
+	// If the client abandons a receive without a key, a message can stay leased to nobody. Each
+	// attempt therefore gets the full timeout.
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 
@@ -226,8 +227,9 @@ const (
 	longestLease  = 365 * 24 * time.Hour
 )
 
-// until returns how long the lease in a response lasts. Older servers do not say, or report
-// decades just after a restart. The estimate then uses the clock of the responding node.
+// until returns the remaining time of the lease in a response. Older servers omit that time, or report
+// decades just after a restart. In those cases, until estimates it by the clock of the responding
+// node.
 func (a *response) until(at time.Time) time.Duration {
 	if ms, err := strconv.ParseInt(a.header.Get(headerRemaining), 10, 64); err == nil && ms <= longestLease.Milliseconds() {
 		return max(time.Duration(ms)*time.Millisecond, time.Millisecond)

@@ -107,8 +107,8 @@ func TestLeaderSearch(t *testing.T) {
 	}
 }
 
-// The client's current node is a, and it has a shortcut to b, when the nodes' states change.
-// The test runs on synctest's clock.
+// Each case starts with a client that uses node a and sends its writes directly to the leader b. The
+// nodes' states then change. The test runs on synctest's clock.
 func TestShortcutKeepsFailover(t *testing.T) {
 	hung := [3]string{"false", "hung", "true"}
 	for _, tt := range []struct {

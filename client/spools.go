@@ -57,7 +57,7 @@ func (c *Client) Spool(ctx context.Context, spool string) (Spool, error) {
 	return fetch[Spool](ctx, c, call{method: http.MethodGet, path: spoolPath(spool)})
 }
 
-// DeleteSpool removes a spool that has no queues.
+// DeleteSpool removes a spool that has no queues or topics.
 func (c *Client) DeleteSpool(ctx context.Context, spool string) error {
 	_, err := c.do(ctx, call{effect: everyTime, method: http.MethodDelete, path: spoolPath(spool), read: noBody(http.StatusNoContent)})
 	return err

@@ -70,9 +70,9 @@ func (c *Client) subscriptionPath(topic, queue string) string {
 	return c.topicPath(topic) + "/subscriptions/" + url.PathEscape(queue)
 }
 
-// Publish stores a copy of a message in every subscribed queue whose filter matches, or in
-// none of them. It is retried like [Client.Send]. The message's key belongs to the topic, and
-// the message cannot request a handle.
+// Publish stores a copy of a message in every subscribed queue whose filter matches. It stores either
+// all of these copies or none. It is retried like [Client.Send]. The message's key belongs to the
+// topic, and the message cannot request a handle.
 func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
 	return c.send(ctx, c.topicPath(topic)+"/publish", m)
 }

@@ -26,7 +26,9 @@ func (c *request) authorize(need Scope) *problem {
 	if p != nil {
 		return p
 	}
-	if c.key == nil && !c.bodyRead { // A request that is authorized again already holds memory.
+	// A request that is authorized for the second time has already reserved memory, so it keeps its
+	// owner.
+	if c.key == nil && !c.bodyRead {
 		c.chargeTo(digest)
 	}
 	return c.permit(k, need)
@@ -78,9 +80,9 @@ func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
 	return k, problemOfKeys(err)
 }
 
-// authorizeSpool checks that the API key may use the spool in the path. A request that names no
-// spool requires a key for all spools. So does creating, changing or deleting a spool, because
-// a restricted key must not lift its own quotas.
+// authorizeSpool checks that the API key may use the spool in the path. A request that names no spool
+// requires a key for all spools. Creating, changing or deleting a spool requires such a key too,
+// because a restricted key must not lift its own quotas.
 func (c *request) authorizeSpool() *problem {
 	changesSpool := c.op.spools && c.op.method != http.MethodGet
 	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !changesSpool) {

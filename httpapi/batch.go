@@ -23,7 +23,7 @@ func CheckSendItem(item []byte) error { return batch.CheckSend(item) }
 type batchPlan struct {
 	commands []fsm.Command
 	items    []int         // for each command, the index of its item
-	ordered  map[int][]int // for the first item of an OpSendInOrder, all of its items
+	ordered  map[int][]int // the items of each OpSendInOrder command, keyed by the first of them
 	results  []batch.Result
 	counts   []itemCount
 }
@@ -72,7 +72,7 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 	return c.s.broker.DoAll(c.commandContext(), commands)
 }
 
-// runBatch proposes the plan's commands and writes the response. It calls succeeded to build the
+// runBatch proposes the plan's commands and writes the response. The function succeeded builds the
 // result of each command that was not rejected.
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
 	if len(b.commands) > 0 {

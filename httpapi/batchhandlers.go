@@ -45,8 +45,9 @@ func sendBatch(c *request) *problem {
 	return nil
 }
 
-// planSends builds the commands of a send-batch. The items of a group form one command, at the
-// position of the first, so that the cluster cannot reject one of them and store its successor.
+// planSends builds the commands of a send-batch. All items of one group become a single command, at
+// the position of the group's first item. The cluster therefore cannot reject one item and still store
+// a later item of that group.
 func (c *request) planSends(items []batch.Send) *batchPlan {
 	b := newBatchPlan(len(items))
 	fill := func(command *fsm.Command, item *batch.Send) {
@@ -75,8 +76,8 @@ func (c *request) planSends(items []batch.Send) *batchPlan {
 	return b
 }
 
-// groupItems returns the indexes of each group's items, up to its first invalid one. It marks
-// the items after that as rejected.
+// groupItems returns the indexes of each group's items, up to the group's first invalid item. It marks
+// the later items of that group as rejected.
 func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
 	for i := range items {
@@ -155,7 +156,9 @@ func receiveBatch(c *request) *problem {
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs) // The deadlines differ only if a receive key is repeated.
+			// The leases of a batch have the same deadline, unless the response repeats an earlier
+			// grant for a receive key.
+			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)
 		if err := c.respondBatch(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {

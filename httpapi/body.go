@@ -21,7 +21,7 @@ const (
 	maxJSONBytes = 64 << 10
 	// pieceBytes is how much memory a body reserves ahead of the bytes that have arrived.
 	pieceBytes = 32 << 10
-	// maxReusedPieces limits the pieces that one body keeps alive for reuse.
+	// maxReusedPieces is the largest number of buffers that one request returns to bodyPieces.
 	maxReusedPieces = 64
 )
 
@@ -102,8 +102,8 @@ var errNoBodyMemory = errors.New("no memory is available for the body")
 // readUpTo reads the body until it ends or has maxBytes. It reserves memory piece by piece, so
 // that a client that stalls holds little more than it has sent.
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
-	// A head that is no larger than the connection's own buffer needs no reservation. It is the
-	// whole body of most requests.
+	// The first bytes of a body, up to the size of the connection's own buffer, need no memory
+	// reservation. Most bodies are no longer than that.
 	headBytes := min(maxBytes, plain.MaxBytes)
 	if maxBytes > headBytes && plain.HasArrived(c.r) {
 		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {

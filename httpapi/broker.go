@@ -21,9 +21,9 @@ type Broker interface {
 	// ReceiveMany is like Receive for up to count messages. Their payloads total at most
 	// maxBytes, but the first message is delivered whatever its size.
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
-	// Await calls wake, possibly more than once, when a Receive on the queue may find a
-	// message. Waiters are woken in the order in which they called Await. The caller calls
-	// leave when it stops waiting, or after the Receive that follows a wake.
+	// Await registers a long poll. It calls wake, possibly more than once, when a Receive on the queue
+	// may find a message. Waiters are woken in the order in which they registered. The caller must
+	// call leave when it stops waiting, or after the Receive that follows a call of wake.
 	Await(spool, queue string, wake func()) (leave func())
 	// Read runs a linearizable query.
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)

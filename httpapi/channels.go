@@ -36,8 +36,8 @@ type Channels interface {
 	// Degraded returns the channels whose key store is failing, with the consequences for their
 	// deliveries.
 	Degraded() map[string]string
-	// OwnCall reports whether a request with this mark comes from a channel of this cluster
-	// that is not allowed to send it.
+	// OwnCall reports whether a request was sent by a channel of this cluster that is not allowed to
+	// send it. The mark is the header value by which channels identify their requests.
 	OwnCall(mark string) bool
 	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError.
@@ -138,7 +138,8 @@ func putDocument(c *request) *problem {
 		c.s.channels.Await(c.document, result.Version)
 	}
 	if getDocument(c) != nil {
-		// The read's own error would claim that nothing was changed.
+		// The change was applied, but the usual response to a failed read says that nothing was
+		// changed.
 		return problemUnconfirmed
 	}
 	return nil
@@ -198,14 +199,15 @@ func channelStatus(c *request) *problem {
 	return nil
 }
 
-// keyRulesLink accompanies errors about a key, as the Idempotency-Key draft asks.
+// keyRulesLink is the Link header of errors about an idempotency key. The IETF draft on
+// Idempotency-Key asks for such a link to the documentation.
 const keyRulesLink = `<https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#retry-a-delivery>; rel="describedby"; type="text/html"`
 
 var origins = http.NewCrossOriginProtection()
 
-// deliver passes the request to a channel, which calls back for the checks that other
-// operations make before they run. The delivery continues if the client disconnects, because
-// its steps may already have had effects.
+// deliver passes the request to a channel. Other operations are authenticated and validated before
+// they run, but here the channel decides which checks apply and calls back for them. The delivery
+// continues if the client disconnects, because its steps may already have had effects.
 func deliver(c *request) *problem {
 	authenticate := func() error {
 		if p := c.authorize(c.op.scope); p != nil {

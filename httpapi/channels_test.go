@@ -235,7 +235,8 @@ func TestAWebhookReachesAQueueWithItsHeaders(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t)
 	wantStatus(t, do(c, "PUT", testQueue, "{}"), 201)
-	// The channel first uses a plain send, and then a send with a claim.
+	// The first channel stores its messages with ordinary sends. The second also claims a
+	// deduplication key.
 	for _, more := range []string{"", `"deduplication": {"header": "X-GitHub-Delivery"}, `} {
 		wantStatus(t, do(c, "PUT", testChannel, `{`+more+`"steps": [{"enqueue": {"queue": "orders"}}], "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`), 200)
 		wantStatus(t, do(c, "POST", testDelivery+"?shop=1", "Hello, World!", "Content-Type", "application/json", "X-GitHub-Event", "push", "X-GitHub-Delivery", "1",
@@ -323,8 +324,8 @@ func TestConfiguringChannels(t *testing.T) {
 	wantStatus(t, do(c, "DELETE", testChannel, ""), 204)
 }
 
-// TestPutThatCannotBeReadBack checks that the response does not deny a stored change if the
-// following read fails.
+// TestPutThatCannotBeReadBack stores a channel and makes the read after that fail. The response must
+// not claim that nothing was changed.
 func TestPutThatCannotBeReadBack(t *testing.T) {
 	stored := func(fsm.Command) (fsm.Result, error) { return fsm.Result{Version: 1}, nil }
 	for name, b := range map[string]*fakeBroker{

@@ -122,7 +122,7 @@ func clusterOverview(c *request) *problem {
 	return nil
 }
 
-// removeNode continues if the client disconnects, as transferLeadership does.
+// removeNode removes a node from the cluster. The removal continues if the client disconnects.
 func removeNode(c *request) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
@@ -169,8 +169,8 @@ func backup(c *request) *problem {
 	return nil
 }
 
-// confirmBackup records that a backup is stored. Only the job can know that, because an upload
-// can fail after the node has sent the last byte.
+// confirmBackup records that a backup was stored safely. Only the program that takes the backup can
+// know that, because its upload can fail after the node has sent the last byte.
 func confirmBackup(c *request) *problem {
 	c.s.metrics.backupTime.SetToCurrentTime()
 	c.respond(http.StatusNoContent)

@@ -25,7 +25,7 @@ func (d *deadlines) next() context.Context {
 		return latest
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+brokerTimeout))
-	_ = cancel // The context ends at its deadline, because its last user is unknown.
+	_ = cancel // No request knows whether it is the last user of the shared context, so only the deadline ends it.
 	made := &deadline{ctx, now.Add(deadlineStep)}
 	d.latest.Store(made)
 	return made

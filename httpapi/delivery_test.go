@@ -280,7 +280,8 @@ func TestOrderedGroups(t *testing.T) {
 	})
 }
 
-// TestGroupsAreStoredAsAPrefix rejects items in the handler and in the state machine.
+// TestGroupsAreStoredAsAPrefix checks that no later item of a group is stored after one was rejected,
+// whether the handler or the state machine rejected it.
 func TestGroupsAreStoredAsAPrefix(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		for _, bad := range []sentItem{
@@ -348,8 +349,8 @@ func TestStatsShowWaitingReceives(t *testing.T) {
 	}
 }
 
-// TestJobTakesOnlyWhatWasCounted fails a message in the same millisecond in which the
-// statistics were read.
+// TestJobTakesOnlyWhatWasCounted checks that a job with asOf skips a message that failed after the
+// statistics were read, even within the same millisecond.
 func TestJobTakesOnlyWhatWasCounted(t *testing.T) {
 	s, b := newDeliveryServer(t, "")
 	counted, later := leaseOne(t, s), leaseOne(t, s)

@@ -25,7 +25,8 @@ type problem struct {
 	outcome           string // the metric label, if it differs from kind
 	cause             error  // the cause of a 503, for the SQS API
 
-	// If sqs is set, it is the response, and only kind and outcome are used besides.
+	// sqs is an error in the format of the SQS API. If it is set, the client gets it as the response,
+	// and all other fields except kind and outcome are ignored.
 	sqs *wire.Error
 }
 
@@ -172,8 +173,8 @@ func badRequest(format string, args ...any) *problem {
 		message: fmt.Sprintf(format, args...) + ". Nothing was changed; correct the request and send it again."}
 }
 
-// problemOfInput returns the 400 for an error of the input or batch package, or nil for nil. It
-// returns an error that already is a problem unchanged.
+// problemOfInput converts an error from package input or batch to a 400 response. It returns nil if
+// err is nil, and err itself if that is already a problem.
 func problemOfInput(err error) *problem {
 	if p, ok := err.(*problem); ok || err == nil {
 		return p
@@ -325,7 +326,7 @@ func unavailable(err error) *problem {
 		message: "The cluster is unavailable because " + cause + ". The request was not applied and never will be. Retry after the time in Retry-After."}
 }
 
-// unreadable is [unavailable] for a read.
+// unreadable is the response to a read that failed. Like [unavailable], it names the error's cause.
 func unreadable(err error) *problem {
 	p := unavailable(err)
 	p.message = "The cluster cannot serve this read because " + fsm.CauseOf(err) + ". Nothing was changed. Retry after the time in Retry-After."

@@ -30,7 +30,8 @@ func findMessages(c *request) *problem {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs { // Under earlier rules, the UUID holds the native id.
+	// Before the cluster adopts StableIDs, an SQS MessageId encodes the native message id.
+	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs {
 		q.Kind = fsm.QueryFindStable
 	}
 	if c.send.Keyed {

@@ -115,9 +115,9 @@ func (c *request) readHeaders() *problem {
 	return nil
 }
 
-// isSpoolerHeader reports whether a header is meant as one of the API's. That includes known
-// names written with underscores, as some programs and proxies do. Ignoring those would
-// silently drop a deduplication key.
+// isSpoolerHeader reports whether a client meant a header as one of the API's headers. That includes
+// known names with underscores in place of hyphens, which some programs and proxies write. Ignoring
+// such a header could silently drop a deduplication key.
 func isSpoolerHeader(name string) bool {
 	end := len(headerPrefix) - 1
 	if len(name) <= end || !strings.EqualFold(name[:end], headerPrefix[:end]) {

@@ -140,14 +140,15 @@ func formatPoint(p fsm.Point) string {
 	return fmt.Sprintf("%s-%s-0%d", digits[:cut], digits[cut:], p.AtMs)
 }
 
-// shortQueue returns the queue number for a packed point. After a restore, queue and message
-// numbers have 13 or more digits each, which would leave too few for Changes. The number only
-// has to distinguish a queue from earlier ones with the same name, so a remainder is enough.
-// The divisor is a prime 63 below one billion, the unit by which a restore advances the
-// numbers, so each such unit changes the remainder by 63.
+// shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a
+// restore, queue and message numbers have 13 or more digits each, which would leave too few for
+// Changes. The token only has to distinguish a queue from earlier queues of the same name, so a
+// remainder is enough. A restore advances the numbers by a multiple of one billion. The divisor is a
+// prime just below that, so a restore changes the remainder.
 func shortQueue(number uint64) uint64 { return 1 + (number-1)%999_999_937 }
 
-// lengthBias gives each packed length exactly two digits, of which the first is not zero.
+// lengthBias is added to each length in a packed token, so that the length always has two digits and
+// no leading zero.
 const lengthBias = 10
 
 func parsePoint(s string) (p fsm.Point, ok bool) {
@@ -165,7 +166,7 @@ func parsePoint(s string) (p fsm.Point, ok bool) {
 	if len(at) > 1 && at[0] == '0' {
 		digits := queue + message
 		take := func(n uint64) (taken string) {
-			n = min(n, uint64(len(digits))) // A token that is too short then has no digits for Changes.
+			n = min(n, uint64(len(digits))) // If the token is too short, no digits remain for Changes.
 			taken, digits = digits[:n], digits[n:]
 			return taken
 		}

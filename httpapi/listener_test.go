@@ -31,8 +31,8 @@ func TestSendSurvivesHalfClose(t *testing.T) {
 	}
 }
 
-// TestLineInPieces checks that a long request line survives if net/http reads a single byte of
-// it.
+// TestLineInPieces sends a request line that is longer than net/http's buffer, so that net/http reads
+// one byte of it separately. That read must not be mistaken for net/http's background read.
 func TestLineInPieces(t *testing.T) {
 	text := "GET /" + strings.Repeat("x", 5000) + " HTTP/1.1\r\nHost: x\r\n\r\n"
 	const cut = 4095 // one byte less than the buffer of net/http

@@ -85,8 +85,8 @@ type messageJSON struct {
 	Handle         string         `json:"handle,omitempty"`
 }
 
-// pageOf converts the results of a query to a page. If there are more results, last returns the
-// cursor for the page's final item.
+// pageOf converts the results of a query to a page. If more results exist, it calls the function last
+// on the final result to get the cursor for the next page.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {
 	out := page[T]{Items: make([]T, len(found))}
 	for i := range found {

@@ -21,7 +21,7 @@ type logCounter struct {
 	events map[string]int
 }
 
-// count records an event, and returns how many of its kind the current logWindow has had.
+// count records an event, and returns the number of events of that kind in the current logWindow.
 func (l *logCounter) count(kind string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,7 +42,8 @@ type connectionLog struct {
 // lineKind matches the words that begin a line, which precede the client's address and input.
 var lineKind = regexp.MustCompile(`^(http2?: )?[A-Za-z ]*`)
 
-// disconnects are the ends of the lines about a client that went away, as a health check does.
+// disconnects are the suffixes of log lines that report only a closed connection, such as that of a
+// TCP health check.
 var disconnects = []string{"EOF", "connection reset by peer", "broken pipe", "use of closed network connection", "forcibly closed by the remote host."}
 
 // Write implements [io.Writer].

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// The bodies and the responses of one API key's requests may each use the memory limit
-	// divided by these numbers. A body is copied several times on its way through the cluster,
-	// and the bodies from all nodes must fit in the leader's queue.
+	// One API key's requests may use the memory limit divided by bodiesDivisor for their bodies, and
+	// the limit divided by responsesDivisor for their responses. The share for bodies is small,
+	// because a body is copied several times on its way through the cluster, and the bodies from all
+	// nodes must fit in the leader's queue.
 	bodiesDivisor    = 32
 	responsesDivisor = 16
 	// deliveredDivisor limits the size of one response, so that several fit in the memory for

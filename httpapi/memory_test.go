@@ -95,7 +95,8 @@ func upload(h http.Handler, r *http.Request, length int64) (body *io.PipeWriter,
 	return body, done
 }
 
-// TestStalledUploads checks whom an upload delays if it stops part of the way.
+// TestStalledUploads stalls uploads partway through their bodies, and checks which other requests must
+// wait for memory as a result.
 func TestStalledUploads(t *testing.T) {
 	const share = 1 << 20
 	native := func(s *Server) (http.Handler, *http.Request) {
@@ -180,6 +181,6 @@ func TestInterleavedUploads(t *testing.T) {
 		if len(unseen) > 0 {
 			t.Errorf("%d payloads were not received as they were sent", len(unseen))
 		}
-		time.Sleep(time.Second) // The writers end.
+		time.Sleep(time.Second) // This virtual time lets the writing goroutines finish.
 	})
 }

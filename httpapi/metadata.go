@@ -16,8 +16,8 @@ import (
 const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
-	// maxPassedAttributes is the limit of that header in an ack-and-send, which has no batch form
-	// that could carry more.
+	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send. It is higher, because a
+	// client can send large attributes in a batch, but there is no batch form of ack-and-send.
 	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the values of all metadata headers together. The rest of a
 	// response's head then still fits into 4 KiB, which is all that nginx buffers by default.
@@ -116,7 +116,8 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 	if publication != nil {
 		set(headerTopic, publication.Topic)
 		set(headerPublishID, format.ID(publication.ID))
-		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n") // The limit leaves no space for these names.
+		// maxMetadataHeaders does not allow for the names of these two headers, so they count too.
+		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n")
 	}
 	attributes := e.Attributes()
 	if attributes == nil {

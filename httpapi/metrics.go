@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// These are the outcomes of requests that have no problem. A request with a problem is counted
-// under [problem.label].
+// These are the metric labels for the outcomes of requests without an error response. A request with
+// an error response is counted under [problem.label].
 const (
 	outcomeOK         = "ok"
 	outcomeDuplicate  = "duplicate"

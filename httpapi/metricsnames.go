@@ -27,8 +27,9 @@ type nameless struct {
 	from prometheus.Gatherer
 
 	mu sync.Mutex
-	// A merged counter adds up the increases of its parts, so that it does not fall when a
-	// channel is deleted. Both maps are keyed by the metric's name and labels.
+	// A merged counter is the sum of the increases of the original series, so that it does not fall
+	// when one of them disappears. The map parts holds the last value of each original series, and
+	// totals holds the merged counters. Both are keyed by the metric's name and labels.
 	parts, totals map[string]float64
 }
 
@@ -98,8 +99,9 @@ func (n *nameless) increase(id string, value float64, before map[string]float64)
 	return value - before[id]
 }
 
-// isAmount reports whether a gauge's values add up. Times, ratios and flags do not, so the
-// largest stands for all. The help text of a flag begins with "1 if" or "1 while".
+// isAmount reports whether the series of a gauge are merged by adding them. Times, ratios and flags
+// are merged by taking their maximum instead. A flag is recognized by its help text, which begins with
+// "1 if" or "1 while".
 func isAmount(f *dto.MetricFamily) bool {
 	return !strings.HasSuffix(f.GetName(), "_seconds") && !strings.HasSuffix(f.GetName(), "_ratio") && !strings.HasPrefix(f.GetHelp(), "1 ")
 }

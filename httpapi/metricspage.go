@@ -24,7 +24,8 @@ const (
 type metricsPage struct {
 	handler  http.Handler
 	encoding string
-	// lock guards the fields below. It holds a value while it is free.
+	// lock is a mutex for the fields below, made from a channel so that waiting for it can be
+	// canceled. The channel holds a value while the mutex is unlocked.
 	lock  chan struct{}
 	begun time.Time
 	page  *recordedResponse

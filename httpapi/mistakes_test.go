@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// wantRejected requires a 400 that names the field, and that nothing reached the broker.
+// wantRejected checks that a request gets a 400 that names the field, and that it does not reach the
+// broker.
 func wantRejected(t *testing.T, field, method, target, body string, h ...string) {
 	t.Helper()
 	b := &fakeBroker{}

@@ -123,8 +123,9 @@ func TestSwitchFromFastPath(t *testing.T) {
 	}
 }
 
-// TestBodiesArriveUnchanged sends bodies around the sizes at which the fast path needs another
-// buffer or gives up, each in two parts and followed at once by the next request.
+// TestBodiesArriveUnchanged sends bodies near the sizes at which the fast path needs a larger buffer
+// or passes the request to net/http. Each body arrives in two parts, and the next request follows it
+// immediately.
 func TestBodiesArriveUnchanged(t *testing.T) {
 	got := make(chan string, 2)
 	addr, _ := listen(t, newTestServer(t, &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {
@@ -148,8 +149,8 @@ func TestBodiesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// holding returns a broker that blocks a send with a payload until decided is closed. It closes
-// proposed when that send arrives.
+// holding returns a broker that blocks any send with a payload. The broker closes the channel proposed
+// when such a send arrives, and continues once the test closes the channel decided.
 func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	proposed, decided = make(chan struct{}), make(chan struct{})
 	return &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {

@@ -74,9 +74,9 @@ const (
 	maxQueueParams     = 1000
 	maxUIDBytes        = 64
 
-	// maxMatchSteps limits the size of a compiled expression, and so the work for each
-	// character of each name. An expression without counted repetitions stays below it, while
-	// one with them can reach hundreds of thousands of steps.
+	// maxMatchSteps limits the instructions of a compiled regular expression, and so the work of
+	// matching it against each name. Only counted repetitions such as a{1000} can exceed the limit.
+	// They can compile to hundreds of thousands of instructions.
 	maxMatchSteps = 2 * maxMatchBytes
 )
 

@@ -130,8 +130,8 @@ func (c *request) setLeaseEnd(r *fsm.Result) {
 	}
 }
 
-// setLeaseRemaining sets the header with the time until endMs. It counts from the result's log
-// time if this node's log time is still earlier.
+// setLeaseRemaining sets the header with the time that remains until endMs. It counts from this node's
+// log time or from the result's log time, whichever is later.
 func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	nowMs := max(c.s.broker.NowMs(), r.AtMs)
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
@@ -173,9 +173,9 @@ func (c *request) releaseLeases(r *fsm.Result) {
 	_ = c.doAll(releases)
 }
 
-// clientGone reports whether the client has closed its connection. For a connection that
-// [plain.Of] knows, a half-close counts too. A shutdown also ends the request's context, but
-// the client is then still waiting for a response.
+// clientGone reports whether the client has closed its connection. On a [plain.Conn], closing only the
+// sending side counts too. A shutdown also cancels the request's context, but that does not count,
+// because the client is still waiting for a response.
 func (c *request) clientGone() bool {
 	if conn := plain.Of(c.r); conn != nil {
 		return conn.IsGone()

@@ -49,7 +49,7 @@ type request struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // from the headers; a settlement uses only its delay, and a search only its key
+	send         input.Send // the options from the headers; a settlement uses only the delay, and a search only the key
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none

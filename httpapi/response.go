@@ -56,8 +56,8 @@ func (c *request) respond(status int) {
 func (c *request) respondBody(status int, contentType, body string) error {
 	c.set(echo.HeaderContentType, contentType)
 	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
-	// Public responses, such as the metrics page, are shared between requests and are not
-	// counted. Neither is a response that fits in the connection's own buffer.
+	// Large responses count toward the memory budget. Public responses, such as the metrics page, are
+	// exempt because requests share them.
 	if !c.op.public && len(body) > plain.MaxBytes {
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(len(body))))
 	}

@@ -189,8 +189,8 @@ func (s *Server) register() {
 	s.echo = e
 }
 
-// options requires an API key under /v1, as every request there does. So do notFound and
-// methodNotAllowed.
+// options responds to an OPTIONS request. Like notFound and methodNotAllowed, it requires an API key
+// for a path under /v1.
 func options(c *request) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
@@ -204,7 +204,7 @@ func notFound(c *request) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p
 	}
-	// The probe has no request, so the router runs no handler.
+	// This context serves only to look up a route. It has no request, and no handler runs.
 	probe := c.s.echo.NewContext(nil, nil)
 	c.s.echo.Router().Find(c.r.Method, "/v1"+echo.GetPath(c.r), probe)
 	if c.s.allow[probe.Path()] != "" {

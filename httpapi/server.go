@@ -194,8 +194,8 @@ func New(config Config) (*Server, error) {
 
 // ServeHTTP serves one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// The router matches the escaped path if there is one. Dropping it keeps unnecessary
-	// escapes from hiding a route. It stays if it has an escaped slash, which must not act as a
+	// The router prefers RawPath, in which needlessly escaped characters would match no route, so
+	// RawPath is cleared. It is kept if it contains an escaped slash, which must not act as a
 	// separator.
 	if raw := r.URL.RawPath; raw != "" && !strings.Contains(strings.ToLower(raw), "%2f") {
 		u := *r.URL

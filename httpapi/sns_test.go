@@ -42,7 +42,7 @@ func snsMessageAttribute(n int, name, dataType, value string) string {
 		n, name, dataType, url.QueryEscape(value))
 }
 
-// numbered repeats a text n times, with the numbers from 1 in place of #.
+// numbered repeats a text n times, and replaces # in each repetition with its number, starting at 1.
 func numbered(n int, text string) (all string) {
 	for i := range n {
 		all += strings.ReplaceAll(text, "#", fmt.Sprint(i+1))

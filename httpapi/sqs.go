@@ -34,11 +34,12 @@ type sqsAPI struct {
 	collisions prometheus.Counter
 }
 
-// opSQSUnknown stands for a request whose action is unknown, or has not been read yet.
+// opSQSUnknown is the operation of a request whose action is unknown or has not been read yet.
 var opSQSUnknown = operation{name: "sqs_unknown", body: bodySQS}
 
 var (
-	// sqsScopes gives the fields scope and orScope of an action's operation.
+	// sqsScopes maps each kind of action to the scopes that permit it. An API key needs either every
+	// scope in the field all, or one of the scopes in orAny.
 	sqsScopes = [...]struct{ all, orAny Scope }{
 		sqs.Send: {all: ScopeSend}, sqs.Receive: {all: ScopeReceive}, sqs.Move: {all: ScopeSend | ScopeReceive}, sqs.Admin: {all: ScopeAdmin},
 		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // Producers and workers look up their queues before they start.
@@ -95,8 +96,8 @@ func (s *Server) SQSHandler() http.Handler {
 	})
 }
 
-// runSQS makes the checks that need no body first, so that a request without valid credentials
-// costs little.
+// runSQS serves a request of the SQS API. It first makes the checks that need no body, so that a
+// request without valid credentials costs little.
 func (c *request) runSQS() *problem {
 	sqsCall := c.sqs
 	if sqsCall.Protocol == wire.JSON {
@@ -249,7 +250,7 @@ func (c *request) rejectSQS(p *problem) {
 	_ = c.respondBody(e.Status, protocol.ContentType(), input.AsString(e.Encode(protocol, c.w.Header(), c.id)))
 }
 
-// problemOfSQS returns nil for nil.
+// problemOfSQS wraps an SQS error in a problem. It returns nil if there is no error.
 func problemOfSQS(e *wire.Error) *problem {
 	if e == nil {
 		return nil

@@ -157,7 +157,8 @@ func TestSQSReadsAttributesBackAsAWSDoes(t *testing.T) {
 	r.want("InvalidAttributeName", r.request("SetQueueAttributes", toQueue+`,"Attributes":{"KmsMasterKeyId":"alias/a","SqsManagedSseEnabled":"true"}`))
 }
 
-// Consuming messages frees no keys, so the error must not suggest it.
+// Consuming messages does not free deduplication keys, so the error for a full key quota must not
+// advise that.
 func TestSQSExplainsAFullKeyQuota(t *testing.T) {
 	r := newSQSRig(t)
 	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDedupKeys: 1}})
@@ -344,7 +345,8 @@ func TestSQSLongPolls(t *testing.T) {
 func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, asked, allowedAt := newSQSRig(t), 0, time.Now().Add(3*time.Second)
-		r.broker.rules = fsm.RateLimitedWaits - 1 // The waiter then sleeps until the next token.
+		// At this version, a long poll sleeps until the rate limit allows the next delivery.
+		r.broker.rules = fsm.RateLimitedWaits - 1
 		r.ok("SendMessage", oneMessage)
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome {
 			if asked++; time.Now().Before(allowedAt) {
@@ -426,8 +428,9 @@ func TestSQSIsLoggedCountedAndTraced(t *testing.T) {
 	}
 }
 
-// TestSQSSpansDoNotKeepRequestBodies matters because spans wait in a queue, outside the memory
-// budget, while their collector is slow.
+// TestSQSSpansDoNotKeepRequestBodies checks that a finished span does not refer to the request body.
+// Spans wait in a queue while their collector is slow, and the memory budget does not cover that
+// queue.
 func TestSQSSpansDoNotKeepRequestBodies(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	r := newSQSRig(t, func(c *Config) {

@@ -63,8 +63,9 @@ func (c *request) identifySQSCaller() (sqsSignature, *problem) {
 	return signature, problemOfSignature(wire.SignatureDoesNotMatch, claim.Check(c.r, c.start))
 }
 
-// fromBrowser reports whether a web page may have caused the request. Browsers send Origin with
-// every POST, but a GET of a rebound host name has no such mark.
+// fromBrowser reports whether a web page may have caused the request. Browsers send Origin with every
+// POST. After DNS rebinding, a page can send a GET without that header, so the host name of a GET is
+// checked instead.
 func (c *request) fromBrowser() bool {
 	site, local := c.r.Header.Get("Sec-Fetch-Site"), c.s.sqs.localHost
 	return c.r.Header["Origin"] != nil || site != "" && site != "none" || c.r.Method == http.MethodGet && local != nil && !local(c.r.Host)
@@ -77,7 +78,8 @@ func (c *request) verifySQSCaller(signature *sqsSignature, body []byte) *problem
 	return problemOfSignature(wire.SignatureDoesNotMatch, signature.Verify(c.r, body, signature.secret))
 }
 
-// problemOfSignature returns nil for nil.
+// problemOfSignature converts a signature error to an SQS error of the given kind. It returns nil if
+// err is nil.
 func problemOfSignature(kind *wire.Kind, err error) *problem {
 	if err == nil {
 		return nil

@@ -16,7 +16,8 @@ func arnOf(queue string) string { return "arn:aws:sqs:us-east-1:000000000000:" +
 
 func urlOf(queue string) string { return `"QueueUrl":"` + queue + `"` }
 
-// policyTo returns the member Attributes with a RedrivePolicy.
+// policyTo returns the JSON member Attributes, with a RedrivePolicy that names the given dead-letter
+// queue.
 func policyTo(arn string, receives int) string {
 	return fmt.Sprintf(`"Attributes":{"RedrivePolicy":%q}`, fmt.Sprintf(`{"deadLetterTargetArn":%q,"maxReceiveCount":%d}`, arn, receives))
 }
@@ -69,10 +70,11 @@ func (r *sqsRig) wantCounts(queue string, want ...int) {
 	}
 }
 
-// lead applies what a leader would propose now.
+// lead applies the commands that a leader would now propose by itself.
 func (r *sqsRig) lead() {
 	b := r.broker
-	b.apply(fsm.Command{Op: fsm.OpResume, AtMs: b.nowMs}) // any entry sweeps
+	// Any log entry makes the state machine remove what has expired.
+	b.apply(fsm.Command{Op: fsm.OpResume, AtMs: b.nowMs})
 	for tasks, last := b.machine.NextTasks(0, b.nowMs); len(tasks) > 0; tasks, last = b.machine.NextTasks(last, b.nowMs) {
 		for _, c := range tasks {
 			c.Count = 100
@@ -83,8 +85,9 @@ func (r *sqsRig) lead() {
 
 func (r *sqsRig) upgrade() { r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false)) }
 
-// TestSQSReachesEveryMessage runs random actions, many of them before an upgrade. Each message must
-// always be counted and keep its MessageId, and in the end SQS alone must empty the queues.
+// TestSQSReachesEveryMessage runs random SQS actions, many of them before the cluster is upgraded. The
+// queue attributes must always count every message, and each message must keep its MessageId. At the
+// end, SQS requests alone must be able to empty the queues.
 func TestSQSReachesEveryMessage(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -114,8 +117,8 @@ type sqsWalk struct {
 	*sqsRig
 	*rand.Rand
 	queues  []string
-	handles []string          // with their queue URLs
-	ids     map[string]string // by body, since the upgrade
+	handles []string          // receipt handles, each with its queue's URL
+	ids     map[string]string // the MessageId seen for each body since the upgrade
 }
 
 func (w *sqsWalk) holds(queue string) uint64 { return w.stored(strings.Replace(queue, ".", ":", 1)) }
@@ -165,7 +168,8 @@ func (w *sqsWalk) act(step int) {
 	}
 }
 
-// receiveElsewhere receives from the other queues, whose dead-letter queue may be the missing one.
+// receiveElsewhere receives from every queue except a deleted one, which may be their dead-letter
+// queue.
 func (w *sqsWalk) receiveElsewhere(missing string) {
 	for _, name := range w.queues {
 		if name != missing {
@@ -174,7 +178,7 @@ func (w *sqsWalk) receiveElsewhere(missing string) {
 	}
 }
 
-// drain deletes one queue for good, and then whatever can be received from the others.
+// drain deletes one queue, and then receives and deletes all messages of the other two.
 func (w *sqsWalk) drain() {
 	w.ok("DeleteQueue", urlOf(w.queues[2]))
 	w.broker.advance(2 * time.Second)
@@ -299,7 +303,7 @@ func TestSQSRedrivesAChainOfDeadLettersToTheFirstQueue(t *testing.T) {
 	r.ok("SendMessage", sendOf("q.fifo", "a", "g"))
 	r.ok("SendMessage", sendOf("q.fifo", "b", "g"))
 	for _, queue := range []string{"q.fifo", "q.fifo", "retry.fifo", "retry.fifo"} {
-		r.receive(queue, 0) // every second one moves the messages
+		r.receive(queue, 0) // The second receive from each queue moves the messages to its dead-letter queue.
 	}
 	reservation := r.ok("ReceiveMessage", urlOf("dead.fifo")+`,"VisibilityTimeout":5,"AttributeNames":["All"]`).Messages[0]
 	if reservation.Attributes["MessageDeduplicationId"] != reservation.MessageID {

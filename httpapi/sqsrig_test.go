@@ -75,7 +75,8 @@ func newSQSRigAt(t testing.TB, v fsm.Version, change ...func(*Config)) *sqsRig {
 	return r
 }
 
-// sqsRequest is a JSON request with these members, and a session token unless the headers clear it.
+// sqsRequest returns a JSON request with the given members. It has a session token, unless the headers
+// in h override that.
 func sqsRequest(action, members string, h ...string) *http.Request {
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{"+members+"}"))
 	r.Header = http.Header{"Content-Type": {wire.JSON.ContentType()}, wire.HeaderTarget: {"AmazonSQS." + action}, "X-Amz-Security-Token": {"all-key"}}
@@ -90,7 +91,7 @@ func sqsRequest(action, members string, h ...string) *http.Request {
 // sqsResponse is a JSON response.
 type sqsResponse struct {
 	status int
-	code   string // of the error, or "" for none
+	code   string // the error code, or "" after a success
 	header http.Header
 	body   string
 
@@ -125,7 +126,7 @@ func (r *sqsRig) request(action, members string, h ...string) sqsResponse {
 	return r.serve(sqsRequest(action, members, h...))
 }
 
-// want fails the test unless the response has this error code, or succeeded if it is "".
+// want fails the test unless the response has the given error code. An empty code means success.
 func (r *sqsRig) want(code string, response sqsResponse) sqsResponse {
 	r.t.Helper()
 	if response.code != code {

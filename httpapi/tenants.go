@@ -23,8 +23,8 @@ func tenantOf(t *fsm.TenantInfo) tenantJSON {
 	}
 }
 
-// listTenants returns a page of tenants by name, or those with the largest backlogs. The latter
-// have no further pages, because their order changes all the time.
+// listTenants responds with a page of tenants, ordered by name or by backlog. A listing by backlog has
+// only one page, because that order changes all the time.
 func listTenants(c *request) *problem {
 	if c.query.byBacklog && c.query.afterName != "" {
 		return badRequest("The query parameter after cannot be used with order=backlog")

@@ -17,8 +17,8 @@ var (
 		message: "The topic has requireMatch, and no active subscription matches the message. Nothing was changed. Check the topic's subscriptions and their filters, and then retry."}
 )
 
-// problemOfTopic returns the response to a rejected request for a topic. It returns nil if the
-// request succeeded, or if a queue would get the same response.
+// problemOfTopic returns the response to a rejected request for a topic. It returns nil if the request
+// succeeded, or if the rejection is not specific to topics.
 func problemOfTopic(r *fsm.Result, topic string) *problem {
 	switch r.Code {
 	case fsm.CodeTopicNotFound:

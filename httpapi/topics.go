@@ -129,7 +129,9 @@ func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
 	case p == nil && answer.Topics[0].Number == number:
 		return answer.Topics[0], nil
 	case p != nil && p.status != http.StatusNotFound:
-		return fsm.TopicStats{}, problemUnconfirmed // The read's own error would claim that nothing was changed.
+		// The change was applied, but the usual response to a failed read says that nothing was
+		// changed.
+		return fsm.TopicStats{}, problemUnconfirmed
 	default:
 		return fsm.TopicStats{}, nil
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
-// testTopic has the name of a queue, which must never be mistaken for it.
+// testTopic deliberately has the same name as a queue, so that the tests notice if the two are
+// confused.
 const testTopic = spoolURL + "/topics/orders"
 
 // newTopicServer returns a server whose queues orders and dead subscribe to the topic orders.

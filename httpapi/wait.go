@@ -44,8 +44,9 @@ var (
 	errParked = errors.New("the request was parked")
 )
 
-// preferWaiting is the preference (RFC 7240) of a receive that waits for a rate limit instead of
-// getting 429. Earlier releases ignore Prefer, but would reject a parameter or a Spooler header.
+// preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a
+// rate limit instead of getting 429. The API uses Prefer because earlier releases ignore it, while
+// they would reject an unknown parameter or Spooler header.
 const preferWaiting = "wait-for-rate-limit"
 
 // waitsAfter reports whether a receive with time left keeps waiting after this result.
@@ -74,9 +75,9 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	return w.run(w.sleep)
 }
 
-// run tries the receive again each time that sleep returns nil, until it has a response. An
-// error from sleep means that the request was parked, the server is shutting down or the client
-// has disconnected.
+// run alternates between calling sleep and retrying the receive, until it has a response. An error
+// from sleep means that the request was parked, the server is shutting down or the client has
+// disconnected.
 func (w *waiter) run(sleep func() error) *problem {
 	for {
 		switch sleep() {
@@ -118,8 +119,9 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await registers the waiter with the Broker. If the leader may be too old to wait for rate
-// limits, the waiter sleeps until the next token instead.
+// await registers the waiter with the Broker. An older leader does not wake a rate-limited waiter. If
+// the leader may be that old, the waiter sets a timer for when the rate limit allows the next
+// delivery.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
@@ -144,7 +146,7 @@ func (w *waiter) wake() {
 	}
 }
 
-// sleep waits for a wake or for nextAt. It parks the request when parkTimer fires.
+// sleep waits until wake is called or nextAt arrives. It parks the request when parkTimer fires.
 func (w *waiter) sleep() error {
 	timer := time.NewTimer(time.Until(w.nextAt))
 	defer timer.Stop()

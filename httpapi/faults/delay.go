@@ -33,7 +33,7 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 }
 
 // delay holds a request for d. If the client of a send waits that long without disconnecting or
-// retrying, delay records it, because it shows that the client has a longer timeout or none.
+// retrying, its timeout must be longer than d. The rule's statistics then record this wait.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return
@@ -75,7 +75,7 @@ func hasLeft(r *http.Request) bool {
 	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())
 }
 
-// forget removes the plan that decide recorded.
+// forget removes a finished request's plan from the sends in progress.
 func (i *Injector) forget(p *plan) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -243,8 +243,8 @@ func TestRulesByKeysNeedKeys(t *testing.T) {
 	}
 }
 
-// A seed gives the same outcomes in every run, whether or not the rule names the spool as the
-// CLI does. A rule stops firing when it reaches its count.
+// A rule with a seed fires for the same requests in every run. Adding the spool to the rule, as the
+// CLI does, must not change that. A rule stops firing when it reaches its count.
 func TestCountAndProbability(t *testing.T) {
 	fates := func(seed int, more string) string {
 		s := newServer(t)

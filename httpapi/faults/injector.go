@@ -37,8 +37,8 @@ func New(logger *slog.Logger) *Injector {
 }
 
 // Wrap returns a handler that applies the rules to requests under /v1, manages the rules under
-// /faults, and passes all other requests to api. The ports are the listeners of the node that
-// api belongs to.
+// /faults, and passes all other requests to api. The ports are the node's listeners, which the fault
+// "refuse" closes.
 func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.Path; {

@@ -26,8 +26,8 @@ type ruleJSON struct {
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"`
 }
 
-// stateJSON is the response to a list request. A test program uses PendingSends to know when it
-// can inspect the queue, and Injector to learn whether several nodes share their rules.
+// stateJSON is the response to a list request. A test program waits until PendingSends is 0 before it
+// inspects the queue. Nodes that share their rules report the same Injector.
 type stateJSON struct {
 	Items        []ruleJSON `json:"items"`
 	PendingSends int64      `json:"pendingSends"`
@@ -75,9 +75,9 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 }
 
 // authorized checks that the request's key has the admin scope, and otherwise passes the API's
-// rejection on to the client. It does so with a probe request that needs that scope and has an
-// invalid queue name. For an admin key, the API responds with 400 before it reads or changes
-// anything.
+// rejection on to the client. To find out, it sends the API a request with the same key that needs the
+// admin scope and has an invalid queue name. An admin key gets 400, and the request reads and changes
+// nothing.
 func authorized(api http.Handler, w http.ResponseWriter, r *http.Request) bool {
 	probe := r.Clone(r.Context())
 	probe.Method, probe.Body, probe.ContentLength = http.MethodPut, http.NoBody, 0

@@ -31,7 +31,8 @@ func (o *operation) stores() bool {
 // inSpool reports whether the operation names a spool.
 func (o *operation) inSpool() bool { return strings.HasPrefix(o.path, spoolPath) }
 
-// Names that a rule can use for several operations, in order to test a worker.
+// Each of these names stands for a set of operations, so that one rule can test all of a worker's
+// receives or settlements.
 const (
 	setReceives    = "receives"
 	setSettlements = "settlements"
@@ -199,7 +200,8 @@ func targetOf(r *http.Request) target {
 	return target{}
 }
 
-// attemptOf returns the receive key, the lease, or a digest of a settle-batch.
+// attemptOf returns a value that is the same for a request and its retries: the receive key, the
+// lease, or a digest of a settle-batch body.
 func attemptOf(op *operation, r *http.Request, body []byte) string {
 	switch {
 	case op.set() == setReceives:
@@ -213,8 +215,8 @@ func attemptOf(op *operation, r *http.Request, body []byte) string {
 	return ""
 }
 
-// matchPath matches segments against a path pattern, and returns the decoded values of its
-// parameters, by their segments in the pattern.
+// matchPath matches the segments of a request's path against a pattern. It returns the decoded values
+// of the pattern's parameters, keyed by names such as ":queue".
 func matchPath(path string, segments []string) (names map[string]string, ok bool) {
 	want := strings.Split(path, "/")
 	if len(want) != len(segments) {

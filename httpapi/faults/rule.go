@@ -88,10 +88,10 @@ type rule struct {
 	attempts    map[string]uint64 // injected faults by key, if FirstOfKey is set
 }
 
-// newRule activates a spec. The rule's random numbers depend on its fault and target as well as
-// its seed. Otherwise rules with the same seed would draw the same numbers one request apart,
-// and fire in chains. The spool is left out, because the CLI always names one and other
-// programs rarely do.
+// newRule returns the rule for a spec. It seeds the random generator with the fault and the target as
+// well as the spec's seed. Otherwise two rules with the same seed would draw the same numbers, and
+// each fault of one would be followed by a fault of the other. The spool is left out, so that a rule
+// behaves the same when the CLI adds a spool to it.
 func newRule(id uint64, s spec) *rule {
 	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
 		s.Spool = "" // With a spool, the rule would never match this operation.
@@ -101,8 +101,9 @@ func newRule(id uint64, s spec) *rule {
 	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[string]uint64)}
 }
 
-// keyOf returns the key by which FirstOfKey counts the attempts of a request. A rule uses the
-// deduplication key unless it names a receive or a settlement that cannot have one.
+// keyOf returns the key under which FirstOfKey counts the attempts of a request. That is normally the
+// deduplication key. For a rule that names receives or settlements, it is the value that [attemptOf]
+// returned.
 func (r *rule) keyOf(t target) string {
 	if r.Operation == "" || r.Operation == t.operation.name && t.operation.keyed() {
 		return t.key
@@ -110,12 +111,14 @@ func (r *rule) keyOf(t target) string {
 	return t.attempt
 }
 
-// awaitsResponse reports whether the rule skips empty receives, and so cannot decide earlier.
+// awaitsResponse reports whether the rule must see the response before it decides, because it applies
+// only to receives that return a message.
 func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }
 
-// fires counts a matching request, and draws whether the fault is injected into it.
+// fires reports whether the rule injects its fault into a request. It counts the request if it
+// matches, and then decides at random.
 func (r *rule) fires(t target) bool {
 	key := r.keyOf(t)
 	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
@@ -195,8 +198,8 @@ func (s *spec) set(name string, value json.Token) error {
 	}
 }
 
-// check fills in defaults. It rejects a rule that is meaningless or would break the promise of
-// a response.
+// check fills in defaults and validates the rule. It rejects a rule that could never fire, or whose
+// response would misstate whether the request was applied.
 func (s *spec) check() error {
 	times, known := timing[s.Fault]
 	if !known {
@@ -220,7 +223,8 @@ func (s *spec) check() error {
 	return s.checkTarget()
 }
 
-// wrongTime explains why a fault cannot be injected at the other time.
+// wrongTime explains, for each fault that is valid only before or only after a request is applied, why
+// the other timing is rejected.
 var wrongTime = map[string]string{
 	fault503:    "a 503 guarantees that the request was not applied, so when must be before; to fail a request after it was applied, use 500, 502, 504 or drop",
 	fault409:    "a 409 guarantees that this attempt stored nothing, so when must be before",
@@ -258,8 +262,8 @@ func (s *spec) checkTarget() error {
 	return nil
 }
 
-// readMembers calls set for each member of one flat JSON object. Unlike encoding/json, it does
-// not let names in another case, repeated names, null or trailing data pass.
+// readMembers calls set for each member of one flat JSON object. It is stricter than encoding/json:
+// names are case-sensitive, and repeated names, null and trailing data are errors.
 func readMembers(body []byte, set func(name string, value json.Token) error) error {
 	malformed := errors.New(`the body must be one JSON object of strings and numbers, like {"fault": "drop", "operation": "send"}`)
 	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\ufeff"))))

@@ -50,7 +50,8 @@ func TestEmptyReceivesAreNotDropped(t *testing.T) {
 
 func TestDroppedSettlements(t *testing.T) {
 	s := newServer(t)
-	s.add(`{"fault":"drop","firstOfKey":1}`) // counts by deduplication key, so it leaves workers alone
+	// This rule applies only to requests with a deduplication key, which workers do not send.
+	s.add(`{"fault":"drop","firstOfKey":1}`)
 	s.add(`{"fault":"drop","operation":"settlements","firstOfKey":1}`)
 	for i, route := range []string{"/ack", "/nack", "/release", "/fail", "/discard", "/ack-and-send", "/settle-batch"} {
 		lease := fsm.Sealer{}.Seal(fsm.Token{Sort: fsm.Lease, Queue: 1, Message: uint64(i + 1)})

@@ -75,7 +75,7 @@ func NewClients(config Config) (*Clients, error) {
 // Connected returns the number of open connections.
 func (c *Clients) Connected() int64 { return c.open.Load() }
 
-// CountRefused counts a connection that was rejected at its first request.
+// CountRefused counts a connection that was over the limit and whose first request was rejected.
 func (c *Clients) CountRefused() { c.refused.Inc() }
 
 // enter counts a new connection. If the connection is over the limit, enter closes it and

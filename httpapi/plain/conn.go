@@ -23,8 +23,8 @@ type Conn struct {
 // Read implements [net.Conn].
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.busy.Load() && cap(p) == 1 {
-		// Only net/http's background read uses a one-byte buffer while a handler runs. An empty
-		// read ends it.
+		// A one-byte read while a handler runs can only be net/http's background read. Returning no
+		// bytes ends that read at once.
 		return 0, nil
 	}
 	if len(c.early) > 0 {
@@ -49,7 +49,7 @@ func (c *Conn) IsFull() bool { return len(c.early) >= MaxBytes }
 // Interrupt ends a [Conn.Listen].
 func (c *Conn) Interrupt() { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 
-// hurry interrupts Listen and shortens the write deadline. It is called at a shutdown.
+// hurry prepares the connection for a shutdown: it interrupts Listen and shortens the write deadline.
 func (c *Conn) hurry() {
 	c.Interrupt()
 	_ = c.SetWriteDeadline(time.Now().Add(c.from.clients.Closing))

@@ -126,7 +126,8 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
-// hold counts a connection as held by the listener. It returns false if the listener is closed.
+// hold registers a connection that the listener serves itself, so that a shutdown waits for it. It
+// returns false if the listener is closed.
 func (l *listener) hold() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -30,9 +30,9 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	return p
 }
 
-// Finish calls respond to write the response, with until as the write deadline. It calls
-// drained if the server shuts down in the meantime. Afterwards it serves the next requests on
-// the connection.
+// Finish completes a parked request. It sets the write deadline to until and calls respond, which
+// writes the response. If the server shuts down in the meantime, it calls the function drained.
+// Afterward it serves the next requests on the connection.
 func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	c := p.conn
 	_ = c.SetWriteDeadline(until)

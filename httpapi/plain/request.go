@@ -132,9 +132,9 @@ func (p *request) readFields(lines string) bool {
 	return p.Host != ""
 }
 
-// namesOf maps the canonical and lowercase forms of well-known header names to the canonical
-// form. These names need no validation. They are the headers of common HTTP libraries, plus
-// more.
+// namesOf maps the canonical and lowercase forms of well-known header names to the canonical form, so
+// that these names need no validation. It includes the headers of common HTTP libraries and the given
+// names.
 func namesOf(more []string) map[string]string {
 	names := make(map[string]string)
 	common := []string{"Accept", "Accept-Encoding", "Authorization", "Connection", "Content-Length", "Content-Type", "Host", "User-Agent"}

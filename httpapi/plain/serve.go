@@ -19,8 +19,9 @@ const MaxBytes = 4 << 10
 const (
 	// maxWholeBytes is how long a plain request may be, with its body.
 	maxWholeBytes = MaxBytes + 16<<10
-	// bodyWait is how long the rest of a body may take. A slower one is left to net/http and the
-	// handler, which authenticates the client before it waits.
+	// bodyWait is how long the fast path waits for the rest of a body. If the body takes longer,
+	// net/http serves the request, so that the client is authenticated before the server waits
+	// further.
 	bodyWait = 20 * time.Millisecond
 )
 
@@ -50,7 +51,9 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	if len(c.early) > 1 { // With fewer bytes, the timeout for a first request applies.
+	// If a request has already begun, the idle timeout applies instead of the timeout for a first
+	// request.
+	if len(c.early) > 1 {
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
 	p.keep(c.early)
@@ -110,11 +113,12 @@ func (p *plainConn) serveOne() error {
 	return nil
 }
 
-// receiveRest tries to fill whole with the request that has begun, and returns what has arrived.
+// receiveRest copies the incomplete request into the buffer whole, and waits briefly for the rest of
+// it. It returns the bytes that have arrived.
 func (p *plainConn) receiveRest(whole []byte) []byte {
 	have := copy(whole, p.in[:p.have])
 	_ = p.SetReadDeadline(time.Now().Add(bodyWait))
-	n, _ := io.ReadFull(p.socket, whole[have:]) // net/http meets any lasting error again.
+	n, _ := io.ReadFull(p.socket, whole[have:]) // If an error persists, net/http gets it on its next read.
 	_ = p.SetReadDeadline(p.readBy)
 	if p.from.clients.draining.Err() != nil {
 		p.Interrupt() // The calls above may have overwritten the shutdown's deadline.
@@ -124,8 +128,9 @@ func (p *plainConn) receiveRest(whole []byte) []byte {
 
 // receive waits for more bytes from the client. It returns false if none will arrive.
 func (p *plainConn) receive() bool {
-	// The write deadline counts from the end of the longest possible wait. Setting exact
-	// deadlines for each request would cost more than it is worth.
+	// Setting deadlines for each request is expensive, so they are set generously and renewed only now
+	// and then. The write deadline counts from the read deadline, which is the latest time at which a
+	// request can arrive.
 	now := time.Now()
 	if wait := p.nextWait(now); wait > 0 {
 		p.readBy = now.Add(wait)

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// Scanner reads a text that is known to be valid JSON, value by value and
-// without copying it. encoding/json would fold the case of names, take the last of
-// a repeated member, and replace in a string what is no text.
+// Scanner reads a text that is known to be valid JSON, one value at a time and without copying it. The
+// API does not use encoding/json, which ignores the case of names, keeps only the last of repeated
+// members, and silently replaces invalid Unicode in strings.
 type Scanner struct {
 	text string
 	at   int
@@ -18,7 +18,7 @@ type Scanner struct {
 // New returns a scanner at the start of valid JSON.
 func New(text string) Scanner { return Scanner{text: text} }
 
-// next skips what is between values and returns the byte that follows.
+// next skips white space and separators, and returns the next byte.
 func (s *Scanner) next() byte {
 	for {
 		switch c := s.text[s.at]; c {
@@ -30,8 +30,8 @@ func (s *Scanner) next() byte {
 	}
 }
 
-// Open enters an object or an array. It reports false, and stays, at any other
-// value.
+// Open enters the object or array that begins with the given bracket. If the next value is of another
+// type, Open reports false and does not consume it.
 func (s *Scanner) Open(bracket byte) bool {
 	if s.next() != bracket {
 		return false
@@ -40,8 +40,8 @@ func (s *Scanner) Open(bracket byte) bool {
 	return true
 }
 
-// More reports whether there is another member or element; else it leaves the
-// object or array.
+// More reports whether the current object or array has another member or element. If not, it consumes
+// the closing bracket.
 func (s *Scanner) More() bool {
 	if c := s.next(); c != '}' && c != ']' {
 		return true
@@ -50,7 +50,7 @@ func (s *Scanner) More() bool {
 	return false
 }
 
-// Value returns the next value as it is written.
+// Value returns the raw JSON of the next value.
 func (s *Scanner) Value() string {
 	s.next()
 	start, depth := s.at, 0
@@ -65,7 +65,7 @@ func (s *Scanner) Value() string {
 			depth--
 			s.at++
 		case ',', ':', ' ', '\t', '\n', '\r':
-			s.at++ // inside of a value, as its end is looked for below
+			s.at++ // This can happen only inside an object or an array.
 		default:
 			s.skipWord()
 		}
@@ -91,9 +91,8 @@ func (s *Scanner) skipWord() {
 	}
 }
 
-// Text returns the string that a value stands for. It is not ok where the
-// value is no string or the string is no text: what is not UTF-8, and half of a
-// surrogate pair, would not come out as they went in.
+// Text decodes a JSON string. It reports false if the value is not a string, or if it contains invalid
+// UTF-8 or half of a surrogate pair, which could not be returned to a client unchanged.
 func Text(value string) (text string, ok bool) {
 	if value[0] != '"' {
 		return "", false

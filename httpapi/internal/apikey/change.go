@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PutCommand returns the command that creates or changes a key, and reports whether the key is
-// new. It fills in the times of d. Repeating the command is harmless, because the client chose the key.
+// PutCommand returns the command that creates or changes a key, and reports whether the key is new. It
+// sets the timestamps in d. The client chooses the key, so repeating the command cannot create a
+// second one.
 func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
 	k, err := s.read(id)
 	if err != nil {
@@ -36,8 +37,9 @@ func (s *Store) RevokeCommand(id string) (*fsm.Command, error) {
 	return d.put(id, 0), nil
 }
 
-// Evict deletes the document of the key that was revoked longest ago and is in no node's file.
-// It reports whether there was one. If so, the caller can try again to store a new key.
+// Evict makes room for a new key by deleting the key that was revoked longest ago. It skips revoked
+// keys that a node still has in its key file. It reports whether it found a key to delete, in which
+// case the caller can try again to store the new key.
 func (s *Store) Evict() (found bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -79,7 +79,8 @@ func (s *Store) FindCredential(id string) (Credential, error) {
 	return Credential{}, ErrUnknown
 }
 
-// credentialIndex is valid while its three sources are the current ones.
+// credentialIndex caches the credentials by access key id. It is rebuilt when the master keys, the key
+// file or the stored keys change.
 type credentialIndex struct {
 	credentialSources
 	byID map[string]Credential

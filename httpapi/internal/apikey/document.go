@@ -31,8 +31,9 @@ type storedKey struct {
 	usedAtMs atomic.Int64 // the last use that this node has read or recorded
 }
 
-// keyOf returns a nil key if d is not a key's document. A document that this version cannot
-// parse gives a key without scopes, because an unknown field may be a restriction.
+// keyOf converts a stored document to a key. It returns a nil key if d does not describe an API key.
+// If this version cannot parse the document, the key gets no scopes, because an unknown field may be a
+// restriction.
 func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 	digest, ok := ParseDigest(d.Name)
 	if !ok {
@@ -61,7 +62,8 @@ func Decode(d fsm.DocumentInfo) (Document, bool) {
 	return Document{}, false
 }
 
-// put returns the command that stores d. If version is not 0, the stored document must have it.
+// put returns the command that stores d. If version is not 0, the command succeeds only if the stored
+// document still has that version.
 func (d Document) put(id string, version uint64) *fsm.Command {
 	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
 	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}

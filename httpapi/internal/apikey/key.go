@@ -20,8 +20,9 @@ const (
 	Read
 	Admin
 
-	// Backup is the part of Admin that makes backups. Only a key in a file can have it, because
-	// clients that were generated from the API's description reject unknown scopes in a listing.
+	// Backup permits backups, as Admin also does. Only a key in a file can have this scope. Stored
+	// keys appear in listings, and clients generated from a released OpenAPI document would reject a
+	// listing with an unknown scope.
 	Backup
 
 	// AllScopes permits everything. It does not need Backup, which Admin includes.
@@ -77,7 +78,8 @@ func (k *Key) usable() bool {
 	return k != nil && k.Scopes != 0 && (k.Spools == nil || len(k.Spools) > 0)
 }
 
-// within restricts a key from the file to what its stored version allows.
+// within returns the permissions of a key that is both in the key file and in the cluster. The result
+// allows only what both k and stored allow.
 func (k *Key) within(stored *Key) *Key {
 	both := *k
 	both.Scopes &= stored.Scopes

@@ -125,8 +125,8 @@ func (c *cache) valid() bool {
 	}
 }
 
-// stored returns the cache, after rebuilding it if a document has changed. A rebuild also marks
-// the revoked keys that are in this node's file.
+// stored returns the cache of stored keys, and rebuilds it first if a document has changed. A rebuild
+// also records in the cluster which revoked keys are still in this node's key file.
 func (s *Store) stored() *cache {
 	if c := s.cache.Load(); c.valid() {
 		return c
@@ -167,7 +167,7 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 }
 
 // update replaces a key's document unless it has changed since it was read, so it cannot undo a
-// revocation. The cluster must have adopted the version since.
+// revocation. The argument since is the log version that the cluster must have adopted.
 func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

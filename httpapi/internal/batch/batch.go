@@ -40,7 +40,7 @@ type Encoding interface {
 // Send is one item of a send-batch. If Err is set, only Group has a meaning.
 type Send struct {
 	input.Send
-	Group string // also set for an invalid item, which holds back the rest of its group
+	Group string // also set for an invalid item, so that the later items of its group can be rejected
 	Err   error
 }
 

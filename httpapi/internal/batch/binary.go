@@ -142,7 +142,7 @@ func scanItems(body string, kind byte, start func(items int), yield func(i int, 
 	if !s.failed && (n < 1 || n > MaxItems) {
 		return errItemCount
 	}
-	// Each item has at least a length byte, so a larger count must be false.
+	// Each item takes at least one byte, so a valid count cannot exceed the remaining length.
 	if s.failed || n > uint64(len(s.text)) {
 		return errBatchTruncated
 	}

@@ -15,8 +15,9 @@ func ForContentType(values []string) Encoding {
 	return jsonEncoding{}
 }
 
-// ForAccept returns the encoding that the values of an Accept header prefer. The first of equal
-// weights wins, because generated clients list every documented type but read only the first.
+// ForAccept returns the encoding that the values of an Accept header prefer. Among media types of
+// equal weight, the first one wins, because generated clients list every documented type but can
+// decode only the first.
 func ForAccept(values []string) Encoding {
 	var encoding Encoding = jsonEncoding{}
 	best := 0.0

@@ -18,7 +18,7 @@ type signatureForm struct {
 	headers []string // headers that can hold the signature; the first one present is used
 	covered []string // headers that are signed along with the body
 	event   []string // headers that describe the event
-	// read parses the value of the signature header, followed by those of the covered ones.
+	// read parses header values: first the signature, and then one for each name in covered.
 	read          func(values []string) (s signed, ok bool)
 	encodedSecret bool // the secret is whsec_ followed by base64
 	challenges    bool // the provider may verify the endpoint with challengeHeader

@@ -98,7 +98,7 @@ const receiptWindow = 100 * time.Second
 // attemptLog tracks whether any failed attempt at one change may have taken effect.
 type attemptLog struct {
 	unknown        bool
-	withoutReceipt bool // whether any attempt was not a repeatable settlement
+	withoutReceipt bool // set once an attempt was sent without asking the server to remember its result
 }
 
 func (l *attemptLog) record(e *Error, p *pace) {

@@ -36,7 +36,7 @@ func (c *Command) Footprint() int {
 			size = max(1, int(c.Count))*keyedLeaseBytes + receiptBytes
 		}
 		if c.NoFailedState {
-			size += int(c.Count) * movedBytes // each delivery can lead to one move by a later receive
+			size += int(c.Count) * movedBytes // A later receive may move each of these messages to the dead-letter queue.
 		}
 	case c.Op == OpDeadLetter, c.Op == OpWork:
 		size = int(c.Count) * movedBytes

@@ -91,12 +91,6 @@ func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	return slices.Concat(skipping, skipped, others)
 }
 
-<<<<<<< Updated upstream
-// reportSubscribers reports the subscribed queues that use at least a tenth of one of their spool's
-// quotas. If the spool exceeds the quota, a queue must use a tenth of the spool's actual usage
-// instead. Each quota therefore has at most ten series.
-func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, ch series) {
-=======
 // copyMemoryBytes is roughly the memory that a copy needs once its payload is on disk.
 const copyMemoryBytes = 120
 
@@ -104,7 +98,6 @@ const copyMemoryBytes = 120
 // node's memory or disk. If a spool exceeds its quota, a queue must hold a tenth of what the spool
 // uses, so that no quota has more than ten series.
 func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, ch series) {
->>>>>>> Stashed changes
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {
 		for i := range t.Subscriptions {

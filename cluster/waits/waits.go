@@ -279,8 +279,10 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		default:
 			touch(w.queues[queueKey{c.Spool, c.Queue}])
 			touch(w.numbers[c.Token.Queue])
-			for _, number := range results[i].Targets {
-				touch(w.numbers[number])
+			if c.Topic != "" {
+				for _, number := range results[i].Targets {
+					touch(w.numbers[number])
+				}
 			}
 		}
 	}

@@ -19,6 +19,8 @@ const coverageLines = 65
 var testDirs = map[string]string{
 	"fsm": "fsm", "snapshot": "snapshot", "cluster": "cluster", "discovery": "cluster/discovery", "httpapi": "httpapi",
 	"stalecopy": "cluster/internal/stalecopy", "peer": "cluster/internal/peer", "arch": "test/arch", "server": "cmd/spoolraft",
+	"propose": "cluster/internal/propose", "replica": "cluster/internal/replica", "membership": "cluster/internal/membership",
+	"mesh": "cluster/internal/mesh",
 }
 
 // Every row of the table in COVERAGE.md must name a test, schedule or run, and each of these

@@ -45,7 +45,7 @@ func TestCommonOperatorTasks(t *testing.T) {
 	b.press("Recover")
 	b.see("Recover failed message " + sent.ID + " of queue orders in spool default?")
 	b.click("dialog button.main")
-	b.await("the message put back", `/\sVisible\s/.test(document.querySelector('main tbody').innerText)`)
+	b.await("the message put back", `/\sVisible\s/.test(document.querySelector('[aria-label=Messages] tbody').innerText)`)
 	took("put back")
 	b.see("two lamps")
 	b.screenshot("found")

@@ -49,7 +49,7 @@ func TestQueueAndPayload(t *testing.T) {
 	if _, err := payments.Send(t.Context(), "orders", client.Message{Payload: []byte(payload)}); err != nil {
 		t.Fatal(err)
 	}
-	b.await("the beginning of it in the list", `document.querySelector('tbody').innerText.includes('{"id":12345678901234567890,')`)
+	b.await("the beginning of it in the list", `document.querySelector('[aria-label=Messages] tbody').innerText.includes('{"id":12345678901234567890,')`)
 	b.press("Inspect")
 	b.await("lines", `document.querySelector('dialog pre')?.textContent === `+"`"+`{
   "id": 12345678901234567890,
@@ -156,7 +156,7 @@ func TestFocus(t *testing.T) {
 		b.see("Discard visible message " + message)
 		do(b, "go back from Cancel to Discard", chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(chromedp.ModifierShift)))
 		b.write("", kb.Enter)
-		b.await("the list without "+message, `!document.querySelector('dialog') && !document.querySelector('main tbody').innerText.includes('`+message+`')`)
+		b.await("the list without "+message, `!document.querySelector('dialog') && !document.querySelector('[aria-label=Messages] tbody').innerText.includes('`+message+`')`)
 		b.write("", kb.Enter)
 	}
 	b.see("Discard visible message 1-3")

@@ -2,10 +2,12 @@ package monitoring
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,17 +53,20 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 }
 
 // TestMetricsReference compares the names, types and labels in the reference with those of a
-// node that uses every feature, and of one whose peer is stuck.
+// node that uses every feature, of one whose peer is stuck, and of one that a subscriber fills.
 func TestMetricsReference(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
 	}
 	t.Parallel()
-	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t))
+	sqsKeys := filepath.Join(t.TempDir(), "sqs.keys")
+	must(t, os.WriteFile(sqsKeys, []byte(base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k1", 16)))), 0o600))
+	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t), "--sqs-keys", sqsKeys)
 	testtool.Need(t, testtool.Mount)
-	stalled := parts.StartCluster(t, 3)
-	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": append(parts.URLs(nodes), stalled[0].URL)})
+	stalled, filled := parts.StartCluster(t, 3), parts.StartCluster(t, 1)
+	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": append(parts.URLs(nodes), stalled[0].URL, filled[0].URL)})
 	stallFollower(t, stalled, prometheus)
+	fillDiskWithCopies(t, filled, prometheus)
 	c := clientOf(t, nodes...)
 	_, err := c.UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxQueues: new(int64(100))})
 	must(t, err)

@@ -16,7 +16,7 @@ type Builder struct {
 	queue     *queue // the queue that is being built, or nil
 	channel   *channel
 
-	topicNames map[string]*string // lets the copies from one topic share its name
+	topicNames treeMap[string, *string] // lets the copies from one topic share its name
 
 	lastNumber      uint64 // the number of the queue's latest message
 	lastCreatedAtMs int64
@@ -33,7 +33,7 @@ func NewBuilder(h HeaderRecord) *Builder {
 	if h.Rules > 0 {
 		m.rules, m.defaults = h.Rules, h.Defaults
 	}
-	return &Builder{m: m, hash: h.Hash, topicNames: map[string]*string{}}
+	return &Builder{m: m, hash: h.Hash, topicNames: newTreeMap[string, *string]()}
 }
 
 // AddSpool adds a spool. Names must ascend.
@@ -137,10 +137,12 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 }
 
 func (b *Builder) topicName(name string) *string {
-	if b.topicNames[name] == nil {
-		b.topicNames[name] = new(name)
+	shared, ok := b.topicNames.Get(name)
+	if !ok {
+		shared = new(name)
+		b.topicNames.Set(name, shared)
 	}
-	return b.topicNames[name]
+	return shared
 }
 
 // AddReceipt adds a receipt. Times must not decrease.

@@ -51,13 +51,15 @@ until url=$(grep -om 1 'http://[0-9.:]*' "$out/node.log"); do
   sleep 0.1
 done
 
+call() { "$out/spoolraft" "$@" --api "$url" --key dev >/dev/null; }
+call queue create first # Generated message ids begin with the number of this queue.
+
 PYTHONPATH=$out/python "$out/venv/bin/python" life.py "$url"
 node "$out/program/life.js" "$url"
 java -cp "$out/java/classes:$out/java/libraries/*" Life "$url"
 
 # Try every request that the document allows, except the two that make a node connect to a
 # given address, and the request for the document itself.
-call() { "$out/spoolraft" "$@" --api "$url" --key dev >/dev/null; }
 call queue create orders --dedup-window 1h
 call topic create orders
 call spool create team-a

@@ -2,10 +2,13 @@ package main
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
+	"github.com/spoolraft/spoolraft/test/compare/internal/system"
 )
 
 func TestCustomTrialsShareClusters(t *testing.T) {
@@ -13,14 +16,42 @@ func TestCustomTrialsShareClusters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := [][]trial{{{near, send, 256, 64}, {near, atLeader, 256, 64}}, {{loopback, send, 4096, 8}}}
+	want := [][]trial{slices.Concat(trials(send, near, 256, 64), trials(atLeader, near, 256, 64)), trials(send, loopback, 4096, 8)}
 	if got := byCluster(o.trials); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
+func TestBatchesAndFailoversGetOwnClusters(t *testing.T) {
+	o, err := parse([]string{"-rows", "kill,cycle,batch100,freeze,batch1000"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got [][]workload
+	for _, group := range byCluster(o.trials) {
+		var of []workload
+		for _, t := range group {
+			of = append(of, t.workload)
+		}
+		got = append(got, of)
+	}
+	if want := [][]workload{{kill}, {cycle}, {fill, drain}, {freeze}, {fill, drain}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestMissingKafkaIsNoted(t *testing.T) {
+	t.Setenv("PATH", "")
+	if o, err := parse([]string{"-rows", "batch100", "-kafka", "jars"}); err != nil || len(o.systems) != 1 || o.note == "" {
+		t.Errorf("got %+v, %v", o, err)
+	}
+	if _, err := parse([]string{"-systems", "spoolraft,kafka", "-kafka", "jars"}); err == nil {
+		t.Error("Kafka was accepted without Java")
+	}
+}
+
 func TestBadSelections(t *testing.T) {
-	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms"} {
+	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "workload=fill", "workload=drain,batch=1001"} {
 		if _, err := parseTrial(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
@@ -32,12 +63,14 @@ func TestBadSelections(t *testing.T) {
 
 // The median of the ratios, 0.5, differs from the ratio of the medians here.
 func TestReport(t *testing.T) {
-	measured, unmeasured := trial{near, send, 16 << 10, 256}, trial{far, send, 256, 1}
-	r := &report{systems: []string{"ours", "theirs"}, trials: []trial{measured, unmeasured}, rounds: map[trial][][]sample{}}
+	measured, unmeasured := trials(send, near, 16<<10, 256)[0], trials(send, far, 256, 1)[0]
+	failover := trials(kill, loopback, 256, 2)[0]
+	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent", FillOnly: true}, {Name: "theirs"}}, trials: []trial{measured, unmeasured, failover}, rounds: map[trial][][]sample{}}
 	for i, rates := range [][2]float64{{100, 200}, {200, 800}, {300, 100}} {
 		r.add([]map[trial]sample{
-			{measured: {Result: load.Result{PerSecond: rates[0], Failures: i}}},
-			{measured: {Result: load.Result{PerSecond: rates[1]}}},
+			{measured: {Result: load.Result{PerSecond: rates[0], Failures: i}, cost: cost{10, 50000, 3 * i}}, failover: {gap: time.Duration(i+1) * 100 * time.Millisecond}},
+			nil,
+			{measured: {Result: load.Result{PerSecond: rates[1]}, cost: cost{20, 90000, 0}}, failover: {gap: 5 * time.Second}},
 		})
 	}
 	var got strings.Builder
@@ -47,6 +80,18 @@ func TestReport(t *testing.T) {
 | Conditions | Clients | ours | theirs | Ratio to theirs | Rounds |
 |---|---|---|---|---|---|
 | 16 KiB, 2 ms round trip | 256 | 200 | 200 | 0.50 (0.25 to 3.00) | 3 |
+
+### Cost of send: CPU time and disk writes per message, and spoolraft's snapshots, on all nodes
+
+| Conditions | Clients | ours | theirs | Rounds |
+|---|---|---|---|---|
+| 16 KiB, 2 ms round trip | 256 | 10.0 µs, 50000 B, 3 snapshots | 20.0 µs, 90000 B | 3 |
+
+### Longest gap in sends after SIGKILL of the leader
+
+| Conditions | Clients | ours | theirs | Rounds |
+|---|---|---|---|---|
+| 256 B | 2 | 0.20 s (0.10 to 0.30) | 5.00 s (5.00 to 5.00) | 3 |
 
 - ours had failed operations (send, 16 KiB, 2 ms round trip, 256 clients). By round: [0 1 2].
 `

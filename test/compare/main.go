@@ -1,5 +1,5 @@
-// Command compare measures three nodes of spoolraft and three nodes of NATS JetStream on this
-// Linux machine. It prints each result to standard error and tables of medians to standard output.
+// Command compare measures three nodes each of spoolraft, NATS JetStream and Kafka on this Linux
+// machine. It prints each result to standard error and tables of medians to standard output.
 //
 // Run it with `make compare`. docs/reference/benchmarks.md describes the method.
 package main
@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"slices"
 	"strconv"
@@ -28,6 +29,7 @@ type options struct {
 	rounds    int
 	plan      load.Plan
 	dir       string
+	note      string // the first paragraph of the output, if any
 }
 
 func main() {
@@ -37,10 +39,8 @@ func main() {
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	r := &report{trials: o.trials, rounds: map[trial][][]sample{}}
-	for _, s := range o.systems {
-		r.systems = append(r.systems, s.Name)
-	}
+	fmt.Print(o.note)
+	r := &report{systems: o.systems, trials: o.trials, rounds: map[trial][][]sample{}}
 	if err = o.measureAll(ctx, r); ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -57,16 +57,18 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("compare", flag.ExitOnError)
 	f.StringVar(&o.spoolraft, "spoolraft", "bin/spoolraft", "spoolraft `binary` to measure")
 	nats := f.String("nats", "", "nats-server `binary`; NATS is omitted if this is empty")
+	kafka := f.String("kafka", system.CachedKafka(), "`directory` with the JAR files of Kafka, which only fills queues")
 	baseline := f.String("baseline", "", "second spoolraft `binary` to compare with")
 	serveFlags := f.String("serve-flags", "", "further `flags` for spoolraft serve, except for the baseline")
+	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,kafka,baseline (default all that are available)")
 	names := f.String("rows", rowNames(), "`names` of the rows to measure")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds")
-	f.DurationVar(&o.plan.Duration, "duration", 6*time.Second, "length of each measurement")
+	f.DurationVar(&o.plan.Duration, "duration", 0, "length of each measurement (default 6s, or 15s to 40s for the rows with batches)")
 	f.DurationVar(&o.plan.Warmup, "warmup", 2*time.Second, "time under load before each measurement")
-	f.Int64Var(&o.plan.MaxBytes, "max-bytes", 2<<30, "payload bytes after which a measurement ends early, to limit disk use")
+	f.Int64Var(&o.plan.MaxBytes, "max-bytes", 4<<30, "payload bytes after which a measurement ends early, to limit disk use")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
 	var custom []trial
-	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,workload=send; repeatable", func(text string) error {
+	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,text=true or workload=drain,batch=100,memory=1GiB,lazy=true; repeatable", func(text string) error {
 		t, err := parseTrial(text)
 		custom = append(custom, t)
 		return err
@@ -75,10 +77,13 @@ func parse(args []string) (*options, error) {
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q; see -help", f.Arg(0))
 	}
-	if o.rounds < 1 || o.plan.Duration <= 0 || o.plan.Warmup < 0 || o.plan.MaxBytes < 1 {
-		return nil, errors.New("-rounds, -duration and -max-bytes must be positive, and -warmup must not be negative")
+	if o.rounds < 1 || o.plan.Duration < 0 || o.plan.Warmup < 0 || o.plan.MaxBytes < 1 {
+		return nil, errors.New("-rounds and -max-bytes must be positive, and -duration and -warmup must not be negative")
 	}
 	selected, err := selectRows(*names)
+	if err != nil {
+		return nil, err
+	}
 	if custom != nil {
 		selected = custom
 	}
@@ -87,10 +92,29 @@ func parse(args []string) (*options, error) {
 	if *nats != "" {
 		o.systems = append(o.systems, system.NATS("NATS", *nats))
 	}
+	if java, err := exec.LookPath("java"); err == nil && *kafka != "" {
+		o.systems = append(o.systems, system.Kafka("Kafka", java, *kafka))
+	} else if *only == "" && slices.ContainsFunc(o.trials, func(t trial) bool { return t.workload == fill }) {
+		o.note = "Kafka is omitted. It needs `java` on the PATH and its JAR files, which `make compare` downloads with Maven.\n\n"
+	}
 	if *baseline != "" {
 		o.systems = append(o.systems, system.Spoolraft("baseline", *baseline, nil))
 	}
+	if *only != "" {
+		o.systems, err = selectSystems(o.systems, *only)
+	}
 	return o, err
+}
+
+func selectSystems(available []system.System, names string) (selected []system.System, err error) {
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(available, func(s system.System) bool { return strings.EqualFold(s.Name, name) })
+		if i < 0 {
+			return nil, fmt.Errorf("the system %q is not available; nats needs -nats, kafka needs -kafka and java, and baseline needs -baseline", name)
+		}
+		selected = append(selected, available[i])
+	}
+	return selected, nil
 }
 
 func parseTrial(text string) (t trial, err error) {
@@ -105,6 +129,14 @@ func parseTrial(text string) (t trial, err error) {
 			t.size, err = strconv.Atoi(value)
 		case "clients":
 			t.clients, err = strconv.Atoi(value)
+		case "batch":
+			t.batch, err = strconv.Atoi(value)
+		case "memory":
+			t.Memory = value
+		case "lazy":
+			t.Lazy, err = strconv.ParseBool(value)
+		case "text":
+			t.text, err = strconv.ParseBool(value)
 		case "tls":
 			t.TLS, err = strconv.ParseBool(value)
 		case "workload":
@@ -120,6 +152,9 @@ func parseTrial(text string) (t trial, err error) {
 	}
 	if t.RoundTrip < 0 || t.Fsync < 0 || t.size < 1 || t.size > 1<<20 || t.clients < 1 {
 		return t, errors.New("rtt and fsync must not be negative, size must be 1 to 1048576, and clients at least 1")
+	}
+	if t.batch < 0 || t.batch > 1000 || t.workload.batched() != (t.batch > 0) {
+		return t, errors.New("the workloads fill and drain need a batch of 1 to 1000, and the others take none")
 	}
 	return t, nil
 }

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
@@ -16,18 +19,41 @@ const (
 	openLoopClients = 256
 )
 
+// faults holds the signal that the leader gets in a failover workload.
+var faults = map[workload]os.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGSTOP}
+
+// operations holds the operation of each workload that does not use system.Send.
+var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, drain: system.Drain, kill: system.Resend, freeze: system.Resend}
+
 // sample is the result of one trial on one system in one round.
 type sample struct {
-	load.Result
+	load.Result // PerSecond counts messages, and the other fields count operations
+	cost        cost
+	gap         time.Duration // the only result of a failover
 	// In the mixed workload, Result describes the small sends, and these two fields describe
 	// the large sends.
 	alone, saturating load.Result
 }
 
+// cost is what all nodes together used during a measurement and its warm-up.
+type cost struct {
+	micros, written float64 // CPU time and bytes written to disk, per message
+	snapshots       int
+}
+
 func (s sample) failures() int { return s.Failures + s.alone.Failures + s.saturating.Failures }
 
 func (s sample) String() string {
+	if s.gap > 0 {
+		return fmt.Sprintf("longest gap %.2f s", s.gap.Seconds())
+	}
 	text := fmt.Sprintf("%.0f/s, p50 %.2f ms, p99 %.2f ms", s.PerSecond, ms(s.P50), ms(s.P99))
+	if s.cost.micros > 0 {
+		text += fmt.Sprintf("; %.1f µs and %.0f B per message", s.cost.micros, s.cost.written)
+	}
+	if s.cost.snapshots > 0 {
+		text += fmt.Sprintf(", %d snapshots", s.cost.snapshots)
+	}
 	if s.saturating.PerSecond > 0 {
 		text += fmt.Sprintf("; large: %.0f/s, %.2f ms alone", s.saturating.PerSecond, ms(s.alone.P50))
 	}
@@ -59,6 +85,10 @@ func (o *options) measureAll(ctx context.Context, r *report) error {
 }
 
 func (o *options) measureGroup(ctx context.Context, round int, sys system.System, group []trial) (_ map[trial]sample, err error) {
+	group = slices.DeleteFunc(slices.Clone(group), func(t trial) bool { return !t.workload.runsOn(sys) })
+	if len(group) == 0 {
+		return nil, nil
+	}
 	site, err := system.NewSite(group[0].Setting, o.dir, o.spoolraft)
 	if err != nil {
 		return nil, err
@@ -75,13 +105,13 @@ func (o *options) measureGroup(ctx context.Context, round int, sys system.System
 	}
 	samples := map[trial]sample{}
 	for i, t := range group {
-		m := measurement{cluster: cluster, trial: t, plan: o.plan, name: fmt.Sprint("q", i)}
-		s, err := m.run(ctx, samples[t.as(send)].PerSecond)
+		m := measurement{site: site, cluster: cluster, trial: t, plan: o.plan, name: fmt.Sprint("q", i)}
+		s, err := m.run(ctx, samples[t.as(prerequisites[t.workload])])
 		if err != nil {
 			return nil, err
 		}
 		fmt.Fprintf(os.Stderr, "%s round %d, %s, %s, %d clients, %s: %v\n", time.Now().Format(time.TimeOnly), round+1, t.workload, t.conditions(), t.clients, sys.Name, s)
-		if s.PerSecond == 0 {
+		if s.PerSecond == 0 && s.gap == 0 {
 			return nil, errors.New("no operation was measured; if none failed, raise -max-bytes or -duration")
 		}
 		samples[t] = s
@@ -92,20 +122,35 @@ func (o *options) measureGroup(ctx context.Context, round int, sys system.System
 // measurement is one trial on a running cluster, with queues of its own.
 type measurement struct {
 	trial
+	site    *system.Site
 	cluster system.Cluster
 	plan    load.Plan
 	name    string
 	queues  []system.Queue
 }
 
-// run measures the trial. fullRate is the result of the same trial with the workload send.
-func (m *measurement) run(ctx context.Context, fullRate float64) (s sample, err error) {
+// run measures the trial. first is the result of its prerequisite, if it has one.
+func (m *measurement) run(ctx context.Context, first sample) (s sample, err error) {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
-	m.plan.Size = m.size
+	m.plan.Size, m.plan.Text = m.size*max(m.batch, 1), m.text
+	m.plan.Duration = cmp.Or(m.plan.Duration, m.duration, defaultDuration)
+	switch m.workload {
+	case kill, freeze:
+		s, err = m.runFailover(ctx)
+	case fill, drain:
+		s, err = m.runBatches(ctx, first)
+	default:
+		s, err = m.runSingle(ctx, first)
+	}
+	return s, errors.Join(err, ctx.Err())
+}
+
+// runSingle measures operations on single messages, and then deletes its queues.
+func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {
-		m.plan.Rate, count = fullRate/2, max(count, openLoopClients)
+		m.plan.Rate, count = full.PerSecond/2, max(count, openLoopClients)
 	}
 	clients, err := m.newQueue(ctx, count)
 	if err != nil {
@@ -114,33 +159,86 @@ func (m *measurement) run(ctx context.Context, fullRate float64) (s sample, err 
 	if m.workload == mixed {
 		s, err = m.runMixed(ctx, clients)
 	} else {
-		s.Result = load.Run(ctx, m.plan, clients)
+		s, err = m.runWithCost(ctx, clients)
 	}
 	for _, q := range m.queues {
 		if err == nil {
 			err = m.cluster.Delete(ctx, q)
 		}
 	}
-	return s, errors.Join(err, ctx.Err())
+	return s, err
+}
+
+// runBatches fills the cluster's only queue, or drains it until it is empty or the time is up.
+func (m *measurement) runBatches(ctx context.Context, filled sample) (s sample, err error) {
+	q := system.Queue{Name: "batches", Operation: operations[m.workload], Batch: m.batch}
+	if m.workload == drain {
+		m.plan.Warmup, m.plan.MaxBytes = 0, int64(filled.Succeeded)*int64(m.plan.Size)
+	} else if _, err := m.cluster.Create(ctx, q); err != nil {
+		return s, err
+	}
+	clients, err := m.connect(ctx, q, m.clients, func(i int) int { return i })
+	if err != nil {
+		return s, err
+	}
+	return m.runWithCost(ctx, clients)
+}
+
+func (m *measurement) runFailover(ctx context.Context) (s sample, err error) {
+	q := system.Queue{Name: m.name, Operation: operations[m.workload]}
+	leader, err := m.cluster.Create(ctx, q)
+	if err != nil {
+		return s, err
+	}
+	clients, err := m.connect(ctx, q, m.clients, func(i int) int { return leader + 1 + i%(system.Nodes-1) })
+	if err != nil {
+		return s, err
+	}
+	s.gap, err = load.LongestGap(ctx, m.plan, clients, func() error { return m.site.Signal(leader, faults[m.workload]) })
+	return s, err
+}
+
+func (m *measurement) runWithCost(ctx context.Context, clients []load.Client) (s sample, err error) {
+	before, err := m.cluster.Usage()
+	if err != nil {
+		return s, err
+	}
+	s.Result = load.Run(ctx, m.plan, clients)
+	after, err := m.cluster.Usage()
+	batch := float64(max(m.batch, 1))
+	messages := float64(s.Succeeded) * batch
+	s.PerSecond *= batch
+	s.cost = cost{
+		micros:    float64((after.CPU - before.CPU).Microseconds()) / messages,
+		written:   float64(after.Written-before.Written) / messages,
+		snapshots: after.Snapshots - before.Snapshots,
+	}
+	return s, err
 }
 
 // newQueue creates a queue and returns its clients.
 func (m *measurement) newQueue(ctx context.Context, count int) ([]load.Client, error) {
-	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Cycle: m.workload == cycle}
+	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Operation: operations[m.workload]}
 	m.queues = append(m.queues, q)
 	leader, err := m.cluster.Create(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	clients := make([]load.Client, count)
-	for i := range clients {
+	return m.connect(ctx, q, count, func(i int) int {
+		if m.workload == atLeader {
+			return leader
+		}
 		// The first client connects to a follower, as two out of three clients do. Otherwise
 		// the result of a single client would depend on which node won the election.
-		node := (leader + 1 + i) % system.Nodes
-		if m.workload == atLeader {
-			node = leader
-		}
-		if clients[i], err = m.cluster.Connect(ctx, q, node); err != nil {
+		return leader + 1 + i
+	})
+}
+
+// connect connects client i to node(i), modulo the number of nodes.
+func (m *measurement) connect(ctx context.Context, q system.Queue, count int, node func(i int) int) (clients []load.Client, err error) {
+	clients = make([]load.Client, count)
+	for i := range clients {
+		if clients[i], err = m.cluster.Connect(ctx, q, node(i)%system.Nodes); err != nil {
 			return nil, err
 		}
 	}

@@ -18,9 +18,20 @@ const (
 	atLeader workload = "leader"  // like send, with all clients at the leader
 	halfLoad workload = "latency" // an open loop at half of the rate measured with send
 	mixed    workload = "mixed"   // small sends beside clients that saturate the cluster
+	fill     workload = "fill"    // like send, with batches
+	drain    workload = "drain"   // batches of receives and acks, which empty the queue after fill
+	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
+	freeze   workload = "freeze"  // the same with SIGSTOP
 )
 
-var workloads = []workload{send, cycle, atLeader, halfLoad, mixed}
+var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, kill, freeze}
+
+// prerequisites names the workload that must be measured first on the same cluster.
+var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain: fill}
+
+func (w workload) batched() bool { return w == fill || w == drain }
+
+func (w workload) runsOn(s system.System) bool { return w == fill || !s.FillOnly }
 
 // trial is one line of the report.
 type trial struct {
@@ -28,6 +39,9 @@ type trial struct {
 	workload workload
 	size     int
 	clients  int
+	text     bool          // payloads are compressible text instead of random bytes
+	batch    int           // messages per operation, if the workload is batched
+	duration time.Duration // replaces defaultDuration, if not 0
 }
 
 // as returns the same trial with another workload.
@@ -38,7 +52,7 @@ func (t trial) as(w workload) trial {
 
 func trials(w workload, setting system.Setting, size int, clients ...int) (all []trial) {
 	for _, n := range clients {
-		all = append(all, trial{setting, w, size, n})
+		all = append(all, trial{Setting: setting, workload: w, size: size, clients: n})
 	}
 	return all
 }
@@ -48,12 +62,16 @@ type row struct {
 	trials []trial
 }
 
-const smallPayload = 256
+const (
+	smallPayload    = 256
+	defaultDuration = 6 * time.Second
+)
 
 var (
 	loopback = system.Setting{}
 	near     = system.Setting{RoundTrip: 2 * time.Millisecond}
 	far      = system.Setting{RoundTrip: 10 * time.Millisecond}
+	lazy     = system.Setting{Lazy: true}
 )
 
 var rows = []row{
@@ -63,13 +81,22 @@ var rows = []row{
 	{"4k", trials(send, loopback, 4<<10, 64)},
 	{"16k", trials(send, near, 16<<10, 256)},
 	{"64k", trials(send, loopback, 64<<10, 64)},
+	{"16k-text", []trial{{Setting: near, workload: send, size: 16 << 10, clients: 256, text: true}}},
+	{"64k-text", []trial{{workload: send, size: 64 << 10, clients: 64, text: true}}},
 	{"tls", trials(send, system.Setting{TLS: true}, smallPayload, 64)},
 	{"fsync", trials(send, system.Setting{Fsync: 2 * time.Millisecond}, smallPayload, 64)},
 	{"cycle", trials(cycle, loopback, smallPayload, 64)},
-	{"lazy", trials(send, system.Setting{LazyNATS: true}, smallPayload, 1, 64, 256)},
+	{"cycle-2ms", trials(cycle, near, smallPayload, 16, 64)},
+	{"lazy", trials(send, lazy, smallPayload, 1, 64, 256)},
 	{"latency", slices.Concat(trials(halfLoad, loopback, smallPayload, 64), trials(halfLoad, near, smallPayload, 64))},
 	{"leader", slices.Concat(trials(atLeader, near, smallPayload, 64), trials(atLeader, far, smallPayload, 64))},
 	{"mixed", trials(mixed, loopback, 1<<20, 16)},
+	{"batch100", []trial{{workload: drain, size: smallPayload, clients: 16, batch: 100, duration: 15 * time.Second}}},
+	{"batch100-lazy", []trial{{Setting: lazy, workload: fill, size: smallPayload, clients: 16, batch: 100, duration: 15 * time.Second}}},
+	{"batch1000", []trial{{workload: drain, size: smallPayload, clients: 8, batch: 1000, duration: 40 * time.Second}}},
+	{"batch16k", []trial{{Setting: system.Setting{Memory: "1GiB"}, workload: drain, size: 16 << 10, clients: 16, batch: 10, duration: 20 * time.Second}}},
+	{"kill", trials(kill, loopback, smallPayload, 2)},
+	{"freeze", trials(freeze, loopback, smallPayload, 2)},
 }
 
 func rowNames() string {
@@ -91,8 +118,7 @@ func selectRows(names string) (selected []trial, err error) {
 	return selected, nil
 }
 
-// complete removes duplicate trials. It also inserts a send trial before each trial that needs
-// its rate as a baseline.
+// complete removes duplicate trials. It also inserts the prerequisite before each trial that has one.
 func complete(selected []trial) (all []trial) {
 	add := func(t trial) {
 		if !slices.Contains(all, t) {
@@ -100,19 +126,30 @@ func complete(selected []trial) (all []trial) {
 		}
 	}
 	for _, t := range selected {
-		if t.workload == atLeader || t.workload == halfLoad {
-			add(t.as(send))
+		if first, ok := prerequisites[t.workload]; ok {
+			add(t.as(first))
 		}
 		add(t)
 	}
 	return all
 }
 
-// byCluster groups the trials that can share a cluster. Each payload size gets its own, because
-// large payloads leave snapshots and compaction behind that would slow the next trial.
+// shares reports whether two trials can use the same cluster. Large payloads and batches leave
+// snapshots and compaction behind that would slow another trial, and a failover leaves two nodes.
+func (t trial) shares(other trial) bool {
+	switch {
+	case t.workload.batched() || other.workload.batched():
+		return t.as(fill) == other.as(fill)
+	case faults[t.workload] != nil || faults[other.workload] != nil:
+		return false
+	}
+	return t.Setting == other.Setting && t.size == other.size && t.text == other.text
+}
+
+// byCluster groups the trials that can share a cluster.
 func byCluster(all []trial) (groups [][]trial) {
 	for _, t := range all {
-		i := slices.IndexFunc(groups, func(g []trial) bool { return g[0].Setting == t.Setting && g[0].size == t.size })
+		i := slices.IndexFunc(groups, func(g []trial) bool { return t.shares(g[0]) })
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
 		}

@@ -17,6 +17,7 @@ type Client func(key string, payload []byte) error
 // Plan describes one measurement.
 type Plan struct {
 	Size     int           // the size of each payload, in bytes
+	Text     bool          // payloads repeat the alphabet, instead of being random
 	Warmup   time.Duration // the initial period, which is not measured
 	Duration time.Duration
 	MaxBytes int64 // the measurement ends early once it has sent this much payload
@@ -27,8 +28,21 @@ type Plan struct {
 	Rate float64
 }
 
+func (p Plan) newPayload() []byte {
+	payload := make([]byte, p.Size)
+	if !p.Text {
+		rand.Read(payload)
+		return payload
+	}
+	for i := range payload {
+		payload[i] = 'a' + byte(i%26)
+	}
+	return payload
+}
+
 // Result covers the operations that succeeded, and counts the others.
 type Result struct {
+	Succeeded int // includes the operations of the warm-up
 	PerSecond float64
 	P50, P99  time.Duration
 	Failures  int
@@ -40,8 +54,7 @@ const pauseAfterFailure = 10 * time.Millisecond
 
 // Run measures until the plan is complete or ctx ends.
 func Run(ctx context.Context, plan Plan, clients []Client) Result {
-	r := &run{Plan: plan, prefix: rand.Text()[:16], payload: make([]byte, plan.Size), start: time.Now()}
-	rand.Read(r.payload)
+	r := &run{Plan: plan, prefix: rand.Text()[:8], payload: plan.newPayload(), start: time.Now()}
 	r.from = r.start.Add(plan.Warmup)
 	r.until = r.from.Add(plan.Duration)
 	samples := make([][]sample, len(clients))
@@ -114,6 +127,7 @@ func (r *run) fail(err error) {
 }
 
 func (r *run) summarize(samples []sample) Result {
+	r.result.Succeeded = len(samples)
 	var latencies []time.Duration
 	for _, s := range samples {
 		if !s.at.Before(r.from) && s.at.Before(r.until) {

@@ -23,7 +23,8 @@ func TestClosedLoop(t *testing.T) {
 				const each = 10 * time.Millisecond
 				start := time.Now()
 				got := Run(t.Context(), Plan{Size: 10, Warmup: time.Second, Duration: 5 * time.Second, MaxBytes: maxBytes}, []Client{taking(each), taking(each)})
-				if want := (Result{PerSecond: 200, P50: each, P99: each}); got != want {
+				// Without the limit, each client also starts an operation at the last instant.
+				if want := (Result{Succeeded: min(1202, int(maxBytes/10)), PerSecond: 200, P50: each, P99: each}); got != want {
 					t.Errorf("got %+v, want %+v", got, want)
 				}
 				if early := time.Since(start) == 2*time.Second; early != (maxBytes == 4000) {
@@ -55,6 +56,39 @@ func TestFailuresAreNotThroughput(t *testing.T) {
 		got := Run(t.Context(), Plan{Size: 1, Duration: time.Second, MaxBytes: 5}, []Client{func(string, []byte) error { return rejected }})
 		if want := (Result{Failures: 5, Failure: rejected}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+// The first send after the fault succeeds, as one that the old leader had already committed would.
+func TestLongestGapRepeatsKeyUntilRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const outage = 3 * time.Second
+		from := time.Now().Add(time.Second + 20*time.Millisecond)
+		var failed string
+		got, err := LongestGap(t.Context(), Plan{Warmup: time.Second + time.Millisecond}, []Client{func(key string, _ []byte) error {
+			if failed != "" && key != failed {
+				t.Errorf("the key %s failed, and was followed by %s", failed, key)
+			}
+			if since := time.Since(from); since >= 0 && since < outage {
+				failed = key
+				return errors.New("no leader")
+			}
+			failed = ""
+			return nil
+		}}, func() error { return nil })
+		if got != outage+sendInterval || err != nil {
+			t.Errorf("got %v, %v", got, err)
+		}
+	})
+}
+
+func TestLongestGapNeedsEveryClientToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rejected := errors.New("rejected")
+		clients := []Client{taking(0), func(string, []byte) error { return rejected }}
+		if _, err := LongestGap(t.Context(), Plan{}, clients, func() error { return nil }); !errors.Is(err, rejected) {
+			t.Errorf("got %v", err)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func natsConfig(s *Site, node int) string {
 	if dir := s.certificates(node); s.TLS {
 		tls = fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q }", dir+"/tls.crt", dir+"/tls.key", dir+"/ca.crt")
 	}
-	if s.LazyNATS {
+	if s.Lazy {
 		sync = ""
 	}
 	a := s.nodes[node]
@@ -65,7 +65,13 @@ jetstream {
 
 type jetStream struct{ site *Site }
 
-const consumerName = "workers"
+const (
+	consumerName = "workers"
+	// resendTimeout is short because NATS never responds to a publish that went to a dead leader.
+	resendTimeout = 100 * time.Millisecond
+)
+
+func (c jetStream) Usage() (Usage, error) { return c.site.usage() }
 
 // dial opens a connection that stays at its node and closes when ctx ends.
 func (c jetStream) dial(ctx context.Context, node int) (jetstream.JetStream, error) {
@@ -78,12 +84,13 @@ func (c jetStream) dial(ctx context.Context, node int) (jetstream.JetStream, err
 		return nil, err
 	}
 	context.AfterFunc(ctx, conn.Close)
-	return jetstream.New(conn, jetstream.WithDefaultTimeout(requestTimeout))
+	return jetstream.New(conn, jetstream.WithDefaultTimeout(requestTimeout), jetstream.WithPublishAsyncTimeout(requestTimeout))
 }
 
 func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) {
 	config := jetstream.StreamConfig{Name: q.Name, Replicas: Nodes, Storage: jetstream.FileStorage, Duplicates: dedupWindow}
-	if q.Cycle {
+	consumed := q.Operation == Cycle || q.Operation == Fill
+	if consumed {
 		config.Retention = jetstream.WorkQueuePolicy
 	}
 	err = eventually(ctx, func() error {
@@ -105,7 +112,7 @@ func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) 
 		if info.Cluster == nil || len(info.Cluster.Replicas) != Nodes-1 || slices.ContainsFunc(info.Cluster.Replicas, func(p *jetstream.PeerInfo) bool { return !p.Current }) {
 			return errors.New("the stream's replicas are not ready")
 		}
-		if leader, err = nodeNumber(info.Cluster.Leader); err != nil || !q.Cycle {
+		if leader, err = nodeNumber(info.Cluster.Leader); err != nil || !consumed {
 			return err
 		}
 		_, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: consumerName, AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1})
@@ -119,29 +126,13 @@ func (c jetStream) Connect(ctx context.Context, q Queue, node int) (load.Client,
 	if err != nil {
 		return nil, err
 	}
-	var consumer jetstream.Consumer
-	if q.Cycle {
-		if consumer, err = js.Consumer(ctx, q.Name, consumerName); err != nil {
+	client := natsClient{js: js, q: q}
+	if q.Operation == Cycle || q.Operation == Drain {
+		if client.consumer, err = js.Consumer(ctx, q.Name, consumerName); err != nil {
 			return nil, err
 		}
 	}
-	return func(key string, payload []byte) error {
-		// Use a context that is never canceled, so that the clients do not contend for its
-		// lock.
-		ctx := context.Background()
-		if _, err := js.Publish(ctx, q.Name, payload, jetstream.WithMsgID(key)); err != nil || !q.Cycle {
-			return err
-		}
-		batch, err := consumer.Fetch(1, jetstream.FetchMaxWait(5*time.Second))
-		if err != nil {
-			return err
-		}
-		message, ok := <-batch.Messages()
-		if !ok {
-			return errors.Join(errors.New("no message arrived"), batch.Error())
-		}
-		return message.DoubleAck(ctx)
-	}, nil
+	return []load.Client{Send: client.send, Resend: client.resend, Cycle: client.cycle, Fill: client.fill, Drain: client.drain}[q.Operation], nil
 }
 
 func (c jetStream) Delete(ctx context.Context, q Queue) error {
@@ -152,4 +143,69 @@ func (c jetStream) Delete(ctx context.Context, q Queue) error {
 		return err
 	}
 	return js.DeleteStream(ctx, q.Name)
+}
+
+// natsClient uses contexts without a parent, so that the clients do not contend for its lock.
+type natsClient struct {
+	js       jetstream.JetStream
+	q        Queue
+	consumer jetstream.Consumer
+}
+
+func (c natsClient) send(key string, payload []byte) error {
+	_, err := c.js.Publish(context.Background(), c.q.Name, payload, jetstream.WithMsgID(key))
+	return err
+}
+
+// resend leaves retries to the caller, because the library would wait 250 ms before each.
+func (c natsClient) resend(key string, payload []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), resendTimeout)
+	defer cancel()
+	_, err := c.js.Publish(ctx, c.q.Name, payload, jetstream.WithMsgID(key), jetstream.WithRetryAttempts(0))
+	return err
+}
+
+func (c natsClient) cycle(key string, payload []byte) error {
+	if err := c.send(key, payload); err != nil {
+		return err
+	}
+	return c.consume(1)
+}
+
+func (c natsClient) fill(key string, payload []byte) error {
+	pending := make([]jetstream.PubAckFuture, 0, c.q.Batch)
+	for key, payload := range c.q.messages(key, payload) {
+		ack, err := c.js.PublishAsync(c.q.Name, payload, jetstream.WithMsgID(key))
+		if err != nil {
+			return err
+		}
+		pending = append(pending, ack)
+	}
+	for _, ack := range pending {
+		select {
+		case <-ack.Ok():
+		case err := <-ack.Err():
+			return err
+		}
+	}
+	return nil
+}
+
+func (c natsClient) drain(string, []byte) error { return c.consume(c.q.Batch) }
+
+// consume receives and acks count messages. It waits only for the confirmation of the last ack.
+func (c natsClient) consume(count int) error {
+	batch, err := c.consumer.Fetch(count, jetstream.FetchMaxWait(5*time.Second))
+	if err != nil {
+		return err
+	}
+	for message := range batch.Messages() {
+		if count--; count == 0 {
+			return message.DoubleAck(context.Background())
+		}
+		if err := message.Ack(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(fmt.Errorf("%d messages did not arrive", count), batch.Error())
 }

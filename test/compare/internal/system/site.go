@@ -33,6 +33,7 @@ type Site struct {
 	running   context.Context
 	kill      context.CancelFunc
 	processes sync.WaitGroup
+	started   [Nodes]*os.Process
 }
 
 type addresses struct {
@@ -41,7 +42,7 @@ type addresses struct {
 }
 
 // NewSite prepares a site in a new directory under parent. The spoolraft binary creates the
-// certificates for both systems.
+// certificates for all systems.
 func NewSite(setting Setting, parent, spoolraft string) (*Site, error) {
 	dir, err := os.MkdirTemp(parent, "compare-")
 	if err != nil {
@@ -67,6 +68,9 @@ func (s *Site) Close() error {
 	}
 	return os.RemoveAll(s.dir)
 }
+
+// Signal sends a signal to a node.
+func (s *Site) Signal(node int, signal os.Signal) error { return s.started[node].Signal(signal) }
 
 // Verify returns an error if the slow disk had no effect on the system.
 func (s *Site) Verify() error {
@@ -160,6 +164,7 @@ func (s *Site) start(node int, binary string, args ...string) error {
 			}
 		}
 		err := cmd.Start()
+		s.started[node] = cmd.Process
 		if started <- err; err == nil {
 			_ = cmd.Wait() // Either the node was killed, or its clients report the failure.
 		}

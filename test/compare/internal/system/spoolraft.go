@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -15,7 +17,7 @@ import (
 // Spoolraft runs a spoolraft binary with its default settings and any further flags.
 func Spoolraft(name, binary string, flags []string) System {
 	return System{Name: name, Start: func(ctx context.Context, s *Site) (Cluster, error) {
-		c := &spoolraft{http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
+		c := &spoolraft{site: s, http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
 		var seeds []string
 		for _, a := range s.nodes {
 			seeds = append(seeds, a.gossip)
@@ -29,6 +31,9 @@ func Spoolraft(name, binary string, flags []string) System {
 			} else {
 				c.urls[node] = "http://" + a.client
 				args = append(args, "--http", a.client)
+			}
+			if s.Memory != "" {
+				args = append(args, "--memory", s.Memory)
 			}
 			if err := s.start(node, binary, append(args, flags...)...); err != nil {
 				return nil, err
@@ -46,6 +51,7 @@ func Spoolraft(name, binary string, flags []string) System {
 // spoolraft uses fasthttp, because the load generator shares the machine with the nodes and
 // net/http's client needs much more CPU time than the NATS client.
 type spoolraft struct {
+	site *Site
 	urls [Nodes]string
 	http *fasthttp.Client
 }
@@ -83,10 +89,19 @@ func (c *spoolraft) Create(ctx context.Context, q Queue) (int, error) {
 
 func (c *spoolraft) Connect(_ context.Context, q Queue, node int) (load.Client, error) {
 	s := c.session()
+	switch q.Operation {
+	case Fill:
+		return s.fill(c.queueURL(node, q), q), nil
+	case Drain:
+		return s.drain(c.queueURL(node, q), c.urls[node]+spoolPath, q), nil
+	}
 	send, receive, ack := c.queueURL(node, q)+"/send", c.queueURL(node, q)+"/recv?waitSeconds=5", c.urls[node]+spoolPath+"/ack"
 	return func(key string, payload []byte) error {
 		err := s.do("POST", send, payload, 201, "Content-Type", "application/octet-stream", "Spooler-Dedup-String", key)
-		if err != nil || !q.Cycle {
+		if q.Operation == Resend && s.response.StatusCode() == 200 && errors.Is(err, errStatus) {
+			return nil // an earlier attempt was stored
+		}
+		if err != nil || q.Operation != Cycle {
 			return err
 		}
 		if err := s.do("POST", receive, nil, 200); err != nil {
@@ -99,6 +114,27 @@ func (c *spoolraft) Connect(_ context.Context, q Queue, node int) (load.Client, 
 func (c *spoolraft) Delete(_ context.Context, q Queue) error {
 	return c.session().do("DELETE", c.queueURL(0, q)+"?mode=force", nil, 202)
 }
+
+var snapshotCount = regexp.MustCompile(`(?m)^spoolraft_snapshot_seconds_count (\d+)$`)
+
+func (c *spoolraft) Usage() (Usage, error) {
+	u, err := c.site.usage()
+	s := c.session()
+	for _, url := range c.urls {
+		if err := s.do("GET", url+"/metrics", nil, 200); err != nil {
+			return u, err
+		}
+		match := snapshotCount.FindSubmatch(s.response.Body())
+		if match == nil {
+			return u, fmt.Errorf("%s/metrics has no line that matches %s", url, snapshotCount)
+		}
+		count, _ := strconv.Atoi(string(match[1]))
+		u.Snapshots += count
+	}
+	return u, err
+}
+
+var errStatus = errors.New("unexpected status")
 
 // session makes one request at a time and keeps the last response.
 type session struct {
@@ -123,7 +159,7 @@ func (s *session) do(method, url string, body []byte, want int, header ...string
 		return fmt.Errorf("%s %s: %w", method, url, err)
 	}
 	if status := s.response.StatusCode(); status != want {
-		return fmt.Errorf("%s %s: status %d: %s", method, url, status, s.response.Body())
+		return fmt.Errorf("%s %s: %w %d: %s", method, url, errStatus, status, s.response.Body())
 	}
 	return nil
 }

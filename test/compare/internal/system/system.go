@@ -4,6 +4,8 @@ package system
 import (
 	"context"
 	"fmt"
+	"iter"
+	"strconv"
 	"time"
 
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
@@ -13,7 +15,7 @@ import (
 const Nodes = 3
 
 const (
-	dedupWindow    = time.Minute
+	dedupWindow    = 2 * time.Minute // no key expires during a fill and its drain
 	requestTimeout = 30 * time.Second
 	startTimeout   = time.Minute
 )
@@ -23,19 +25,45 @@ type Setting struct {
 	RoundTrip time.Duration // the latency that is added between nodes
 	Fsync     time.Duration // the delay that is added to each fsync
 	TLS       bool          // whether clients use TLS and nodes use mutual TLS
-	LazyNATS  bool          // NATS acknowledges before it fsyncs, which is its default
+	Lazy      bool          // NATS and Kafka acknowledge before they fsync, which is their default
+	Memory    string        // spoolraft's --memory, if not empty
 }
 
 // System is a program to measure.
 type System struct {
-	Name  string
-	Start func(context.Context, *Site) (Cluster, error)
+	Name     string
+	Start    func(context.Context, *Site) (Cluster, error)
+	FillOnly bool // its clients support no operation but Fill
 }
+
+// Operation is what a client does with its key and payload.
+type Operation int
+
+const (
+	Send   Operation = iota
+	Resend           // a send that may repeat the key of a failed one
+	Cycle            // a send, a receive and an ack
+	Fill             // sends the payload as a batch of equal parts, each with a key of its own
+	Drain            // receives and acks as many messages as Fill sends
+)
 
 // Queue describes a queue or stream with three replicas and a deduplication window.
 type Queue struct {
-	Name  string
-	Cycle bool // an operation is a send, a receive and an ack, instead of only a send
+	Name      string
+	Operation Operation
+	Batch     int // the number of messages in a Fill or Drain
+}
+
+// messages splits the key and payload of a Fill.
+func (q Queue) messages(key string, payload []byte) iter.Seq2[string, []byte] {
+	size := len(payload) / q.Batch
+	return func(yield func(string, []byte) bool) {
+		for i := range q.Batch {
+			if !yield(key+"-"+strconv.Itoa(i), payload[i*size:][:size]) {
+				return
+			}
+		}
+	}
 }
 
 // Cluster is a running cluster. Nodes are numbered from 0.
@@ -45,6 +73,8 @@ type Cluster interface {
 	// Connect returns a client of one node, which works until ctx ends.
 	Connect(ctx context.Context, q Queue, node int) (load.Client, error)
 	Delete(ctx context.Context, q Queue) error
+	// Usage returns what all nodes have used since they started.
+	Usage() (Usage, error)
 }
 
 func nodeName(node int) string { return fmt.Sprint("n", node+1) }

@@ -128,6 +128,10 @@ func (c kafka) Connect(ctx context.Context, q Queue, node int) (load.Client, err
 	if err != nil {
 		return nil, err
 	}
+	// The first record waits for a producer ID, which can take seconds on a new cluster.
+	if err := client.ProduceSync(ctx, &kgo.Record{Topic: q.Name}).FirstErr(); err != nil {
+		return nil, err
+	}
 	return func(key string, payload []byte) error {
 		records := make([]*kgo.Record, 0, q.Batch)
 		for key, payload := range q.messages(key, payload) {

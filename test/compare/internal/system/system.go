@@ -47,7 +47,7 @@ const (
 	Drain            // receives and acks as many messages as Fill sends
 )
 
-// Queue describes a queue or stream with three replicas and a deduplication window.
+// Queue describes a queue, stream or topic with three replicas and a deduplication window.
 type Queue struct {
 	Name      string
 	Operation Operation

@@ -106,6 +106,10 @@ type tuning struct {
 	wrapFSM       func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
 }
 
+// maxLeaderSilence is how long a follower waits for a silent leader. The leader's lease has ended by
+// then, and Raft's own election has not begun.
+func (t *tuning) maxLeaderSilence() time.Duration { return (t.lease + t.heartbeat) / 2 }
+
 // useHooks connects the node to the simulator, if that has started it.
 func (t *tuning) useHooks(h *seam.Hooks) {
 	if h != nil {

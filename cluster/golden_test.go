@@ -60,10 +60,11 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 	}
 }
 
-// Packages propose and repair encode these frame types, so their tests compare them with the golden
-// file.
+// Packages propose, repair and leadership encode these frame types, so their tests compare them with
+// the golden file.
 var testedElsewhere = []peer.FrameType{
 	peer.FramePropose, peer.FrameTracedPropose, peer.FrameResults, peer.FrameConfirm, peer.FrameTerm, peer.FrameFetch, peer.FramePayloads,
+	peer.FramePosition,
 }
 
 // documentOf returns a value for decoding a frame type's JSON, or nil if the type does not
@@ -100,7 +101,7 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 	case peer.FrameWait:
 		spool, queue, bad := decodeNames(f.Payload)
 		again, err = appendNames(nil, spool, queue), bad
-	case peer.FrameWoken, peer.FrameForget: // These carry only a flag or nothing.
+	case peer.FrameWoken, peer.FrameForget, peer.FrameCanvass: // These carry only a flag or nothing.
 		again = f.Payload
 	default:
 		t.Fatalf("say how frames of type %d are read", f.Type)

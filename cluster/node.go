@@ -76,6 +76,7 @@ type Node struct {
 	joiner     *membership.Joiner
 	membership *membership.Manager
 	leader     *leadership.Role
+	failover   *leadership.Failover
 	clock      *logtime.Monitor
 	versions   *versions.Gate
 	capacity   *capacity.Monitor

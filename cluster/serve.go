@@ -90,6 +90,9 @@ func (s *server) handle(f peer.Frame) error {
 	case peer.FrameConfirm:
 		s.Respond(f.ID, peer.FrameTerm, binary.BigEndian.AppendUint64(nil, s.n.raft.Term()))
 		return nil
+	case peer.FrameCanvass:
+		s.Respond(f.ID, peer.FramePosition, s.n.failover.Position())
+		return nil
 	case peer.FramePing:
 		return s.ping(f)
 	case peer.FrameJoin:

@@ -99,6 +99,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 	return []func(<-chan struct{}){
 		n.leader.Run,            // opens and closes service as leadership changes
 		n.leader.WatchDiskSpace, // transfers leadership away from a full disk
+		n.failover.Run,          // starts an election when a quorum has lost the leader
 		n.watchLeader,           // wakes the requests that wait for a leader
 		n.mesh.Run,              // dials and pings the peers
 		n.membership.Run,        // adds, promotes and replaces members
@@ -130,11 +131,16 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 	r := n.raft.Instance()
 	r.RegisterObserver(observer)
 	defer r.DeregisterObserver(observer)
-	for {
+	for last := n.raft.LeaderID(); ; {
 		select {
 		case <-changes:
-			if n.raft.LeaderID() != "" {
+			if id := n.raft.LeaderID(); id != "" {
 				n.checker.OnLeaderKnown()
+				if id != last {
+					// The requests that wait for a hung leader can now be repeated with its successor.
+					n.mesh.CloseIfSilent(last, n.cfg.tuning.maxLeaderSilence())
+				}
+				last = id
 			}
 			if id := n.raft.RemoteLeader(); id != "" {
 				n.mesh.Connect(id)

@@ -140,6 +140,12 @@ func (n *Node) wireBackground() {
 		RequestElection: func(id member.ID) error { return n.transport.RequestElection(id) },
 		SuspendRaft:     func(suspended bool) { n.transport.Suspend(suspended) },
 	})
+	n.failover = leadership.NewFailover(leadership.FailoverConfig{
+		Raft: n.raft, Mesh: n.mesh, Log: n.log, MaxSilence: t.maxLeaderSilence(), DiskStalled: n.leader.DiskStalled,
+		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
+		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
+		StartElection: func() bool { return n.transport.StartElection() },
+	})
 	n.membership = membership.NewManager(membership.Config{
 		Raft: n.raft, Mesh: n.mesh, Leader: n.leader, Confirmer: n.confirmer, Versions: n.versions, Discovery: n.discovery,
 		Stop: tasks.Stopping(), Log: n.log, PingInterval: t.pingInterval, GoneAfter: t.goneAfter, PromoteAfter: t.promoteAfter,

@@ -359,6 +359,19 @@ func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
 // is no longer the accepted one.
 func (m *Mesh) Ping(l *peer.Link) { m.pingThen(l, func() {}) }
 
+// CloseIfSilent pings a member, and closes its link if that has been silent for the given time before
+// anything arrives.
+func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
+	if l := m.Link(id); l != nil {
+		m.Ping(l)
+		time.AfterFunc(limit-l.Silence(), func() {
+			if l.Silence() >= limit {
+				l.Close()
+			}
+		})
+	}
+}
+
 // RefreshLagging waits briefly for a new status of the members that were lagging. One that has just
 // restarted would otherwise still count as behind when it already reports that it is ready.
 func (m *Mesh) RefreshLagging(ctx context.Context) {

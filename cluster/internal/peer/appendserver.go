@@ -87,7 +87,10 @@ func (m *mergedAppend) extend(next *mergedAppend) bool {
 // request, and merges what arrives meanwhile, so a slow disk needs fewer fsyncs.
 func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	waiting, ended := make(chan *mergedAppend, 1), make(chan struct{})
-	defer close(waiting)
+	defer func() {
+		close(waiting)
+		<-ended // See [Transport.IsCalledBy].
+	}()
 	go func() {
 		defer close(ended)
 		defer conn.Close()

@@ -32,9 +32,11 @@ const (
 	FrameTracedPropose FrameType = 16 // FramePropose with trace contexts
 	FrameFetch         FrameType = 17 // a request for payloads; the response is FramePayloads
 	FramePayloads      FrameType = 18
+	FrameCanvass       FrameType = 19 // asks whether a voter has lost the leader; the response is FramePosition
+	FramePosition      FrameType = 20
 
 	// LastFrameType is the highest type that this version knows.
-	LastFrameType = FramePayloads
+	LastFrameType = FramePosition
 	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report
 	// the types that they support.
 	lastOriginalFrameType = FrameAdminAnswer

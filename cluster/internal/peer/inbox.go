@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,6 +22,8 @@ type inbox struct {
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // the channel that Raft reads
 
+	lastHeartbeat atomic.Pointer[time.Time] // when the current leader's last heartbeat arrived
+
 	// turn is a lock that keeps this node's snapshot from changing under a request. The inbox holds it
 	// while it removes the entries that the snapshot covers from a request and gives Raft that
 	// request. It also holds it while it installs a snapshot.
@@ -33,6 +36,7 @@ var errNotFromLeader = errors.New("only the current leader may request an electi
 func newInbox(c *TransportConfig) *inbox {
 	i := &inbox{config: c, heartbeats: make(chan raft.RPC, 1), requests: make(chan raft.RPC), turn: make(chan struct{}, 1)}
 	i.snapshot.Store(new(SnapshotState))
+	i.lastHeartbeat.Store(new(time.Time))
 	return i
 }
 
@@ -113,6 +117,8 @@ func (i *inbox) heartbeat(rpc raft.RPC) {
 		}
 		return
 	}
+	now := time.Now()
+	i.lastHeartbeat.Store(&now)
 	rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term, LastLog: r.LastIndex(), Success: true}, nil)
 	select { // Raft still has to learn that the leader is alive.
 	case i.heartbeats <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:

@@ -151,16 +151,19 @@ func (s *streamLayer) isSuspended() bool {
 	return s.suspended
 }
 
-func (s *streamLayer) closeWhere(match func(*raftConn) bool) {
+func (s *streamLayer) where(match func(*raftConn) bool) (found []*raftConn) {
 	s.mu.Lock()
-	var found []*raftConn
+	defer s.mu.Unlock()
 	for c := range s.open {
 		if match(c) {
 			found = append(found, c)
 		}
 	}
-	s.mu.Unlock()
-	for _, c := range found {
+	return found
+}
+
+func (s *streamLayer) closeWhere(match func(*raftConn) bool) {
+	for _, c := range s.where(match) {
 		c.Close()
 	}
 }

@@ -179,11 +179,34 @@ func (t *Transport) pastBrokenConnections(request func() error) error {
 // RequestElection sends TimeoutNow: the member starts an election at once, and the others vote
 // although they know a leader.
 func (t *Transport) RequestElection(id member.ID) error {
-	self := []byte(t.LocalAddr())
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
 	return t.pastBrokenConnections(func() error {
-		return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
+		return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutNow(), new(raft.TimeoutNowResponse))
 	})
+}
+
+// StartElection gives TimeoutNow to this node's own Raft, and reports whether Raft was idle and took
+// it. It does not wait, because the request could then depose a leader that has appeared meanwhile.
+func (t *Transport) StartElection() bool {
+	select {
+	case t.inbox.requests <- raft.RPC{Command: t.timeoutNow(), RespChan: make(chan raft.RPCResponse, 1)}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (t *Transport) timeoutNow() *raft.TimeoutNowRequest {
+	self := []byte(t.LocalAddr())
+	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}}
+}
+
+// LastHeartbeat returns when this node last acknowledged a heartbeat, or the zero time.
+func (t *Transport) LastHeartbeat() time.Time { return *t.inbox.lastHeartbeat.Load() }
+
+// IsCalledBy reports whether a member has a Raft connection to this node. A connection that the member
+// has closed counts until Raft has handled its requests.
+func (t *Transport) IsCalledBy(id member.ID) bool {
+	return len(t.stream.where(func(c *raftConn) bool { return c.incoming && c.peer == id })) > 0
 }
 
 // Suspend cuts Raft off from its peers, or lets it connect again. Raft sends heartbeats from separate

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,6 +94,7 @@ func (r *run) flood() {
 type client struct {
 	run  *run
 	dice *dice
+	only *process // if not nil, the process that gets all commands
 	last *process // the process that served the last request
 }
 
@@ -102,7 +104,7 @@ var (
 )
 
 func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
-	if c.last = c.run.anyProcess(); c.last == nil {
+	if c.last = cmp.Or(c.only, c.run.anyProcess()); c.last == nil {
 		return slices.Repeat([]fsm.Outcome{{Err: errAllDown}}, len(commands))
 	}
 	outcomes := c.last.DoAll(context.Background(), commands)

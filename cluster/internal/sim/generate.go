@@ -38,6 +38,9 @@ func Generate(seed uint64) Schedule {
 	for g.planned < plannedTime {
 		g.round()
 	}
+	if g.dice = newDice(seed, 5); g.Voters >= 3 && g.oneIn(2) {
+		g.badLink()
+	}
 	return g.Schedule
 }
 
@@ -103,6 +106,19 @@ func (g *generator) round() {
 		g.write("transfer follower")
 	} else if g.oneIn(3) {
 		g.write("backup any")
+	}
+}
+
+// badLink adds a round in which the links of one follower keep failing, sometimes under a new leader.
+func (g *generator) badLink() {
+	if g.write("check"); g.oneIn(3) {
+		g.write("%s leader; failover %v; check", g.pick("kill", "power", "isolate"), recoveryTime)
+	}
+	g.write("reset follower")
+	for range 2 + g.below(6) {
+		g.write("%s", g.pick("isolate it", "cut leader it", "cut it leader", "refuse it leader", "refuse leader it",
+			"refuse it leader; refuse leader it", "refuse it leader; refuse leader it", "delay it 700ms"))
+		g.write("wait %v; heal; wait %v", g.span(50*time.Millisecond, time.Second, 3*time.Second), g.span(50*time.Millisecond, time.Second))
 	}
 }
 

@@ -21,13 +21,14 @@ type network struct {
 	listeners map[string]*listener
 	conns     []*conn
 	cuts      map[direction]bool
+	refused   map[direction]bool       // from the caller to the callee
 	extra     map[string]time.Duration // added to the delay of whatever a machine sends
 }
 
 type direction struct{ from, to string }
 
 func newNetwork(d *dice, delay time.Duration) *network {
-	return &network{dice: d, delay: delay, listeners: map[string]*listener{}, cuts: map[direction]bool{}, extra: map[string]time.Duration{}}
+	return &network{dice: d, delay: delay, listeners: map[string]*listener{}, cuts: map[direction]bool{}, refused: map[direction]bool{}, extra: map[string]time.Duration{}}
 }
 
 // change runs f under the lock, and then wakes all readers.
@@ -57,10 +58,23 @@ func (n *network) reset(machine string) {
 	})
 }
 
+// refuse breaks the connections that one machine has opened to another, and makes new ones fail.
+func (n *network) refuse(from, to string) {
+	n.change(func() {
+		n.refused[direction{from, to}] = true
+		for _, c := range n.conns {
+			if c.dialed && c.host.name == from && c.peer.host.name == to {
+				c.incoming, c.peer.incoming = []segment{{err: syscall.ECONNRESET}}, []segment{{err: syscall.ECONNRESET}}
+			}
+		}
+	})
+}
+
 // heal ends all partitions and extra delays, also for the data in transit.
 func (n *network) heal() {
 	n.change(func() {
 		clear(n.cuts)
+		clear(n.refused)
 		clear(n.extra)
 		latest := time.Now().Add(2 * n.delay)
 		for _, c := range n.conns {
@@ -138,13 +152,18 @@ func (h *host) connect(to string) (net.Conn, error) {
 	if !n.passes(h, l.host) || !n.passes(l.host, h) || len(l.backlog) == cap(l.backlog) {
 		return nil, nil
 	}
-	if l.host.dead || l.isClosed {
+	refused := n.refused[direction{h.name, l.host.name}]
+	if l.host.dead || l.isClosed || refused && n.dice.oneIn(2) {
 		return nil, syscall.ECONNREFUSED
 	}
 	caller, callee := newConn(h), newConn(l.host)
-	caller.peer, callee.peer = callee, caller
+	caller.peer, callee.peer, caller.dialed = callee, caller, true
 	n.conns = append(slices.DeleteFunc(n.conns, func(c *conn) bool { return c.closed && c.peer.closed }), caller, callee)
-	l.backlog <- callee
+	if refused {
+		callee.closeLocked() // A proxy accepts the connection, and then closes it.
+	} else {
+		l.backlog <- callee
+	}
 	return caller, nil
 }
 
@@ -193,6 +212,7 @@ type segment struct {
 type conn struct {
 	host     *host
 	peer     *conn
+	dialed   bool // This end opened the connection.
 	incoming []segment
 	deadline time.Time
 	closed   bool

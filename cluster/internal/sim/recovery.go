@@ -23,6 +23,8 @@ func (r *run) check() {
 	if r.settle() {
 		r.clients = startClients(r)
 		r.calm = true
+		r.checkTenure()
+		r.beginTenure()
 	}
 }
 

@@ -31,6 +31,8 @@ const (
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
 	ruleHealth   rule = "health"   // The leader does not count a stuck follower as healthy.
 	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
+	ruleElection rule = "election" // The faults of a single follower cause no election.
+	ruleFailover rule = "failover" // Sends succeed again soon after the leader has failed.
 	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and never fails permanently.
 	ruleCrash    rule = "crash"    // No node panics.
 	ruleHang     rule = "hang"     // Virtual time passes, and every step ends.
@@ -77,6 +79,7 @@ type run struct {
 	it      *machine // the subject of the latest step
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
+	tenure  *tenure  // nil if a fault since the last check justifies an election
 	checks  int
 	dirs    int
 	report  Report
@@ -131,6 +134,7 @@ func (r *run) take(step Step, do func()) {
 	go func() {
 		defer close(done)
 		do()
+		r.checkTenure()
 	}()
 	select {
 	case <-done:

@@ -25,6 +25,7 @@ var verbs = map[string]verb{
 	"check": {"", func(r *run, _ Step) { r.check() }},
 
 	"check-without": {"NODES", fault(checkWithout)},
+	"failover":      {"DURATION", (*run).awaitFailover},
 	"backup":        {"NODES", each(backUp)},
 	"move":          {"", (*run).move},
 
@@ -34,7 +35,8 @@ var verbs = map[string]verb{
 	"power": {"NODES", fault(func(m *machine, _ Step) { m.crash(true) })},
 
 	"isolate": {"NODES", (*run).isolate},
-	"cut":     {"NODES NODES", (*run).cut},
+	"cut":     {"NODES NODES", between((*network).cut)},
+	"refuse":  {"NODES NODES", between((*network).refuse)},
 	"reset":   {"NODES", fault(func(m *machine, _ Step) { m.run.net.reset(m.name) })},
 	"delay":   {"NODES DURATION", fault(func(m *machine, s Step) { m.run.net.slowDown(m.name, s.Duration) })},
 
@@ -66,7 +68,7 @@ func each(f func(*machine, Step)) func(*run, Step) {
 // fault is like each, for a step after which the cluster may be unavailable.
 func fault(f func(*machine, Step)) func(*run, Step) {
 	return each(func(m *machine, s Step) {
-		m.run.calm = false
+		m.run.blame(m)
 		f(m, s)
 	})
 }
@@ -142,9 +144,9 @@ func (r *run) await(s Step) {
 
 // isolate cuts some machines off from the rest, in both directions.
 func (r *run) isolate(s Step) {
-	r.calm = false
 	inside := r.aim(s.Targets[0])
 	for _, a := range inside {
+		r.blame(a)
 		for _, b := range r.machines {
 			if !slices.Contains(inside, b) {
 				r.net.cut(a.name, b.name)
@@ -154,12 +156,14 @@ func (r *run) isolate(s Step) {
 	}
 }
 
-// cut blocks traffic from the step's first target to its second.
-func (r *run) cut(s Step) {
-	r.calm = false
-	for _, from := range r.resolve(s.Targets[0]) {
-		for _, to := range r.resolve(s.Targets[1]) {
-			r.net.cut(from.name, to.name)
+// between applies a fault to each direction from the step's first target to its second.
+func between(f func(n *network, from, to string)) func(*run, Step) {
+	return func(r *run, s Step) {
+		for _, from := range r.resolve(s.Targets[0]) {
+			for _, to := range r.resolve(s.Targets[1]) {
+				r.blame(from, to)
+				f(r.net, from.name, to.name)
+			}
 		}
 	}
 }
@@ -192,7 +196,8 @@ func skewClock(m *machine, s Step) {
 
 func (r *run) add(Step) {
 	if i := slices.IndexFunc(r.machines, func(m *machine) bool { return m.role == spare }); i >= 0 {
-		r.calm, r.it = false, r.machines[i]
+		r.it = r.machines[i]
+		r.blame(r.it)
 		r.it.wipe(joining)
 		r.it.start()
 	}
@@ -235,6 +240,7 @@ func (r *run) maxTransferTime() time.Duration { return 700*time.Millisecond + 20
 // transfer moves leadership to a machine. Without faults, that must succeed in one election.
 func (r *run) transfer(to *machine) {
 	p := r.anyProcess()
+	r.tenure = nil
 	switch begun := time.Now(); {
 	case p == nil:
 	case !r.calm:

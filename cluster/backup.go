@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
-	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
-	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -56,7 +53,6 @@ type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
 	locator *fsm.Locator // finds moved messages in a later state; created on demand
-	waited  bool         // whether the members without a link have had time to be dialed
 }
 
 // A member that is ahead may have moved a message to another queue. This node then retries
@@ -105,11 +101,7 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 
 // salvage decides what a backup does about a payload that this node cannot read.
 func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
-	text, ok := b.fetch(s)
-	if !ok && b.awaitLinks() {
-		text, ok = b.fetch(s)
-	}
-	if ok {
+	if text, ok := b.fetch(s); ok {
 		return text, nil
 	}
 	if !errors.Is(unread, fsm.ErrBadCopy) {
@@ -118,22 +110,6 @@ func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
 	}
 	b.n.log.Error("a backup lacks the payload of a message, because there is no good copy within reach", "message", s.ID.String(), "error", unread)
 	return "", snapshot.ErrLeaveOut
-}
-
-// awaitLinks gives the mesh time to dial the members that have no link, because one that has just
-// returned may have the last good copy. It waits once per backup, and reports whether it did.
-func (b *salvager) awaitLinks() bool {
-	if b.waited {
-		return false
-	}
-	b.waited = true
-	unlinked := func(id member.ID) bool { return b.n.mesh.Link(id) == nil }
-	// A dial that began before the member returned must time out before the next one can start.
-	deadline := time.Now().Add(mesh.DialTimeout + 2*b.n.cfg.tuning.pingInterval)
-	for slices.ContainsFunc(b.n.raft.Peers(), unlinked) && time.Now().Before(deadline) {
-		time.Sleep(salvagePause)
-	}
-	return true
 }
 
 const appliedPoll = 5 * time.Millisecond

@@ -56,6 +56,7 @@ func (s *server) ping(f peer.Frame) error {
 		if verdict == stalecopy.Accept {
 			s.n.compareHashes(s.Peer, v.Hashes)
 			s.n.mesh.OnPing(s.Peer, &v)
+			s.n.mesh.CallBack(s.Peer)
 			s.n.capacity.Update()
 			s.n.versions.Follow(&v)
 		}

@@ -53,14 +53,14 @@ type Mesh struct {
 	mu       sync.Mutex
 	stopped  bool
 	links    map[member.ID]*peer.Link
-	dialing  map[member.ID]bool
+	dialing  map[member.ID]int // the number of dials in progress
 	contacts map[member.ID]Contact
 	wg       sync.WaitGroup
 }
 
 // New returns a mesh without links. It loads the checker's records from the data directory.
 func New(cfg Config) *Mesh {
-	m := &Mesh{cfg: cfg, links: make(map[member.ID]*peer.Link), dialing: make(map[member.ID]bool), contacts: make(map[member.ID]Contact)}
+	m := &Mesh{cfg: cfg, links: make(map[member.ID]*peer.Link), dialing: make(map[member.ID]int), contacts: make(map[member.ID]Contact)}
 	m.checker = &Checker{cfg: &m.cfg, mesh: m, copies: newCopyDetector(cfg.DataDir, cfg.Raft.Self(), cfg.Restarted, cfg.PeerTimeout)}
 	return m
 }
@@ -76,6 +76,8 @@ type Contact struct {
 	Knows   fsm.Version // the last log version that it reported, or 0
 	Partial bool        // it last reported an incomplete payload file
 	Failure error       // the error of the last dial
+
+	calledBack time.Time // when its ping last made this node dial it
 }
 
 const (
@@ -132,20 +134,49 @@ func (m *Mesh) PingAll() {
 func (m *Mesh) Connect(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l := m.links[id]
-	if m.stopped || m.dialing[id] || (l != nil && l.Alive()) {
-		return
+	if m.dialing[id] == 0 {
+		m.startDial(id)
 	}
-	m.dialing[id] = true
+}
+
+// CallBack dials a member that has pinged this node, unless there is a link. It does not wait for an
+// earlier dial, which may have begun while the member was away. A dial includes a ping, so it calls
+// back only once in each ping interval.
+func (m *Mesh) CallBack(id member.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.contacts[id]; time.Since(c.calledBack) >= m.cfg.PingInterval && m.startDial(id) {
+		c.calledBack = time.Now()
+		m.contacts[id] = c
+	}
+}
+
+// startDial reports false if no dial is needed. The caller holds the lock.
+func (m *Mesh) startDial(id member.ID) bool {
+	l := m.links[id]
+	if m.stopped || l != nil && l.Alive() {
+		return false
+	}
+	m.dialing[id]++
 	m.wg.Add(1)
 	go m.dial(id, l != nil)
+	return true
 }
 
 func (m *Mesh) dial(id member.ID, lost bool) {
 	defer m.wg.Done()
 	l, view, err := m.find(id)
 	m.mu.Lock()
-	delete(m.dialing, id)
+	if m.dialing[id]--; m.dialing[id] == 0 {
+		delete(m.dialing, id)
+	}
+	if other := m.links[id]; m.stopped || other != nil && other.Alive() {
+		m.mu.Unlock()
+		if err == nil {
+			l.Close()
+		}
+		return
+	}
 	c := m.contacts[id]
 	c.Failure = err
 	if err != nil {
@@ -159,11 +190,6 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 		if lost {
 			m.cfg.Log.Warn("a peer is unreachable", "peer", id, "error", err)
 		}
-		return
-	}
-	if m.stopped {
-		m.mu.Unlock()
-		l.Close()
 		return
 	}
 	m.links[id] = l

@@ -122,6 +122,7 @@ func (r *run) mayLose(m *machine, names []string, ownLog bool) bool {
 		return false
 	}
 	r.report.Events["damage"]++
+	m.damaged = true
 	r.log.Info(fmt.Sprintf("%s loses its copies of %.200s", m.name, fmt.Sprint(names)))
 	return true
 }

@@ -35,7 +35,7 @@ func (r *run) blame(involved ...*machine) {
 
 // checkTenure reports a needless election. A leader with damaged payloads may transfer leadership.
 func (r *run) checkTenure() {
-	if t := r.tenure; t != nil && r.report.Events["damage"] == 0 {
+	if t := r.tenure; t != nil && !t.leader.machine.damaged {
 		for _, p := range r.processes() {
 			if term := p.Status().Term; term > t.term {
 				r.violate(ruleElection, "%s is in term %d, although %s led term %d with a healthy quorum", p.machine.name, term, t.leader.machine.name, t.term)

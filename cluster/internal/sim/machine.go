@@ -61,6 +61,7 @@ type machine struct {
 	role role
 
 	heldDown bool // The machine must not start.
+	damaged  bool // A step has damaged a payload in its directory.
 	dir      string
 	unsynced []*write // what the last process left in the page cache
 	last     *process // the most recent process, which may have ended
@@ -203,6 +204,7 @@ func (p *process) config() cluster.Config {
 		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
 		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
 		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
+		Note:   func() string { return m.name }, // See [run.linked].
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {
@@ -273,7 +275,7 @@ func (m *machine) crash(powerLoss bool) {
 // wipe gives the machine an empty data directory and a new role.
 func (m *machine) wipe(r role) {
 	m.crash(false)
-	m.dir, m.unsynced = m.run.newDir(m.name), nil
+	m.dir, m.unsynced, m.damaged = m.run.newDir(m.name), nil, false
 	m.become(r)
 	m.run.ledger.wiped(m.name)
 }

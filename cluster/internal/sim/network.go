@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -22,6 +23,7 @@ type network struct {
 	conns     []*conn
 	cuts      map[direction]bool
 	refused   map[direction]bool       // from the caller to the callee
+	dialLost  atomic.Bool              // An attempt to connect got no response since the last check.
 	extra     map[string]time.Duration // added to the delay of whatever a machine sends
 }
 
@@ -150,6 +152,7 @@ func (h *host) connect(to string) (net.Conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	if !n.passes(h, l.host) || !n.passes(l.host, h) || len(l.backlog) == cap(l.backlog) {
+		n.dialLost.Store(true)
 		return nil, nil
 	}
 	refused := n.refused[direction{h.name, l.host.name}]

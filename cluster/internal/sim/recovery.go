@@ -36,6 +36,7 @@ func (r *run) settle() bool {
 		r.eventually(r.ensureTopic) &&
 		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
 		r.eventually(r.converged) &&
+		(!r.net.dialLost.Swap(false) || r.eventually(r.linked)) &&
 		r.checkTenants()
 	r.enlargeDisk()
 	var names []string
@@ -160,6 +161,18 @@ func (r *run) converged() error {
 	}
 	if o := leader.Overview(context.Background()); o.Well != len(members) || len(o.Members) != len(members) {
 		return fmt.Errorf("%d machines run, but the leader counts %d healthy voters among %+v", len(members), o.Well, o.Members)
+	}
+	return nil
+}
+
+// linked requires every node to reach all others. Two nodes learn that a partition has healed only
+// when one of them repeats its dial, whereas a node that restarts dials at once.
+func (r *run) linked() error {
+	all := r.processes()
+	for _, p := range all {
+		if reached := p.Notes(); len(reached) < len(all) {
+			return fmt.Errorf("%s reaches only %v", p.machine.name, reached)
+		}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -249,12 +248,10 @@ func (r *run) transfer(to *machine) {
 			r.log.Info("transfer to "+to.name, "error", err)
 		})
 	default:
-		// Ask the leader if there is one. A follower would also wait for its link to the new leader,
-		// which would add to the measured time.
-		_, err := cmp.Or(r.leader(), p).Transfer(context.Background(), to.name)
-		// A node may begin to repair earlier damage at any time, and cannot lead until it has finished.
+		_, err := p.Transfer(context.Background(), to.name)
+		// A node may begin to repair its own damage at any time, and cannot lead until it has finished.
 		refusal, refused := errors.AsType[*cluster.Refusal](err)
-		repairing := refused && refusal.Reason == cluster.RefusedBehind && r.report.Events["damage"] > 0
+		repairing := refused && refusal.Reason == cluster.RefusedBehind && to.damaged
 		if err != nil && !repairing || time.Since(begun) > r.maxTransferTime() {
 			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
 		}

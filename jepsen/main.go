@@ -73,6 +73,8 @@ func dispatch(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return matrixCommand(ctx, args[1:], out, errOut)
 	case "planted":
 		return plantedCommand(ctx, args[1:], out, errOut)
+	case "elections":
+		return electionsCommand(ctx, args[1:], out, errOut)
 	case "check":
 		return checkCommand(args[1:], out, errOut)
 	case "list":
@@ -105,10 +107,11 @@ const help = `jepsen injects faults into a cluster and checks its guarantees.
   jepsen run [flags]      Start a cluster, run a workload under faults, and check the history
   jepsen matrix [flags]   Run every workload with every fault, and print a table
   jepsen planted [flags]  Plant bugs in the server, and verify that each is detected
+  jepsen elections        Saturate a cluster without faults, and verify that it keeps its leader
   jepsen check DIR        Check the history of an earlier run again
   jepsen list             List the workloads, faults and planted bugs
 
-Add --help to run, matrix or planted to see its flags.
+Add --help to run, matrix, planted or elections to see its flags.
 
 A run prints its seed. The same seed repeats the same random choices. Each run writes
 history.jsonl, summary.txt, report.html and the nodes' logs to its directory. A failed

@@ -54,6 +54,25 @@ func digestAt(ctx context.Context, url string) (index uint64, hash string, ok bo
 	return values["index"], fmt.Sprintf("%08x%08x", values["high"], values["low"]), true
 }
 
+var termLine = regexp.MustCompile(`(?m)^spoolraft_raft_term (\d+)$`)
+
+// Term returns the highest Raft term of the nodes.
+func Term(ctx context.Context, c Cluster) (highest uint64, err error) {
+	for _, node := range c.Nodes() {
+		_, body, err := get(ctx, c.Target(node).URL+"/metrics")
+		if err != nil {
+			return 0, fmt.Errorf("read the metrics of %s: %w", node, err)
+		}
+		m := termLine.FindStringSubmatch(body)
+		if m == nil {
+			return 0, fmt.Errorf("%s reports no term", node)
+		}
+		term, _ := strconv.ParseUint(m[1], 10, 64) // The pattern admits only digits.
+		highest = max(highest, term)
+	}
+	return highest, nil
+}
+
 // Digest implements Digested.
 func (p *Process) Digest(ctx context.Context, node string) (index uint64, hash string, ok bool) {
 	n := p.node(node)

@@ -36,7 +36,7 @@ TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-conta
 export GOFLAGS += -trimpath -ldflags=-w
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -154,6 +154,9 @@ faults-sqs: build ## Run FAULTS against standard and FIFO queues through the SQS
 
 faults-all: build ## Run every workload with every fault for a minute each: about 10 hours, divided by PARALLEL (2)
 	$(GO) run ./jepsen matrix --binary bin/spoolraft --parallel $(PARALLEL) --out out/faults-all-$(RUN) -- --time 60s --rate 50
+
+elections: build ## Saturate a cluster with 10 ms links and slow fsyncs for 30 minutes (ARGS='--time 1m'), and fail on any election; needs /dev/fuse and root
+	$(GO) run ./jepsen elections --binary bin/spoolraft --out out/elections-$(RUN) $(ARGS)
 
 simulate: ## Simulate clusters under faults with new seeds for SOAK (5m); ARGS=-help lists the options
 	$(GO) run ./cluster/internal/sim/simulate -time $(SOAK) $(ARGS)

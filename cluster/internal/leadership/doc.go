@@ -1,5 +1,5 @@
 // Package leadership opens a node for service when it is elected, closes it when it is deposed,
-// and transfers leadership to another voter.
+// transfers leadership to another voter, and starts an election when the leader is lost.
 //
 // Invariants:
 //
@@ -8,6 +8,7 @@
 //   - A transfer first stops new commands and lets those in flight end, so that their outcome
 //     stays known.
 //   - Leadership is never transferred to a voter whose state differs from this node's.
+//   - A follower starts an election only if a quorum has just reported that it has lost the leader.
 //
 // DESIGN.md gives the reasons.
 package leadership

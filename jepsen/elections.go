@@ -92,7 +92,7 @@ func (o *options) saturate(ctx context.Context, c deploy.Cluster, out io.Writer)
 	for _, node := range c.Nodes() {
 		urls = append(urls, c.Target(node).URL)
 	}
-	load := exec.CommandContext(ctx, o.binary, "bench", "cycle", "--keyed=false", "--nodes", strings.Join(urls, ","),
+	load := exec.CommandContext(ctx, o.binary, "bench", "cycle", "--key", "jepsen", "--keyed=false", "--nodes", strings.Join(urls, ","),
 		"--clients", strconv.Itoa(o.concurrency), "--duration", o.duration.String())
 	load.Stdout, load.Stderr = out, out
 	if err := load.Run(); err != nil {

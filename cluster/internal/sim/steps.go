@@ -232,9 +232,9 @@ func replace(m *machine, _ Step) {
 	}
 }
 
-// maxTransferTime returns a limit that is below the shortest election timeout, plus the
+// maxTransferTime returns a limit that is below the time that a leader may be silent, plus the
 // network's delays.
-func (r *run) maxTransferTime() time.Duration { return 700*time.Millisecond + 20*r.Link }
+func (r *run) maxTransferTime() time.Duration { return 600*time.Millisecond + 20*r.Link }
 
 // transfer moves leadership to a machine. Without faults, that must succeed in one election.
 func (r *run) transfer(to *machine) {

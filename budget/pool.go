@@ -17,14 +17,19 @@ import (
 // A request may take its memory in steps. The pool grants a step only if it could grant all that
 // the request may need. The request with the latest grant can therefore always finish, and
 // requests that hold a part of their memory cannot deadlock.
+//
+// A client cannot keep others waiting by being slow. See [Reservation.BeginTransfer].
 type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the one that has grown beyond half of a share, or nil
+	oversized *Reservation // the one that has grown beyond half of a share or beyond a full pool, or nil
 	taken     int64        // the sum of the accounts, each counted up to size
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
+
+	transfers  map[*Reservation]struct{}
+	reclaiming bool // whether a call of reclaim is scheduled
 }
 
 // account belongs to an owner that holds memory or waits for it.
@@ -39,7 +44,8 @@ type request struct {
 	bytes     int64         // the size of the step
 	held      int64         // what the reservation already holds
 	need      int64         // what must be available to the reservation, including held
-	oversized *Reservation  // the reservation, if this step takes it beyond half of a share
+	oversized *Reservation  // the reservation, if this step makes it oversized
+	transfer  *transfer     // nil unless the step is part of a transfer
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 
@@ -49,7 +55,7 @@ func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
 	}
-	return &Pool{size: size, reserve: size / 2, accounts: make(map[uint64]*account)}
+	return &Pool{size: size, reserve: size / 2, accounts: make(map[uint64]*account), transfers: make(map[*Reservation]struct{})}
 }
 
 // Reservation is the memory that one request holds in a pool. It is not safe for concurrent use.
@@ -57,18 +63,35 @@ type Reservation struct {
 	Pool  *Pool
 	Owner uint64 // must not change while the reservation holds memory
 	bytes int64
+
+	transferring bool
+	transfer     transfer
 }
 
 // Bytes returns the size of the reservation.
 func (r *Reservation) Bytes() int64 { return r.bytes }
 
 // Grow adds bytes to a reservation that will never exceed total. It waits until the pool can
-// grant them. If the timeout ends first, it adds nothing and returns false.
+// grant them. If the timeout ends first, or the pool has interrupted the transfer, it adds nothing
+// and returns false.
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
+	return r.grow(bytes, total, false, timeout)
+}
+
+// Exceed is like Grow, for bytes beyond the total that the request declared. Requests could wait
+// for each other forever to get those, so one at a time gets them even from a full pool.
+func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
+	return r.Grow(bytes, r.bytes+bytes, 0) || r.grow(bytes, 0, true, timeout)
+}
+
+func (r *Reservation) grow(bytes, total int64, oversized bool, timeout time.Duration) bool {
 	if p := r.Pool; p != nil {
 		step := request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}
-		if r.bytes+bytes > p.size/2 {
+		if oversized || r.bytes+bytes > p.size/2 {
 			step.oversized = r
+		}
+		if r.transferring {
+			step.transfer = &r.transfer
 		}
 		if !p.take(r.Owner, step, timeout) {
 			return false
@@ -78,17 +101,29 @@ func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	return true
 }
 
-// Set changes the size of the reservation without waiting, even if the pool is full.
-func (r *Reservation) Set(bytes int64) {
-	if p := r.Pool; p != nil && r.bytes > p.size/2 && bytes <= p.size/2 {
-		p.mu.Lock()
-		if p.oversized == r {
-			p.oversized = nil
-		}
-		p.mu.Unlock()
-	}
-	r.Pool.add(r.Owner, bytes-r.bytes)
+// Set changes the size of the reservation without waiting, even if the pool is full. It also ends
+// a transfer, and reports whether the pool had interrupted it.
+func (r *Reservation) Set(bytes int64) (interrupted bool) {
+	held := r.bytes
 	r.bytes = bytes
+	p := r.Pool
+	if p == nil || bytes == held && !r.transferring {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r.transferring {
+		if interrupted = r.transfer.interrupted; interrupted {
+			held = 0
+		}
+		delete(p.transfers, r)
+		r.transferring = false
+	}
+	if p.oversized == r && bytes < held && bytes <= p.size/2 {
+		p.oversized = nil
+	}
+	p.adjust(p.account(r.Owner), bytes-held)
+	return interrupted
 }
 
 // Take waits until the pool has the bytes, and takes them for owner 0. If the timeout ends
@@ -99,22 +134,24 @@ func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
 
 // Add counts bytes that owner 0 has already allocated, even if the pool is full. A negative
 // number returns bytes to the pool.
-func (p *Pool) Add(bytes int64) { p.add(0, bytes) }
-
-func (p *Pool) add(owner uint64, bytes int64) {
+func (p *Pool) Add(bytes int64) {
 	if p == nil || bytes == 0 {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a := p.account(owner)
-	p.charge(a, bytes)
-	p.serve()
-	p.forgetIfIdle(a)
+	p.adjust(p.account(0), bytes)
 }
 
 func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 	p.mu.Lock()
+	if t := r.transfer; t != nil {
+		if t.interrupted {
+			p.mu.Unlock()
+			return false
+		}
+		t.waiting = true
+	}
 	a := p.account(owner)
 	if len(p.turns) == 0 && p.fitsShare(a, &r) && p.fitsPool(a, &r) {
 		p.grant(a, &r)
@@ -123,6 +160,7 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 	}
 	waiter := p.enqueue(a, r)
 	p.serve()
+	p.scheduleReclaim()
 	p.mu.Unlock()
 
 	late := time.NewTimer(timeout)
@@ -161,6 +199,13 @@ func (p *Pool) forgetIfIdle(a *account) {
 	}
 }
 
+// adjust changes what an account holds, and grants the requests that fit as a result.
+func (p *Pool) adjust(a *account, bytes int64) {
+	p.charge(a, bytes)
+	p.serve()
+	p.forgetIfIdle(a)
+}
+
 // charge adds bytes to an account. What exceeds the owner's share does not use up the reserve.
 func (p *Pool) charge(a *account, bytes int64) {
 	p.taken += min(a.held+bytes, p.size) - min(a.held, p.size)
@@ -172,13 +217,19 @@ func (p *Pool) grant(a *account, r *request) {
 	if r.oversized != nil {
 		p.oversized = r.oversized
 	}
+	if t := r.transfer; t != nil {
+		t.account, t.held, t.grownAt, t.waiting = a, t.held+r.bytes, time.Now(), false
+	}
+}
+
+func (p *Pool) wouldBeSecondOversized(r *request) bool {
+	return r.oversized != nil && p.oversized != nil && r.oversized != p.oversized
 }
 
 // fitsShare reports whether the owner's other requests leave enough of its share for r, and
 // whether r would avoid making a second reservation oversized.
 func (p *Pool) fitsShare(a *account, r *request) bool {
-	second := r.oversized != nil && p.oversized != nil && r.oversized != p.oversized
-	return !second && a.held-r.held+r.need <= p.size
+	return !p.wouldBeSecondOversized(r) && a.held-r.held+r.need <= p.size
 }
 
 // fitsPool reports whether all other requests leave enough of the pool for r.

@@ -29,9 +29,18 @@ func (c *request) authorize(need Scope) *problem {
 	// A request that is authorized for the second time has already reserved memory, so it keeps its
 	// owner.
 	if c.key == nil && !c.bodyRead {
-		c.chargeTo(digest)
+		c.chargeTo(ownerOf(digest))
 	}
-	return c.permit(k, need)
+	return c.admit(k, digest, need)
+}
+
+// admit checks that an API key permits the request, and that the key may have the connection.
+func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
+	p := c.permit(k, need)
+	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest), c.start) {
+		return problemNoConnection
+	}
+	return p
 }
 
 // permit records the request's API key, and checks that it is not blocked and has the required

@@ -51,9 +51,6 @@ func (c *request) bodyLimit() (limit int64, what string) {
 
 // readBody reads the whole body, with or without a Content-Length.
 func (c *request) readBody() *problem {
-	if c.sqs != nil {
-		c.chargeTo(c.sqs.Caller.Digest)
-	}
 	length := c.r.ContentLength
 	if length == 0 {
 		if declared := c.r.Header.Get(echo.HeaderContentLength); strings.Trim(declared, "0") != "" {
@@ -74,6 +71,9 @@ func (c *request) readBody() *problem {
 		maxBytes = limit + 1
 	}
 	buf, err := c.readUpTo(maxBytes)
+	if err != nil || c.bytesIn > limit {
+		c.bodyMemory.Set(0) // Discarding the rest of the body takes as long as the client likes.
+	}
 	switch {
 	case c.bytesIn > limit:
 		return problemLongBody(limit, what)
@@ -123,18 +123,23 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 			bodyPieces.Put(piece)
 		}
 	}()
+	c.bodyMemory.BeginTransfer((*bodySender)(c))
 	for !ended && c.bytesIn < maxBytes {
 		size := min(pieceBytes, maxBytes-c.bytesIn)
 		if !c.bodyMemory.Grow(c.bytesIn+size-c.bodyMemory.Bytes(), maxBytes, memoryTimeout) {
-			return nil, errNoBodyMemory
+			err = errNoBodyMemory
+			break
 		}
 		piece := bodyPieces.Get().(*[pieceBytes]byte)
 		pieces = append(pieces, piece)
-		if ended, err = c.fill(piece[:size]); err != nil {
-			return nil, err
-		}
+		ended, err = c.fill(piece[:size])
 	}
-	c.bodyMemory.Set(c.bytesIn)
+	if interrupted := c.bodyMemory.Set(c.bytesIn); interrupted {
+		err = os.ErrDeadlineExceeded
+	}
+	if err != nil {
+		return nil, err
+	}
 	whole := make([]byte, c.bytesIn)
 	rest := whole[copy(whole, head):]
 	for _, piece := range pieces {

@@ -231,6 +231,9 @@ func deliver(c *request) *problem {
 	}
 	d.Read = func(maxBytes int) error {
 		c.maxBodyBytes = int64(maxBytes)
+		if c.key == nil {
+			c.chargeTo(c.unverified(channelOwner(c.document)))
+		}
 		p := c.readHeaders()
 		// A webhook's query is ignored, because providers and their users add parameters to the
 		// URL.

@@ -206,8 +206,8 @@ type closer func()
 
 func (c closer) Close() error { c(); return nil }
 
-// TestTooManyConnections checks that connections just above the limit may use only the public
-// endpoints, and that further ones are closed. A freed slot goes to the next connection.
+// TestTooManyConnections checks that a key gets no connection above the limit, and that silent
+// connections keep out neither a health check nor the next owner of a freed slot.
 func TestTooManyConnections(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	addr, _ := listen(t, s)
@@ -235,17 +235,23 @@ func TestTooManyConnections(t *testing.T) {
 		c.Close()
 	}
 	await.Until(t, "the spare ones are gone", func() bool { return s.clients.Connected() == 2 })
-	for range plain.SpareConnections {
+	oldest := dial(t, addr)
+	for range plain.SpareConnections - 1 {
 		dial(t, addr)
 	}
 	await.Until(t, "the spare ones are taken", func() bool { return s.clients.Connected() == 2+plain.SpareConnections })
-	if _, status := knock(probe); status != 0 {
-		t.Errorf("one more was answered %d", status)
+	if _, status := knock(probe); status != 200 {
+		t.Errorf("a health check got %d", status)
+	}
+	oldest.wantClosed()
+	first.write(head())
+	if w, _ := first.read(); w.StatusCode != 201 {
+		t.Errorf("an older connection with a key got %d", w.StatusCode)
 	}
 	first.Close()
 	await.Until(t, "the place of a closed connection is given to another", func() bool {
-		_, status := knock(probe)
-		return status == 200
+		_, status := knock(head())
+		return status == 201
 	})
 	if text := do(s, "GET", "/metrics", "").Body.String(); !strings.Contains(text, "\nspoolraft_http_connections ") {
 		t.Error("the connections are not counted")

@@ -2,10 +2,13 @@ package httpapi
 
 import (
 	"encoding/binary"
+	"hash/maphash"
+	"net/http"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
+	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 const (
@@ -22,11 +25,61 @@ const (
 	memoryTimeout = 5 * time.Second
 )
 
-// chargeTo makes an API key the owner of the request's memory. Requests without a key, such as
-// webhooks, share one owner.
-func (c *request) chargeTo(key apikey.Digest) {
-	owner := binary.BigEndian.Uint64(key[:])
-	c.bodyMemory.Owner, c.responseMemory.Owner = owner, owner
+// ownerOf returns the number under which an API key holds memory and connections.
+func ownerOf(key apikey.Digest) uint64 { return binary.BigEndian.Uint64(key[:]) }
+
+var channelSeed = maphash.MakeSeed()
+
+func channelOwner(name string) uint64 { return maphash.String(channelSeed, name) }
+
+// unverified returns the owner for a request that has only named a key or a channel. Each address
+// is a separate owner, so that a client without the secret cannot use up the share of one that
+// has it.
+func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
+
+// chargeTo sets the owner of the request's memory.
+func (c *request) chargeTo(owner uint64) { c.bodyMemory.Owner, c.responseMemory.Owner = owner, owner }
+
+// bodySender and responseReader are the client of a request, in the two roles in which a pool may
+// interrupt it.
+type (
+	bodySender     request
+	responseReader request
+)
+
+var longAgo = time.Unix(1, 0)
+
+// Interrupt implements [budget.Client].
+func (c *bodySender) Interrupt() { _ = http.NewResponseController(c.w).SetReadDeadline(longAgo) }
+
+// Interrupt implements [budget.Client]. A deadline would not be enough, because HTTP/2 ends a
+// response only after it has written a frame to the blocked connection.
+func (c *responseReader) Interrupt() { plain.Disconnect(c.r) }
+
+// holdWhileWriting adjusts the request's reservations for a response of the given length, and lets
+// the pools take them back if the client reads too slowly. Like a short body, a short response
+// needs no reservation. Nor does a public one, such as the metrics page, because requests share it.
+func (c *request) holdWhileWriting(length int) {
+	if c.op.public || length <= plain.MaxBytes {
+		c.responseMemory.Set(0)
+	} else {
+		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
+		c.responseMemory.BeginTransfer((*responseReader)(c))
+	}
+	if c.bodyMemory.Bytes() > pieceBytes { // This spares the fast path a lock.
+		c.bodyMemory.BeginTransfer((*responseReader)(c))
+	}
+}
+
+// reserveEncoded raises the reservation of a receive to the size of its encoded messages. It waits
+// only if that is more than the receive was granted at first.
+func (c *request) reserveEncoded(bytes, granted int64) bool {
+	held := c.responseMemory.Bytes()
+	if bytes > max(held, granted) {
+		return c.responseMemory.Exceed(bytes-held, memoryTimeout)
+	}
+	c.responseMemory.Set(max(held, bytes))
+	return true
 }
 
 var errNoMemory error = fsm.NotAppliedError("other requests are using all the memory that this node reserves for responses")

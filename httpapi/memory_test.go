@@ -81,14 +81,28 @@ func TestRequestsShareTheMemory(t *testing.T) {
 	}
 }
 
+// interruptible ends the reading of a body if its deadline is set to the past.
+type interruptible struct {
+	http.ResponseWriter
+	body *io.PipeReader
+}
+
+func (w interruptible) SetReadDeadline(at time.Time) error {
+	if at.Before(time.Now()) {
+		w.body.Close()
+	}
+	return nil
+}
+
 // upload starts a request whose body the test writes. A length of -1 means a chunked body.
 func upload(h http.Handler, r *http.Request, length int64) (body *io.PipeWriter, status <-chan int) {
-	r.Body, body = io.Pipe()
+	in, body := io.Pipe()
+	r.Body = in
 	r.ContentLength = length
 	done := make(chan int, 1)
 	go func() {
 		w := httptest.NewRecorder()
-		h.ServeHTTP(w, r)
+		h.ServeHTTP(interruptible{w, in}, r)
 		r.Body.Close()
 		done <- w.Code
 	}()
@@ -106,13 +120,13 @@ func TestStalledUploads(t *testing.T) {
 	for name, test := range map[string]struct {
 		request      func(*Server) (http.Handler, *http.Request)
 		length, sent int64
-		sameKey      int // the status of a send with the key of the uploads
+		sameKeyWaits bool // whether a send with the key of the uploads waits until one gives way
 	}{
-		"chunked":            {native, -1, 11, 201},
-		"declared":           {native, maxBatchBytes, 10_000, 201},
-		"SQS":                {sqs, 7 << 20, 10_000, 201},
-		"beyond a share":     {native, maxBatchBytes, 3 * share, 503},
-		"SQS beyond a share": {sqs, 7 << 20, 3 * share, 503},
+		"chunked":            {native, -1, 11, false},
+		"declared":           {native, maxBatchBytes, 10_000, false},
+		"SQS":                {sqs, 7 << 20, 10_000, false},
+		"beyond a share":     {native, maxBatchBytes, 3 * share, true},
+		"SQS beyond a share": {sqs, 7 << 20, 3 * share, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -141,7 +155,10 @@ func TestStalledUploads(t *testing.T) {
 				if time.Since(begun) > 0 { // This is virtual time.
 					t.Error("another key's send waited")
 				}
-				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer all-key"), test.sameKey)
+				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer all-key"), 201)
+				if waited := time.Since(begun) > 0; waited != test.sameKeyWaits {
+					t.Errorf("the same key's send waited: %t", waited)
+				}
 			})
 		})
 	}

@@ -114,8 +114,8 @@ var noStore = []string{"no-store"}
 // run makes the checks in their documented order, and then runs the operation.
 func (c *request) run() *problem {
 	op := c.op
-	if p := c.rejectSpare(); p != nil {
-		return p
+	if op.public && plain.IsSpare(c.r) {
+		c.set(echo.HeaderConnection, "close")
 	}
 	if op.public || op.ownChecks || op.method == "" {
 		return op.run(c)
@@ -130,19 +130,6 @@ func (c *request) run() *problem {
 		return p
 	}
 	return op.run(c)
-}
-
-// rejectSpare handles a connection beyond the connection limit. It closes the connection after
-// the response, and rejects the request unless it is public.
-func (c *request) rejectSpare() *problem {
-	if plain.IsSpare(c.r) {
-		c.set(echo.HeaderConnection, "close")
-		if !c.op.public {
-			c.s.clients.CountRefused()
-			return problemNoConnection
-		}
-	}
-	return nil
 }
 
 // checkUnscoped makes the checks of a request that any valid API key may send, even one that

@@ -56,11 +56,7 @@ func (c *request) respond(status int) {
 func (c *request) respondBody(status int, contentType, body string) error {
 	c.set(echo.HeaderContentType, contentType)
 	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
-	// Large responses count toward the memory budget. Public responses, such as the metrics page, are
-	// exempt because requests share them.
-	if !c.op.public && len(body) > plain.MaxBytes {
-		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(len(body))))
-	}
+	c.holdWhileWriting(len(body))
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
 	n, err := io.WriteString(c.w, body)
@@ -96,9 +92,8 @@ const unreadBodyTimeout = 250 * time.Millisecond
 // reject writes the error response for a problem.
 func (c *request) reject(p *problem) {
 	c.problem = p
-	if c.r.ProtoMajor == 1 && (p == problemSlowBody || p == problemShortBody) {
-		// This is only for HTTP/1, because closing an HTTP/2 connection would end its other
-		// requests.
+	// A broken body closes only an HTTP/1 connection, because an HTTP/2 one has other requests.
+	if p == problemNoConnection || c.r.ProtoMajor == 1 && (p == problemSlowBody || p == problemShortBody) {
 		c.set(echo.HeaderConnection, "close")
 	}
 	if c.r.ContentLength != 0 && !c.bodyRead {

@@ -103,9 +103,6 @@ func (c *request) runSQS() *problem {
 	if sqsCall.Protocol == wire.JSON {
 		c.identifySQS(wire.SQS, wire.Target(c.r))
 	}
-	if p := c.rejectSpare(); p != nil {
-		return p
-	}
 	if c.r.Method != http.MethodPost && c.r.Method != http.MethodGet {
 		c.set("Allow", "GET, POST")
 		return problemMethod
@@ -116,6 +113,10 @@ func (c *request) runSQS() *problem {
 	sqsCall.Protocol = protocol.For(wire.ServiceNamed(signature.Service))
 	if p != nil {
 		return p
+	}
+	c.chargeTo(ownerOf(sqsCall.Caller.Digest))
+	if signature.secret != nil { // Anyone can name a key, and only the whole body proves the signature.
+		c.bodyMemory.Owner = c.unverified(c.bodyMemory.Owner)
 	}
 	if p := c.readBody(); p != nil {
 		return p
@@ -218,8 +219,11 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 		for i := range r.Deliveries {
 			c.linkTo(r.Deliveries[i].Trace)
 		}
+		if !c.sqs.WriteMessages(r.Deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes) }) {
+			c.reject(problemOfError(errNoMemory))
+			return errNoMemory
+		}
 		c.items = len(r.Deliveries)
-		c.sqs.WriteMessages(r.Deliveries, func(bytes int) { c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(bytes))) })
 		if err := c.respondSQS(); err != nil {
 			return err
 		}

@@ -95,5 +95,5 @@ func (c *request) authorizeSQS() *problem {
 		return p
 	}
 	caller.Name, caller.Spools, caller.Admin = k.Label, k.Spools, k.Scopes&ScopeAdmin != 0
-	return c.permit(k, c.op.scope)
+	return c.admit(k, caller.Digest, c.op.scope)
 }

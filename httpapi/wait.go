@@ -71,6 +71,9 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
+	if c.bodyMemory.Bytes() > 0 { // The client has chosen how long its body stays in memory.
+		c.bodyMemory.BeginTransfer((*responseReader)(c))
+	}
 	w.await(retryAfterMs)
 	return w.run(w.sleep)
 }

@@ -4,15 +4,16 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"sync/atomic"
+	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // SpareConnections is the number of connections that are accepted beyond the limit, for
-// requests that need no API key. A node that is full of long polls is healthy, and must still
-// respond to health checks.
+// clients that have not shown an API key. A node that is full of long polls is healthy, and must
+// still respond to health checks.
 const SpareConnections = 16
 
 // Config configures [Clients].
@@ -39,23 +40,25 @@ type Times struct {
 // Clients tracks the client connections of all listeners.
 type Clients struct {
 	Times
-	limit       int64
-	open        atomic.Int64
+	limit       int
 	refused     prometheus.Counter
 	headerNames map[string]string // see [namesOf]
 	logger      *slog.Logger
 	draining    context.Context
 	drain       func()
+
+	mu               sync.Mutex
+	byKey, byAddress owners // the connections that an API key has claimed, and the others
 }
 
 // NewClients returns an empty connection tracker.
 func NewClients(config Config) (*Clients, error) {
 	c := &Clients{
 		Times: config.Times,
-		limit: int64(config.MaxConnections),
+		limit: config.MaxConnections,
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_http_connections_refused_total",
-			Help: "Client connections rejected, immediately or at their first request, because the connection limit was reached.",
+			Help: "Client connections rejected, or closed in favor of another client, because the connection limit was reached.",
 		}),
 		headerNames: namesOf(config.Headers),
 		logger:      config.Logger,
@@ -73,25 +76,74 @@ func NewClients(config Config) (*Clients, error) {
 }
 
 // Connected returns the number of open connections.
-func (c *Clients) Connected() int64 { return c.open.Load() }
-
-// CountRefused counts a connection that was over the limit and whose first request was rejected.
-func (c *Clients) CountRefused() { c.refused.Inc() }
-
-// enter counts a new connection. If the connection is over the limit, enter closes it and
-// returns nil.
-func (c *Clients) enter(conn *net.TCPConn) *socket {
-	s := &socket{TCPConn: conn, clients: c}
-	n := c.open.Add(1)
-	if c.limit == 0 || n <= c.limit {
-		return s
-	}
-	if s.spare = n <= c.limit+SpareConnections; s.spare {
-		return s
-	}
-	c.refused.Inc()
-	s.end()
-	return nil
+func (c *Clients) Connected() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(c.byKey.total + c.byAddress.total)
 }
 
-func (c *Clients) leave() { c.open.Add(-1) }
+// CountRefused counts a connection that was rejected or closed because of the limit.
+func (c *Clients) CountRefused() { c.refused.Inc() }
+
+// enter registers a new connection under its address. If even the spare connections are taken,
+// it closes another one that has no API key, so a client without a key never displaces one that
+// has a key.
+func (c *Clients) enter(conn *net.TCPConn) *socket {
+	s := &socket{TCPConn: conn, clients: c}
+	s.use(time.Now())
+	address := AddressOwner(conn.RemoteAddr().String())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.limit > 0 && c.byKey.total+c.byAddress.total >= c.limit+SpareConnections {
+		other, _ := c.byAddress.leastNeeded()
+		c.displace(other)
+	}
+	c.byAddress.add(s, address)
+	return s
+}
+
+// Claim records that an authenticated request began at the given time. The first such request
+// makes its API key the owner of the connection. If keys already own as many connections as the
+// limit allows, the key with the most gives one up. Claim returns false if that would not make
+// their shares more even.
+func (c *Clients) Claim(r *http.Request, key uint64, at time.Time) bool {
+	s := socketOf(r)
+	if s == nil {
+		return true
+	}
+	if s.use(at); s.claimed.Load() {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.in != &c.byAddress {
+		return s.in != nil // Another HTTP/2 request has claimed the connection, or it is closed.
+	}
+	if c.limit > 0 && c.byKey.total >= c.limit {
+		other, count := c.byKey.leastNeeded()
+		if count <= len(c.byKey.sockets[key])+1 {
+			c.CountRefused()
+			return false
+		}
+		c.displace(other)
+	}
+	c.byAddress.remove(s)
+	c.byKey.add(s, key)
+	s.claimed.Store(true)
+	return true
+}
+
+// displace closes a connection in favor of another. The caller holds the lock.
+func (c *Clients) displace(s *socket) {
+	s.in.remove(s)
+	c.CountRefused()
+	_ = s.TCPConn.Close()
+}
+
+func (c *Clients) leave(s *socket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.in != nil {
+		s.in.remove(s)
+	}
+}

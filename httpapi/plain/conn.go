@@ -74,7 +74,7 @@ func ConnState(conn net.Conn, state http.ConnState) {
 
 type connKey struct{}
 
-type spareKey struct{}
+type socketKey struct{}
 
 // ConnContext is the function to set as [http.Server.ConnContext].
 func ConnContext(ctx context.Context, conn net.Conn) context.Context {
@@ -82,19 +82,34 @@ func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	case *Conn:
 		return context.WithValue(ctx, connKey{}, c)
 	case *tls.Conn:
-		if s, ok := c.NetConn().(*socket); ok && s.spare {
-			return context.WithValue(ctx, spareKey{}, true)
+		if s, ok := c.NetConn().(*socket); ok {
+			return context.WithValue(ctx, socketKey{}, s)
 		}
 	}
 	return ctx
 }
 
-// IsSpare reports whether a request came over one of the [SpareConnections].
-func IsSpare(r *http.Request) bool {
+// socketOf returns the socket on which a request arrived, or nil if this package did not accept it.
+func socketOf(r *http.Request) *socket {
 	if conn := Of(r); conn != nil {
-		return conn.spare
+		return conn.socket
 	}
-	return r.Context().Value(spareKey{}) != nil
+	s, _ := r.Context().Value(socketKey{}).(*socket)
+	return s
+}
+
+// IsSpare reports whether a request came over one of the [SpareConnections]: no API key has
+// claimed its connection, and the node is beyond its limit.
+func IsSpare(r *http.Request) bool {
+	s := socketOf(r)
+	return s != nil && !s.claimed.Load() && s.clients.limit > 0 && s.clients.Connected() > int64(s.clients.limit)
+}
+
+// Disconnect closes the connection on which a request arrived.
+func Disconnect(r *http.Request) {
+	if s := socketOf(r); s != nil {
+		_ = s.TCPConn.Close()
+	}
 }
 
 // Of returns the connection on which a request arrived, or nil if it is not a [Conn].

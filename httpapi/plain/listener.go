@@ -51,9 +51,7 @@ func (l *listener) accept() {
 			}
 			continue
 		}
-		if own := l.clients.enter(tcp); own == nil {
-			continue
-		} else if l.hold() {
+		if own := l.clients.enter(tcp); l.hold() {
 			go l.serve(&Conn{socket: own, from: l})
 		} else {
 			own.Close()
@@ -148,14 +146,9 @@ type socketListener struct {
 
 // Accept implements [net.Listener].
 func (l *socketListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		tcp, ok := conn.(*net.TCPConn)
-		if !ok {
-			return conn, err
-		}
-		if s := l.clients.enter(tcp); s != nil {
-			return s, nil
-		}
+	conn, err := l.Listener.Accept()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		return l.clients.enter(tcp), nil
 	}
+	return conn, err
 }

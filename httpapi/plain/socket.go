@@ -18,10 +18,20 @@ const (
 type socket struct {
 	*net.TCPConn
 	clients   *Clients
-	spare     bool        // whether this is one of the SpareConnections
 	responded atomic.Bool // something was written after the last read
 	closing   atomic.Bool
+	claimed   atomic.Bool  // whether an API key owns the connection
+	usedAt    atomic.Int64 // when it was opened or its last authenticated request began, since epoch
+
+	// The lock of clients guards the connection's place among its owner's.
+	in    *owners // nil once the connection is closed
+	owner uint64
+	index int
 }
+
+var epoch = time.Now()
+
+func (s *socket) use(at time.Time) { s.usedAt.Store(int64(at.Sub(epoch))) }
 
 // Read implements [net.Conn].
 func (s *socket) Read(p []byte) (int, error) {
@@ -55,7 +65,7 @@ func (s *socket) Close() error {
 
 // end closes the connection immediately.
 func (s *socket) end() error {
-	s.clients.leave()
+	s.clients.leave(s)
 	return s.TCPConn.Close()
 }
 

@@ -33,10 +33,11 @@ func TestMemoryIsReservedBeforeNotificationsAreBuilt(t *testing.T) {
 			c, reserved := Call{Protocol: protocol}, 0
 			c.Response.Begin(protocol, "ReceiveMessage", true)
 			start := allocated()
-			c.WriteMessages(deliveries, func(bytes int) {
+			c.WriteMessages(deliveries, func(bytes int) bool {
 				if reserved = bytes; allocated()-start >= size {
 					t.Errorf("a notification of %q was built before its memory was reserved", character)
 				}
+				return true
 			})
 			if got := len(c.Response.End("id")); got > reserved || reserved > 5*got {
 				t.Errorf("%d bytes were reserved for a response of %d bytes with %q", reserved, got, character)

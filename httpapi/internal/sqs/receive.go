@@ -54,8 +54,8 @@ func planReceive(c *Call) *wire.Error {
 
 // WriteMessages writes the result of a ReceiveMessage. Escapes can make it seven times as large as
 // the messages, so WriteMessages first tells reserve how much memory it needs, and then allocates
-// the buffer once.
-func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int)) {
+// the buffer once. If reserve returns false, it writes nothing and returns false.
+func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) bool) bool {
 	size, largestBody := 0, 0 // Only one notification at a time exists outside the buffer.
 	for i := range deliveries {
 		d := &deliveries[i]
@@ -65,10 +65,13 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int))
 			size, largestBody = size+body-len(d.Payload)+escapes, max(largestBody, body)
 		}
 	}
-	reserve(size + largestBody)
+	if !reserve(size + largestBody) {
+		return false
+	}
 	w := &c.Response
 	w.Grow(size)
 	w.Objects(wire.Name{JSON: "Messages", Element: "Message", AsJSON: "messages"}, len(deliveries), func(i int) { c.writeMessage(&deliveries[i]) })
+	return true
 }
 
 func (c *Call) writeMessage(d *fsm.Delivery) {

@@ -1,0 +1,60 @@
+package budget
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type fakeClient struct{ interrupted atomic.Bool }
+
+func (c *fakeClient) Interrupt() { c.interrupted.Store(true) }
+
+// A transfer that keeps moving gives way only to an owner that holds less. All times are virtual.
+func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
+	for name, test := range map[string]struct {
+		owner    uint64
+		holds    int64
+		givesWay bool
+	}{"smaller": {2, 0, true}, "larger": {2, 700, false}, "the same": {1, 0, false}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, client := NewPool(1000), new(fakeClient)
+				(&Reservation{Pool: p, Owner: test.owner}).Set(test.holds)
+				slow := &Reservation{Pool: p, Owner: 1}
+				slow.BeginTransfer(client)
+				slow.Grow(600, 600, 0)
+				interrupted := make(chan bool)
+				go func() {
+					for i := 0; i < 12 && slow.Grow(1, 1000, time.Second); i++ {
+						time.Sleep(stalledAfter / 2)
+					}
+					interrupted <- slow.Set(0)
+				}()
+				waiter := &Reservation{Pool: p, Owner: test.owner}
+				granted := waiter.Grow(501, 300, 5*time.Second)
+				if reported := <-interrupted; granted != test.givesWay || reported != granted || client.interrupted.Load() != granted {
+					t.Errorf("granted %t, interrupted %t, reported %t", granted, client.interrupted.Load(), reported)
+				}
+				if waiter.Set(0); heldIn(p) != test.holds || p.oversized != nil || len(p.transfers) != 0 {
+					t.Errorf("%d bytes and %d transfers remain", heldIn(p), len(p.transfers))
+				}
+			})
+		})
+	}
+}
+
+// An owner that waits for its own share gains nothing from the memory of another.
+func TestATransferIsNotInterruptedInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, client := NewPool(100), new(fakeClient)
+		stalled := &Reservation{Pool: p, Owner: 1}
+		stalled.BeginTransfer(client)
+		stalled.Grow(50, 50, 0)
+		(&Reservation{Pool: p, Owner: 2}).Set(100)
+		if (&Reservation{Pool: p, Owner: 2}).Grow(10, 10, time.Minute) || client.interrupted.Load() {
+			t.Error("an owner got more than its share, or interrupted another")
+		}
+	})
+}

@@ -1,0 +1,66 @@
+package plain
+
+import (
+	"hash/maphash"
+	"net/netip"
+)
+
+var addressSeed = maphash.MakeSeed()
+
+// AddressOwner returns a number that stands for the machine at a remote address. All addresses of
+// an IPv6 network count as one machine, because a machine may use any of them.
+func AddressOwner(remote string) uint64 {
+	parsed, _ := netip.ParseAddrPort(remote)
+	address := parsed.Addr().Unmap()
+	bytes := address.As16()
+	if address.Is6() {
+		return maphash.Bytes(addressSeed, bytes[:8])
+	}
+	return maphash.Bytes(addressSeed, bytes[:])
+}
+
+// owners groups connections by their owner. The lock of [Clients] guards it.
+type owners struct {
+	sockets map[uint64][]*socket
+	total   int
+}
+
+func (o *owners) add(s *socket, owner uint64) {
+	if o.sockets == nil {
+		o.sockets = make(map[uint64][]*socket)
+	}
+	s.in, s.owner, s.index = o, owner, len(o.sockets[owner])
+	o.sockets[owner] = append(o.sockets[owner], s)
+	o.total++
+}
+
+func (o *owners) remove(s *socket) {
+	all := o.sockets[s.owner]
+	last := len(all) - 1
+	all[last].index = s.index
+	all[s.index], all[last] = all[last], nil
+	if o.sockets[s.owner] = all[:last]; last == 0 {
+		delete(o.sockets, s.owner)
+	}
+	s.in = nil
+	o.total--
+}
+
+// leastNeeded returns the least recently used connection of the owners that have the most, and
+// how many connections its owner has. There must be at least one.
+func (o *owners) leastNeeded() (found *socket, count int) {
+	for _, all := range o.sockets {
+		if len(all) < count {
+			continue
+		}
+		if len(all) > count {
+			found, count = all[0], len(all)
+		}
+		for _, s := range all {
+			if s.usedAt.Load() < found.usedAt.Load() {
+				found = s
+			}
+		}
+	}
+	return found, count
+}

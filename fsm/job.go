@@ -66,6 +66,7 @@ type Job struct {
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
+	Range  IDRange      `json:",omitzero"`  // as requested; AsOf and Through limit the job to it
 	AsOf   Point
 	Status JobStatus
 
@@ -96,7 +97,7 @@ func (j *Job) valid() bool {
 	switch {
 	case !ValidName(j.ID), j.State == StatePending, j.State > StateFailed, (j.Action == ActionMove) != (j.To != "" || j.ToOrigin),
 		j.PerSecond > MaxJobPerSecond, j.PerSecond > 0 && j.Action != ActionMove, j.RestartRetention && j.Action != ActionRecover,
-		j.Tenant != "" && !ValidTenant(j.Tenant):
+		j.Tenant != "" && !ValidTenant(j.Tenant), !j.Range.valid():
 		return false
 	case j.ToOrigin:
 		return j.To == ""
@@ -121,6 +122,9 @@ func (j *Job) digest() uint64 {
 	}
 	if j.Tenant != "" {
 		h = h.text(j.Tenant)
+	}
+	if r := j.Range; r != (IDRange{}) {
+		h = h.word(r.Queue).word(r.First).word(r.Last)
 	}
 	if j.Blocked > 0 {
 		h = h.word(j.Blocked)
@@ -207,7 +211,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 	}
 	if i := q.jobs.find(c.Name); i >= 0 {
 		if was := &q.jobs.all[i]; was.Action != c.Action || was.State != c.State || was.To != c.To || was.Tenant != c.Tenant ||
-			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention {
+			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range {
 			return Result{Code: CodeJobExists}
 		}
 		return Result{Code: CodeDuplicate}
@@ -254,7 +258,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 // job returns the job that the command describes.
 func (c *Command) job() Job {
 	return Job{
-		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Tenant: c.Tenant, AsOf: c.AsOf, Expected: c.Expected,
+		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Tenant: c.Tenant, Range: c.Range, AsOf: c.AsOf, Expected: c.Expected,
 		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
 	}
 }

@@ -95,6 +95,10 @@ func TestJobsSelectMessagesByRange(t *testing.T) {
 	r.want(fsm.CodeQueueReplaced, within("other", fsm.IDRange{Queue: queue + 1, First: 1, Last: 1}))
 	r.want(fsm.CodeInvalidCommand, within("reversed", fsm.IDRange{Queue: queue, First: 3, Last: 2}))
 	r.ok(within("middle", fsm.IDRange{Queue: queue, First: 2, Last: 3}))
+	r.want(fsm.CodeDuplicate, within("middle", fsm.IDRange{Queue: queue, First: 2, Last: 3}))
+	for _, other := range []fsm.IDRange{{}, {Queue: queue, First: 1, Last: 3}, {Queue: queue, First: 2, Last: 4}} {
+		r.want(fsm.CodeJobExists, within("middle", other))
+	}
 	r.ok(within("future", fsm.IDRange{Queue: queue, First: 5, Last: 9}))
 	r.ok(send("q", "later"))
 	r.work(1)

@@ -56,7 +56,7 @@ func (c *Command) validMark() bool {
 
 func (c *Command) validJob() bool {
 	j := c.job()
-	return j.valid() && c.To != c.Queue && c.AsOf.AtMs >= 0 && c.Range.valid()
+	return j.valid() && c.To != c.Queue && c.AsOf.AtMs >= 0
 }
 
 // takes reports whether an op works on a token of that sort.

@@ -132,7 +132,8 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV5), t.FailedByExpiry)
 		dst = appendUvarints(dst, q.OffsetFrom)
 		for i := range q.Jobs {
-			dst = appendUvarints(dst, q.Jobs[i].Blocked)
+			j := &q.Jobs[i]
+			dst = appendUvarints(dst, j.Blocked, j.Range.Queue, j.Range.First, j.Range.Last)
 		}
 		dst = appendQueueTenants(dst, &q)
 	}
@@ -425,6 +426,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.OffsetFrom = d.uvarint()
 		for i := range q.Jobs {
 			q.Jobs[i].Blocked = d.uvarint()
+			q.Jobs[i].Range = fsm.IDRange{Queue: d.uvarint(), First: d.uvarint(), Last: d.uvarint()}
 		}
 		d.queueTenants(&q)
 	}

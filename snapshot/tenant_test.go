@@ -22,7 +22,7 @@ func withTenants(t testing.TB, m *fsm.Machine) *fsm.Machine {
 	}
 	f.nowMs += 10
 	f.receive("shared")
-	f.receive("shared")
-	f.do(fsm.Command{Op: fsm.OpOpenJob, Queue: "shared", Name: "purge", JobOrder: &fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "acme"}})
+	ids := fsm.IDRange{Queue: f.receive("shared").Queue, First: 1, Last: 2}
+	f.do(fsm.Command{Op: fsm.OpOpenJob, Queue: "shared", Name: "purge", JobOrder: &fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "acme", Range: ids}})
 	return f.m
 }

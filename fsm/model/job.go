@@ -55,14 +55,14 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	}
 	if was := q.job(c.Name); was != nil {
 		if was.To != c.To || was.Tenant != c.Tenant || was.Action != c.Action || was.State != c.State ||
-			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention {
+			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range {
 			return refuse(fsm.CodeJobExists)
 		}
 		return refuse(fsm.CodeDuplicate)
 	}
 	j := fsm.Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Status: fsm.JobRunning, AsOf: m.point(q), OpenedAtMs: m.nowMs, Expected: c.Expected,
-		Tenant: c.Tenant, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
+		Tenant: c.Tenant, Range: c.Range, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
 	}
 	switch asked := c.AsOf; {
 	case asked == fsm.Point{}:

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"time"
@@ -30,7 +31,8 @@ var series = map[Mode][]string{
 // Config describes a benchmark run.
 type Config struct {
 	Mode   Mode
-	Nodes  []string // API addresses, over which the clients are spread
+	Nodes  []string       // API addresses, over which the clients are spread
+	Roots  *x509.CertPool // the CAs to trust, or nil for the system's
 	Key    string
 	Spool  string
 	Queues []string // existing queues, over which the clients are spread

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ type node struct {
 	name    string // the server name for TLS
 	path    string // the URL path of the spool, including /v1
 	secure  bool
+	roots   *x509.CertPool
 }
 
 // parseNode parses an API address, with or without /v1.
@@ -89,7 +91,7 @@ func (c *conn) open() error {
 		return err
 	}
 	if c.node.secure {
-		nc = tls.Client(nc, &tls.Config{ServerName: c.node.name, NextProtos: []string{"http/1.1"}})
+		nc = tls.Client(nc, &tls.Config{ServerName: c.node.name, RootCAs: c.node.roots, NextProtos: []string{"http/1.1"}})
 	}
 	c.nc = nc
 	c.forget = context.AfterFunc(c.ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })

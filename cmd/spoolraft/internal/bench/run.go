@@ -39,6 +39,7 @@ func Run(ctx context.Context, config Config) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
+		n.roots = config.Roots
 		r.nodes = append(r.nodes, n)
 	}
 	r.from = r.start.Add(config.Warmup)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ import (
 // benchFlags holds the flags of the bench command.
 type benchFlags struct {
 	config    bench.Config
+	remote    remote
 	timeout   seconds
 	fresh     int
 	publish   bool
@@ -77,8 +79,9 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	}
 	flags := c.Flags()
 	flags.StringSliceVar(&f.config.Nodes, "nodes", nil, "API addresses, separated by commas; clients are spread over them")
-	flags.StringVar(&f.config.Key, "key", "", "API key; prefer SPOOLER_KEY, which does not show in the process list")
-	flags.StringVar(&f.config.Spool, "spool", "default", spoolUsage)
+	flags.StringVar(&f.remote.key, "key", "", "API key; prefer SPOOLER_KEY, which does not show in the process list")
+	flags.StringVar(&f.remote.context, "context", "", "saved context to measure instead of --nodes")
+	flags.StringVar(&f.remote.spool, "spool", "default", spoolUsage)
 	flags.StringSliceVar(&f.config.Queues, "queues", nil, "existing queues to use instead of new ones, separated by commas")
 	flags.IntVar(&f.fresh, "new-queues", 1, "number of queues to create; clients are spread over them")
 	flags.IntVar(&f.config.Clients, "clients", 64, "number of concurrent connections")
@@ -100,18 +103,23 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 
 // complete applies defaults and environment variables, and rejects invalid flags.
 func (f *benchFlags) complete(c *cobra.Command) error {
-	if len(f.config.Nodes) == 0 {
-		return usagef("no nodes to measure: start some with spoolraft dev --nodes 3, then pass " +
+	r := &f.remote
+	switch r.api = strings.Join(f.config.Nodes, ","); {
+	case r.api == "" && r.context == "": // The current context may be a cluster that nobody wants to load.
+		return usagef("no nodes to measure: pass --context, or start some with spoolraft dev --nodes 3, then pass " +
 			"--nodes http://127.0.0.1:8080,http://127.0.0.1:8081,http://127.0.0.1:8082")
+	case r.api != "" && r.context != "":
+		return usagef("use --context or --nodes, not both")
 	}
-	if f.config.Key == "" {
-		f.config.Key = os.Getenv("SPOOLER_KEY")
+	if err := r.settle(c.Flags()); err != nil {
+		return err
+	}
+	f.config.Nodes, f.config.Key, f.config.Spool = r.addresses(), r.key, r.spool
+	if trusting := r.answer.trusting; trusting != nil {
+		f.config.Roots = trusting.TLSClientConfig.RootCAs
 	}
 	if f.config.Key == "" {
 		return usagef("no API key: set SPOOLER_KEY or --key (spoolraft dev accepts any key)")
-	}
-	if spool := os.Getenv("SPOOLER_SPOOL"); spool != "" && !c.Flags().Changed("spool") {
-		f.config.Spool = spool
 	}
 	if f.config.Mode == bench.ModeWait && !c.Flags().Changed("rate") {
 		f.config.RatePerSecond = defaultWaitRate
@@ -198,7 +206,7 @@ func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 	if f.publish {
 		f.config.Topic = prefix
 	}
-	api, err := client.New(client.Config{Nodes: f.config.Nodes, Key: f.config.Key, Spool: f.config.Spool, Timeout: time.Duration(f.timeout), RetryFor: -1})
+	api, err := client.New(client.Config{Nodes: f.config.Nodes, Key: f.config.Key, Spool: f.config.Spool, Timeout: time.Duration(f.timeout), RetryFor: -1, Transport: &f.remote.answer})
 	if err = cmp.Or(f.config.Check(), err); err != nil {
 		return func() {}, usageError{err.Error()}
 	}

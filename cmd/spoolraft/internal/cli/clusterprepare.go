@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -79,7 +78,8 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
 	}
 	// The operator may have pointed the context at a load balancer or a forwarded port instead.
-	if saved.API == "" || listsOnly(saved.API, result.Previous) {
+	previous := savedContext{API: prepare.Layout{Nodes: result.Previous}.API()}
+	if saved.API == "" || previous.lists(splitAddresses(saved.API)) {
 		saved.API = result.API()
 	}
 	saved.CA, saved.Key = string(result.Trusted), cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
@@ -108,10 +108,4 @@ func belongsTo(saved savedContext, dir string) bool {
 	// If the file is unreadable, only the admin key can match.
 	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile))
 	return saved.Key != "" && saved.Key == prepare.AdminKey(dir) || saved.CA != "" && saved.CA == string(ca)
-}
-
-// listsOnly reports whether every address in a context's list belongs to one of the nodes.
-func listsOnly(api string, nodes []prepare.Node) bool {
-	known := strings.Split(prepare.Layout{Nodes: nodes}.API(), ",")
-	return !slices.ContainsFunc(strings.Split(api, ","), func(address string) bool { return !slices.Contains(known, address) })
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -90,45 +91,58 @@ func (all savedContexts) named(name string) (savedContext, error) {
 }
 
 // settle fills in the connection settings that no flag gave. It prefers the context named by
-// --context, then the environment, then the current context. A context's API key is sent only
-// to that context's address.
+// --context, then the environment, then the current context. A context's API key and CA apply only
+// to that context's addresses.
 func (r *remote) settle(f *pflag.FlagSet) error {
 	if r.context != "" && r.api != "" {
 		return usagef("use --context or --api, not both")
 	}
-	apiSet, keySet, spoolSet := os.Getenv("SPOOLER_API"), os.Getenv("SPOOLER_KEY"), os.Getenv("SPOOLER_SPOOL")
-	useSpool := func(name string) {
-		if spool := f.Lookup("spool"); spool != nil && !spool.Changed && name != "" {
-			r.spool = name
-		}
+	keySet, spoolSet := os.Getenv("SPOOLER_KEY"), os.Getenv("SPOOLER_SPOOL")
+	if r.context == "" {
+		r.api, r.key = cmp.Or(r.api, os.Getenv("SPOOLER_API")), cmp.Or(r.key, keySet)
+	} else {
+		spoolSet = ""
 	}
-	if r.context == "" && cmp.Or(r.api, apiSet) != "" {
-		useSpool(spoolSet)
-		r.api, r.key = cmp.Or(r.api, apiSet), cmp.Or(r.key, keySet)
-		return nil
-	}
-	all, err := readContexts()
+	from, err := r.savedSettings()
 	if err != nil {
 		return err
-	}
-	var from savedContext
-	if name := cmp.Or(r.context, all.Current); name != "" {
-		if from, err = all.named(name); err != nil {
-			return err
-		}
 	}
 	if err := r.answer.trust(from.CA); err != nil {
 		return Failure{fmt.Errorf("the saved context cannot be used: %w", err)}
 	}
-	r.api = cmp.Or(from.API, defaultAPI)
-	if r.context != "" {
-		r.key = cmp.Or(r.key, from.Key, keySet)
-		useSpool(from.Spool)
-	} else {
-		r.key = cmp.Or(r.key, keySet, from.Key)
-		useSpool(cmp.Or(spoolSet, from.Spool))
+	r.api, r.key = cmp.Or(r.api, from.API, defaultAPI), cmp.Or(r.key, from.Key, keySet)
+	if spool := f.Lookup("spool"); spool != nil && !spool.Changed {
+		r.spool = cmp.Or(spoolSet, from.Spool, r.spool)
 	}
 	return nil
+}
+
+// savedSettings returns the part of the selected context that applies to the command.
+func (r *remote) savedSettings() (savedContext, error) {
+	all, err := readContexts()
+	if r.api != "" { // A command with its own address works even if the contexts are unreadable.
+		current := all.Contexts[all.Current]
+		switch {
+		case !current.lists(r.addresses()):
+			return savedContext{}, nil
+		case r.key != "": // The spool goes with the context's key.
+			return savedContext{CA: current.CA}, nil
+		}
+		return current, nil
+	}
+	if name := cmp.Or(r.context, all.Current); err == nil && name != "" {
+		return all.named(name)
+	}
+	return savedContext{}, err
+}
+
+// lists reports whether all the addresses are among the context's.
+func (s savedContext) lists(addresses []string) bool {
+	bare := func(address string) string { return strings.TrimSuffix(strings.TrimRight(address, "/"), "/v1") }
+	known := splitAddresses(s.API)
+	return !slices.ContainsFunc(addresses, func(address string) bool {
+		return !slices.ContainsFunc(known, func(k string) bool { return bare(k) == bare(address) })
+	})
 }
 
 func contextCommand() *cobra.Command {
@@ -136,8 +150,8 @@ func contextCommand() *cobra.Command {
 		Use:   "context",
 		Short: "Save the addresses and API keys of clusters and switch between them",
 		Long: `Save the addresses and API keys of clusters and switch between them. Commands use the
-current context unless --context, --api or SPOOLER_API is set. Contexts are stored in a
-file that only you can read.`,
+current context unless --context names another, or --api or SPOOLER_API names an address
+that it does not list. Contexts are stored in a file that only you can read.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		Example: `  spoolraft context set test --api http://test.internal:8080 --key "$KEY"

@@ -1,9 +1,18 @@
 package cli
 
 import (
+	"context"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // TestContexts checks which cluster and API key a command uses.
@@ -74,5 +83,60 @@ func TestContexts(t *testing.T) {
 	must("context delete test")
 	if got := runAlone("", []string{"context", "use", "test"}); got.code != ExitUsage {
 		t.Errorf("a context that is gone: %+v", got)
+	}
+}
+
+// The current context applies to the addresses that it lists, and to no others.
+func TestAContextAppliesToItsOwnAddresses(t *testing.T) {
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
+		t.Setenv(name, t.TempDir())
+	}
+	for _, name := range []string{"SPOOLER_API", "SPOOLER_KEY", "SPOOLER_SPOOL"} {
+		t.Setenv(name, "")
+	}
+	var last atomic.Value
+	start := func() *httptest.Server {
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				last.Store(strings.Split(r.URL.Path, "/")[3] + " " + r.Header.Get("Authorization"))
+			}
+			w.WriteHeader(http.StatusNoContent)
+		}))
+		server.Config.ErrorLog = log.New(io.Discard, "", 0)
+		server.StartTLS()
+		t.Cleanup(server.Close)
+		return server
+	}
+	first, second, foreign := start(), start(), start() // They have the same certificate.
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}))
+	all := savedContexts{Current: "c", Contexts: map[string]savedContext{"c": {API: first.URL + "," + second.URL, Key: "saved", Spool: "team", CA: ca}}}
+	if err := all.write(); err != nil {
+		t.Fatal(err)
+	}
+	const bench = "send --queues q --clients 1 --warmup 0s --duration 1h "
+	for line, want := range map[string]string{
+		"ack l --api " + second.URL + "/v1":             "team Bearer saved",
+		"ack l --key own --api " + second.URL:           "default Bearer own",
+		"ack l --key own --api " + foreign.URL:          "",
+		"ack l --api " + second.URL + "," + foreign.URL: "",
+	} {
+		last.Store("")
+		if got := runAlone("", strings.Fields(line)); last.Load() != want {
+			t.Errorf("%s: the server saw %q, want %q: %+v", line, last.Load(), want, got)
+		}
+	}
+	for _, target := range []string{"--context c", "--nodes " + second.URL} {
+		last.Store("")
+		ctx, cancel := context.WithCancel(t.Context())
+		c, ended := benchCommand(), make(chan error, 1)
+		c.SetArgs(strings.Fields(bench + target))
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		go func() { ended <- c.ExecuteContext(ctx) }()
+		await.Until(t, "bench sends a message or ends", func() bool { return last.Load() != "" || len(ended) > 0 })
+		cancel()
+		if err := <-ended; last.Load() != "team Bearer saved" {
+			t.Errorf("bench %s: the server saw %q: %v", target, last.Load(), err)
+		}
 	}
 }

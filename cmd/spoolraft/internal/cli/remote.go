@@ -99,7 +99,11 @@ func (r *remote) retry(d time.Duration, stderr io.Writer) {
 	}
 }
 
-func (r *remote) addresses() []string { return strings.Split(strings.ReplaceAll(r.api, " ", ""), ",") }
+func (r *remote) addresses() []string { return splitAddresses(r.api) }
+
+func splitAddresses(list string) []string {
+	return strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+}
 
 func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	if r.key == "" {

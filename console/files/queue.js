@@ -81,13 +81,10 @@ export function queuePage({ signal, query, refused, trouble }, name) {
 
   const refresh = wrong.shown(async () => {
     const [page, all] = await Promise.all([reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal), stats({ queue: name }, signal)]);
-    const first = !queue;
     [queue] = all.queues.items;
     const now = queue.stats, { deadLetterQueue } = queue.settings;
     const target = deadLetterQueue && (await stats({ queue: deadLetterQueue }, signal)).queues.items[0];
     const holdsDeadLetters = page.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
-    // A user who looks at failures needs the messages before the charts. Narrow screens fold the charts instead.
-    if (first && (holdsDeadLetters || state === 'failed' || reason) && matchMedia('(min-width: 701px)').matches) pages.after(about);
     set(settings, describe(queue.settings));
     sqs.hidden = !queue.sqs;
     say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
@@ -116,14 +113,16 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   poll(signal, reason ? 5000 : 2000, refresh);
   poll(signal, 2000, lookAtJobs); // apart: without a majority nobody tells of jobs
 
+  const wide = matchMedia('(min-width: 701px)').matches; // The messages come before the charts, which narrow screens fold instead.
   return [
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
     heading(name, chartsToggle('Charts and settings'), actions), wrong.element, warnings, overview,
-    about,
+    !wide && about,
     tenants.element,
     h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs),
     jobs.element, reasons.element, tools, onlyLooks(), listing.element, none,
     pages,
+    wide && about,
   ].filter(Boolean);
 }
 
@@ -140,7 +139,7 @@ const sqsFacts = ({ attributes = {}, tags = {} }) => [
   ...Object.entries(attributes), ...Object.entries(tags).map(([key, value]) => [`Tag ${key}`, value]),
 ].map(([term, value]) => [reveal(term), reveal(value) || '(empty)']);
 
-/** The figures above the charts, as [term, value, link]. A stale read cannot count the long polls, which only the leader knows. */
+/** The figures at the top of the page, as [term, value, link]. A stale read cannot count the long polls, which only the leader knows. */
 const overviewOf = ({ stats: s, settings: { deadLetterQueue } }, target, stale) => [
   ['Waiting consumers', stale ? 'unknown' : count(s.waitingReceives ?? 0)],
   ['Last receive', lastReceive(s)],

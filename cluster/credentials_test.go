@@ -17,6 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // authority signs certificates.
@@ -115,7 +116,7 @@ func TestEncryptedPeers(t *testing.T) {
 
 	target := c.nodes["a"]
 	hello := func(from member.ID) []byte {
-		return peer.Preamble{Version: peer.ProtocolVersion, Kind: peer.KindLink, Cluster: target.ClusterID(), From: from, To: target.self, Address: "127.0.0.1:1", Started: 1}.Bytes()
+		return peer.Preamble{Version: peer.ProtocolVersion, Kind: peer.KindLink, Cluster: target.ClusterID(), From: from, To: target.self, Address: parts.RefusingAddress(t), Started: 1}.Bytes()
 	}
 	knock := func(secure Credentials, from member.ID) error {
 		raw, err := net.Dial("tcp", target.peerAddress())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // The test sends random data to a node's peer port, before and after a valid preamble, while
@@ -42,10 +43,11 @@ func TestHostilePeerPort(t *testing.T) {
 		conn.SetReadDeadline(time.Now().Add(testTimeout))
 		_, _ = io.Copy(io.Discard, conn)
 	}
+	back := parts.RefusingAddress(t)
 	for range 100 {
 		knock(sendGarbage())
 		for _, kind := range []peer.Kind{peer.KindRaft, peer.KindLink} {
-			p := peer.Preamble{Version: peer.ProtocolVersion, Kind: kind, Cluster: target.ClusterID(), From: "x/0123456789abcdef", To: target.self, Address: "127.0.0.1:1", Started: 1}
+			p := peer.Preamble{Version: peer.ProtocolVersion, Kind: kind, Cluster: target.ClusterID(), From: "x/0123456789abcdef", To: target.self, Address: back, Started: 1}
 			knock(p.Bytes(), sendGarbage())
 			p.To = "a/0123456789abcdef"
 			knock(p.Bytes(), sendGarbage())

@@ -18,6 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // One of three nodes runs the first version and is then upgraded. Afterwards, a node of the
@@ -235,7 +236,7 @@ func TestANonMemberCannotPreventRollback(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	p := peer.Preamble{Version: uint8(fsm.BaseVersion), Kind: peer.KindRaft, Cluster: a.ClusterID(), From: "x/0123456789abcdef", To: a.self, Address: "127.0.0.1:1", Started: 1}
+	p := peer.Preamble{Version: uint8(fsm.BaseVersion), Kind: peer.KindRaft, Cluster: a.ClusterID(), From: "x/0123456789abcdef", To: a.self, Address: parts.RefusingAddress(t), Started: 1}
 	if _, err := conn.Write(p.Bytes()); err != nil {
 		t.Fatal(err)
 	}

@@ -200,7 +200,7 @@ func TestAServerThatIsUnreachableCannotBeOpened(t *testing.T) {
 }
 
 func TestErrorsDoNotRevealThePassword(t *testing.T) {
-	for _, url := range []string{"http://:secret@host", "redis://:x#secret@host", "redis://host:1?secret@host", "redis://:secret@127.0.0.1:1"} {
+	for _, url := range []string{"http://:secret@host", "redis://:x#secret@host", "redis://host:1?secret@host", "redis://:secret@" + parts.RefusingAddress(t)} {
 		if _, err := Open(t.Context(), url); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s gives %v", url, err)
 		}

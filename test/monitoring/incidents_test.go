@@ -112,7 +112,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	for _, n := range well {
 		if n.Name == now.Leader {
-			jobs[quiet] = append(jobs[quiet], parts.FreeAddress(t)) // Nothing listens at this address.
+			jobs[quiet] = append(jobs[quiet], parts.RefusingURL(t))
 		} else {
 			jobs[quiet] = append(jobs[quiet], n.URL)
 		}

@@ -6,9 +6,15 @@ import (
 	"testing"
 )
 
-// RefusingURL returns an address that refuses connections. Its port stays bound until the test
-// ends, so that no other test's server can get it.
+// RefusingURL is like [RefusingAddress], but returns an HTTP URL.
 func RefusingURL(t testing.TB) string {
+	t.Helper()
+	return "http://" + RefusingAddress(t)
+}
+
+// RefusingAddress returns an address that refuses connections. Its port stays bound until the test
+// ends, so that no other test's server can get it.
+func RefusingAddress(t testing.TB) string {
 	t.Helper()
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -22,5 +28,5 @@ func RefusingURL(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprint("http://127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
+	return fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
 }

@@ -19,24 +19,33 @@ TOOL       = $(GO) tool -modfile=tools/go.mod
 # HIDE runs tests without the programs that they must ask for. NEED asks on behalf of a script.
 HIDE       = $(CURDIR)/tools/hide-tools.sh
 NEED       = $(GO) run ./internal/testtool/need
-# $(call GOTEST,NAME) runs go test and keeps its events for the list of skipped tests.
-GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --jsonfile out/test/$(1).json --raw-command -- $(HIDE) $(GO) -C $(or $(2),.) test -json
+# $(call GOTEST,NAME) runs go test and keeps its events for the list of skipped tests. Vet is part of lint.
+GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --jsonfile out/test/$(1).json --raw-command -- $(HIDE) $(GO) -C $(or $(2),.) test -json -vet=off
 COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 VENV       = out/python/venv
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
 SBOM       = $(GO) run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 # These packages start no goroutines, and the race detector makes their tests several times slower.
 SEQUENTIAL    = ./fsm ./snapshot
-RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL))")
-# The parts of make test. .ci/run times each, and can run one alone.
-TEST_STAGES = test-race test-norace test-sqs test-python test-clients test-containers
+# The tests of these packages drive servers that are built without the race detector, so it would only watch the tests.
+DRIVERS       = ./test/console ./test/monitoring ./test/operations ./test/readme ./docs/examples
+RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL) $(DRIVERS))")
+# go test starts packages in the order given. These go first, so that none of them ends up running alone.
+SLOWEST       = ./cluster ./cmd/spoolraft ./cluster/internal/sim ./httpapi ./channel/kafka ./test/workers ./cmd/spoolraft/internal/cli
+# The parts of make test. .ci/run times each, and can run one alone. A large stage keeps two cores busy. The small
+# ones mostly wait or use one core, so three run at a time. Docker must not run beside the console's tests,
+# because Chromium drops its requests when a network interface appears.
+LARGE_STAGES = test-race test-norace
+SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-compare
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
 # object files, all of these builds share one cache. Without debug information, they link faster.
 export GOFLAGS += -trimpath -ldflags=-w
+# A program with the race detector otherwise sleeps for a second before it exits.
+export GORACE += atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test check test-stages test-race test-norace test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test check large-stages small-stages test-race test-norace test-race-fsm test-deploy test-compare test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -57,23 +66,35 @@ down: ## Stop the Compose cluster and keep its volumes
 
 test: ## Run every test that this machine can run, and list the ones that were skipped
 	@rm -rf out/test && mkdir -p out/test
-	$(MAKE) --no-print-directory -j1 $(TEST_STAGES)
+	$(MAKE) --no-print-directory -j1 $(LARGE_STAGES)
+	echo $(SMALL_STAGES) | xargs -n 1 -P 3 $(MAKE) --no-print-directory
 	@tools/list-skipped.sh
 
 check: ## Lint and test what has changed since BASE (where the branch left main)
 	@tools/check.sh $(BASE)
 
-test-stages:
-	@echo $(TEST_STAGES)
+large-stages:
+	@echo $(LARGE_STAGES)
 
+small-stages:
+	@echo $(SMALL_STAGES)
+
+# Tests of real processes mostly wait, so more of them run at a time than there are cores.
 test-race: out/test
 	$(GO) test ./channel/kafka/kafkatest # downloads Kafka before the tests that need it
-	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage)$$' $(RACE_PACKAGES) # tests of real processes mostly wait
-	$(call GOTEST,race-images) -race -run 'LikeTheModel$$' ./fsm -rapid.checks=10 # these read images beside a running machine
+	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage|RealServer)$$' $(SLOWEST) $(RACE_PACKAGES)
 
+# Without the race detector, httpapi also validates every response against the OpenAPI document, and jepsen runs real servers.
 test-norace: out/test
-	$(call GOTEST,norace) -timeout 20m $(SEQUENTIAL) ./httpapi # here, every response is validated against the OpenAPI document
+	$(call GOTEST,norace) -p 4 -timeout 20m ./jepsen $(DRIVERS) $(SEQUENTIAL) ./httpapi
+
+test-race-fsm: out/test
+	$(call GOTEST,race-fsm) -race -run 'LikeTheModel$$' ./fsm -rapid.checks=10 # these read images beside a running machine
+
+test-deploy: out/test
 	$(call GOTEST,deploy,test/deploy) -count=1 ./... # the cache would miss a change to the chart or the server
+
+test-compare: out/test
 	$(call GOTEST,compare,test/compare) ./...
 
 test-containers: out/test

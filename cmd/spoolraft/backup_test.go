@@ -65,6 +65,7 @@ func savedCluster(t *testing.T) (env []string, file string) {
 
 func TestBackupAndRestore(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	env, file := savedCluster(t)
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file: %v, %v", info.Mode(), err)
@@ -104,6 +105,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 func TestDamagedBackups(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	env, file := savedCluster(t)
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -140,6 +142,7 @@ func TestDamagedBackups(t *testing.T) {
 
 func TestBackupsInADirectory(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	env := exports(devStarted(t, nil))
 	dir := t.TempDir()
 	count := func() int {

@@ -11,6 +11,7 @@ import (
 // others keep running.
 func TestDevRemove(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	p := devStarted(t, nil, "--nodes", "3")
 	env := exports(p)
 	if r := runCLI(t, env, "queue", "create", "jobs", "--dedup-window", "1h"); r.code != 0 {

@@ -38,6 +38,7 @@ var (
 // with the CLI.
 func TestDev(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	for _, nodes := range []string{"1", "3"} {
 		t.Run(nodes, func(t *testing.T) {
 			tmp := t.TempDir()
@@ -108,6 +109,7 @@ func pasteCurl(t *testing.T, printed string, env []string) {
 // With --data, a second run sees the state that the first run left.
 func TestDevKeepsData(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	env := func(p *process) (env []string) {
 		for _, m := range exportLine.FindAllStringSubmatch(p.stdout.String(), -1) {
@@ -146,6 +148,7 @@ func TestDevPortInUse(t *testing.T) {
 // existing queues.
 func TestDevCreatesQueuesFromFiles(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	dir, data := t.TempDir(), t.TempDir()
 	file := filepath.Join(dir, "orders.yaml")
 	for _, retries := range []string{"7", "8"} {
@@ -165,6 +168,7 @@ func TestDevCreatesQueuesFromFiles(t *testing.T) {
 // not keep the others from subscribing, and a restart changes nothing that exists.
 func TestDevCreatesTopicsFromFiles(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	dir, data := t.TempDir(), t.TempDir()
 	for _, kind := range []string{"paid", "refunded"} {
 		for name, text := range map[string]string{

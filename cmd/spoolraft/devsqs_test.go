@@ -13,6 +13,7 @@ import (
 // TestDevOffersSQSAtEveryNode uses the addresses that dev prints.
 func TestDevOffersSQSAtEveryNode(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	p := devStarted(t, nil, "--nodes", "3", "--sqs", "127.0.0.1:0")
 	addresses := regexp.MustCompile(`(?m)^  SQS: (\S+)$`).FindAllStringSubmatch(p.stdout.String(), -1)
 	if len(addresses) != 3 {

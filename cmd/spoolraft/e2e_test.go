@@ -15,6 +15,7 @@ import (
 // starts from the state that the previous one left.
 func TestCluster(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	members := newCluster(t)
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 	ids := map[string]string{} // message ids by deduplication key

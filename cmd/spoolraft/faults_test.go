@@ -20,6 +20,7 @@ func exports(p *process) (env []string) {
 // The nodes of dev share their fault rules, and a send with a key survives a lost response.
 func TestDevFaults(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	p := devStarted(t, nil, "--nodes", "3", "--faults")
 	env := exports(p)
 	await.UntilState(t, "dev warns of faults", func() (bool, string) {
@@ -70,6 +71,7 @@ func TestDevFaults(t *testing.T) {
 // If each node has its own fault injector, the CLI adds the rule to all of them.
 func TestFaultsAtEveryNode(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	a, b := devStarted(t, nil, "--faults"), devStarted(t, nil, "--faults")
 	address := func(p *process) string { return nodeLine.FindStringSubmatch(p.stdout.String())[1] }
 	both := append(exports(a), "SPOOLER_API="+address(a)+","+address(b))
@@ -92,6 +94,7 @@ func TestFaultsAtEveryNode(t *testing.T) {
 // Fault injection is off by default in both dev and serve.
 func TestFaultsAreOffByDefault(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	p := devStarted(t, nil)
 	if r := runCLI(t, exports(p), "faults", "add", "drop"); r.code != 4 || !strings.Contains(r.stderr, "without --faults") {
 		t.Errorf("faults add: %+v", r)

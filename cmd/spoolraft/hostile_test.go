@@ -14,6 +14,7 @@ const rounds = 50
 // Random bytes sent to every port of every node do not disturb the cluster.
 func TestGarbage(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	members := newCluster(t)
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 	id := members[0].sendUntilStored("before")

@@ -297,7 +297,8 @@ func TestLimits(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	m := &member{t: t, id: "n1", data: filepath.Join(t.TempDir(), "n1"), http: parts.FreeAddress(t)}
-	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t),
+	// The node is built without the race detector, which would make the largest inputs several times slower.
+	m.proc = launchFrom(t, parts.Build(t), nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t),
 		"--gossip", parts.FreeAddress(t), "--insecure-any-key", "--memory=256MiB", "--max-connections", strconv.Itoa(maxClients))
 	m.awaitReady()
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)

@@ -15,6 +15,7 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "3") // the tests spend much of their time waiting
 	flag.Parse()
 	if testing.Short() {
 		os.Exit(m.Run())
@@ -64,9 +65,9 @@ func runCLI(t *testing.T, env []string, args ...string) ran {
 // cleanEnv returns the environment without the variables that configure the program. It also
 // makes a data race in the program fatal.
 func cleanEnv() []string {
-	env := []string{"GORACE=halt_on_error=1"}
+	env := []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}
 	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, "SPOOL") {
+		if !strings.HasPrefix(e, "SPOOL") && !strings.HasPrefix(e, "GORACE=") {
 			env = append(env, e)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // The test fills nodes that have the minimum memory budget until they reject sends. The stored
@@ -22,7 +23,7 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 		senders = 6
 		most    = 1_000_000 // This many messages would need several times the budget.
 	)
-	members := newCluster(t, limit)
+	members := newClusterFrom(t, parts.Build(t), limit) // The race detector would make filling them several times slower.
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 	first := members[0].sendUntilStored("first")
 	var stored atomic.Int64

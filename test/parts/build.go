@@ -21,8 +21,10 @@ func Build(t testing.TB, flags ...string) string {
 	return binary
 }
 
+// goBuild copies the server out of Go's build cache. Unlike go build, go run keeps the linked
+// program there, which saves every later test several seconds.
 func goBuild(binary string, flags []string) *exec.Cmd {
-	return exec.Command("go", slices.Concat([]string{"build", "-o", binary}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft"})...)
+	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft", binary})...)
 }
 
 // These are the commits of the releases. Each of them supports a rolling upgrade to the current

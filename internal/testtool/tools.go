@@ -10,7 +10,7 @@ import (
 // These are the tools that tests use. Add each new tool to [All] as well.
 var (
 	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later"}
-	Chromium       = Tool{Name: "chromium", Debian: "chromium", elsewhere: []string{"chromium-browser", "google-chrome"}}
+	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
 	Curl           = Tool{Name: "curl", Debian: "curl"}
 	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
 	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,8 +14,6 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
-
-	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
 // browser is a browser tab that fails the test if the page reports an error.
@@ -28,13 +27,13 @@ type browser struct {
 // stepTimeout is the timeout of one step of a test.
 const stepTimeout = time.Minute
 
+// openBrowser opens a tab with its own storage and cache.
 func openBrowser(t *testing.T, console string) *browser {
 	t.Helper()
-	ctx, end := chromedp.NewContext(t.Context(), chromedp.WithAllocatorOptions(append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(testtool.Need(t, testtool.Chromium)), chromedp.Env(testtool.Unhidden()...), chromedp.NoSandbox)...))
+	ctx, end := chromedp.NewContext(chromium(t), chromedp.WithNewBrowserContext())
 	t.Cleanup(end)
 	b := &browser{t: t, ctx: ctx, console: console}
-	// The browser lives as long as the context of the first action.
+	// The tab lives as long as the context of the first action.
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(sizes[0].width, sizes[0].height)); err != nil {
 		t.Fatal(err)
 	}
@@ -178,17 +177,24 @@ var sizes = []size{{"wide", 1280, 1000, 24}, {"narrow", 360, 1400, 44}}
 const small = `[...document.querySelectorAll('button, .button, select, textarea, input, nav a')].map(one => /checkbox|radio/.test(one.type) ? one.closest('label') : one)
 	.filter(one => one.checkVisibility() && one.getBoundingClientRect().height < %d).map(one => one.outerHTML.slice(0, 200)).join('\n')`
 
-// screenshot saves screenshots of the page. It fails the test if the page overflows the
-// viewport or a control is too small.
+// protruding is a script that finds the elements that end where the page does.
+const protruding = `[...document.querySelectorAll('body *')].filter(one => Math.abs(one.getBoundingClientRect().right - document.documentElement.scrollWidth) < 1)
+	.map(one => one.outerHTML.slice(0, 200)).join('\n')`
+
+// screenshot fails the test if the page overflows the viewport or a control is too small. With
+// -artifacts, it also saves pictures of the page.
 func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	for _, size := range sizes {
 		do(b, "resize", chromedp.EmulateViewport(size.width, size.height))
 		if over := do(b, "measure", chromedp.Evaluate[int](`document.documentElement.scrollWidth - innerWidth`)); over > 0 {
-			b.t.Errorf("%s is %d pixels too wide for %d", name, over, size.width)
+			b.t.Errorf("%s is %d pixels too wide for %d:\n%s", name, over, size.width, do(b, "measure", chromedp.Evaluate[string](protruding)))
 		}
 		if found := do(b, "measure", chromedp.Evaluate[string](fmt.Sprintf(small, size.minHeight))); found != "" {
 			b.t.Errorf("%s has what is lower than %d pixels on a %s screen:\n%s", name, size.minHeight, size.name, found)
+		}
+		if flag.Lookup("test.artifacts").Value.String() != "true" {
+			continue
 		}
 		for _, colours := range []string{"light", "dark"} {
 			media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: colours}}}

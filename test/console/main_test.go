@@ -1,16 +1,23 @@
 package console
 
 import (
+	"context"
 	"log"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // sharedBinary outlives the test that builds it, because linking takes longer than most tests.
 var sharedBinary string
+
+// sharedChromium is the context of the browser's process, which is also slow to start.
+var sharedChromium context.Context
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "spoolraft-console")
@@ -20,6 +27,9 @@ func TestMain(m *testing.M) {
 	defer os.RemoveAll(dir)
 	sharedBinary = filepath.Join(dir, "spoolraft")
 	m.Run()
+	if sharedChromium != nil {
+		_ = chromedp.Cancel(sharedChromium) // The browser may have exited already.
+	}
 }
 
 // binary returns the server, and builds it on first use. The tests run one at a time.
@@ -29,4 +39,17 @@ func binary(t *testing.T) string {
 		must(t, os.Rename(parts.Build(t), sharedBinary))
 	}
 	return sharedBinary
+}
+
+// chromium returns the browser, and starts it on first use. It can reach only loopback.
+func chromium(t *testing.T) context.Context {
+	t.Helper()
+	if sharedChromium == nil {
+		ctx, _ := chromedp.NewContext(context.Background(), chromedp.WithAllocatorOptions(append(chromedp.DefaultExecAllocatorOptions[:],
+			chromedp.ExecPath(testtool.Need(t, testtool.Chromium)), chromedp.Env(testtool.Unhidden()...), chromedp.NoSandbox, chromedp.DisableGPU,
+			chromedp.Flag("disable-component-update", true), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))...))
+		must(t, chromedp.Do(ctx))
+		sharedChromium = ctx
+	}
+	return sharedChromium
 }

@@ -139,7 +139,8 @@ func receiveBatch(c *request) *problem {
 		return badRequest("The query parameter max, the maximum number of messages to receive, is missing")
 	}
 	count := uint32(c.query.max)
-	return c.receiveWith(max(c.s.maxDeliveredBytes, c.s.maxPayloadBytes), func(ctx context.Context) (fsm.Result, error) {
+	maxBytes := max(c.s.maxPayloadBytes, min(int64(count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
+	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
 		if c.query.given&receiveOptions != 0 || c.query.perGroup > 1 {
 			command := c.receiveCommand(fsm.OpReceiveMany)
 			command.Count, command.MaxBytes = count, uint32(c.s.maxDeliveredBytes)

@@ -35,6 +35,31 @@ func (b *slowBroker) Receive(ctx context.Context, spool, queue string) (fsm.Resu
 	return b.fakeBroker.Receive(ctx, spool, queue)
 }
 
+func (b *slowBroker) ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error) {
+	b.begun <- struct{}{}
+	<-b.let
+	return b.fakeBroker.ReceiveMany(ctx, spool, queue, count, maxBytes)
+}
+
+// Workers with one slot receive batches too, and many of them can share an API key.
+func TestSmallBatchReceivesReserveLittleMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, fit = 10_000, 40
+		b := &slowBroker{&fakeBroker{}, make(chan struct{}, fit), make(chan struct{})}
+		defer close(b.let)
+		s := newTestServer(t, b, func(c *Config) {
+			c.MaxPayloadBytes = size
+			c.Memory = budget.New(fit*size*responsesDivisor, func() int64 { return 0 })
+		})
+		for range fit / 2 {
+			go do(s, http.MethodPost, testQueue+"/recv-batch?max=1", "")
+		}
+		if synctest.Wait(); len(b.begun) != fit/2 {
+			t.Errorf("%d of %d receives have begun", len(b.begun), fit/2)
+		}
+	})
+}
+
 // TestRequestsShareTheMemory checks that bodies and responses wait for memory, and are rejected
 // if that takes too long. Their pools are independent.
 func TestRequestsShareTheMemory(t *testing.T) {

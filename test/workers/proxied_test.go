@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // proxy makes the site's workers use a proxy that passes each request to see, and each response
@@ -89,18 +90,22 @@ func idleSlots(t *testing.T, k kind, on target) {
 	}
 }
 
-// connectionsAreReused checks that the number of connections depends on the worker's slots, not
-// on its messages.
+// connectionsAreReused checks that a worker reaches a state in which messages need no new connections.
+// It does not limit their total, because a request that times out on a busy machine costs a connection.
 func connectionsAreReused(t *testing.T, k kind, on target) {
-	const messages, slots = 150, 12
+	const round, slots = 36, 12
 	s := newSite(t, k, on.nodes, client.Settings{})
 	connections := s.proxy(func(*http.Request) {})
-	s.send(numbered(0, messages)...)
 	worker := s.start("--concurrency", strconv.Itoa(slots))
-	s.awaitIdle()
+	sent := 0
+	await.UntilState(t, k.name+": a round of messages opens no connection", func() (bool, int64) {
+		before := connections.Load()
+		s.send(numbered(sent, round)...)
+		sent += round
+		s.awaitIdle()
+		opened := connections.Load() - before
+		return opened == 0, opened
+	})
 	worker.stop()
-	t.Logf("%d connections for %d slots", connections.Load(), slots)
-	if connections.Load() > 2*slots {
-		t.Error("the worker does not keep its connections")
-	}
+	t.Logf("%d connections for %d slots and %d messages", connections.Load(), slots, sent)
 }

@@ -21,6 +21,7 @@ from conftest import Observed, Scripted, Spool, run_once, until, working
 import spoolraft
 from spoolraft import Delivery, Worker
 from spoolraft._lease import KeptLease
+from spoolraft._settler import Settler
 
 
 def broken(_: Delivery) -> None:
@@ -65,7 +66,7 @@ def test_a_broken_log_and_connection_pool_strand_nothing(spool: Spool, monkeypat
 
     def fail_once(operation: str) -> None:
         seen[operation] += 1
-        if seen[operation] == 1 and operation in ("recv-batch", "nack", "ack"):
+        if (operation, seen[operation]) in (("recv-batch", 1), ("settle-batch", 1), ("settle-batch", 3)):
             explode()
 
     monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
@@ -134,13 +135,14 @@ def test_a_thread_is_reused_until_it_is_abandoned(spool: Spool, monkeypatch: pyt
 
 def test_idle_slots_cost_no_requests_at_a_rate_limit(any_spool: Spool) -> None:
     requests: list[str] = []
+    handled: list[Delivery] = []
     any_spool.client.update_queue("q", recvRateLimit={"intervalMicros": 30_000, "burst": 1})
     any_spool.client.send_batch("q", [spoolraft.Message("order")] * 100)
     any_spool.client = any_spool.connect(pool=Observed(requests.append))
-    with working(any_spool, lambda _: None, concurrency=100):
-        until(lambda: requests.count("ack") >= 15)
+    with working(any_spool, handled.append, concurrency=100):
+        until(lambda: len(handled) >= 15)
     # An older node rejects the request after each message, and a current one holds it until there is a token.
-    assert requests.count("recv-batch") <= (3 if any_spool.legacy else 1) * requests.count("ack") + 4
+    assert requests.count("recv-batch") <= (3 if any_spool.legacy else 1) * len(handled) + 4
 
 
 def test_many_slots_keep_their_connections(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
@@ -149,7 +151,9 @@ def test_many_slots_keep_their_connections(spool: Spool, caplog: pytest.LogCaptu
     spool.client = spool.connect(spool.nodes[:1])
     spool.client.send_batch("q", [spoolraft.Message("order")] * count)
     spool.fault("delay", "ack", delayMs=500)  # so that all of them are in flight at once
-    worker = Worker(spool.client, "q", lambda _: (together.wait(), worker.stop()), concurrency=count)
+    worker = Worker(
+        spool.client, "q", lambda d: (together.wait(), worker.stop(), spool.client.ack(d)), concurrency=count
+    )
     worker.run()
     assert spool.stats()["ackedTotal"] == count and "pool is full" not in caplog.text
 
@@ -185,7 +189,8 @@ def test_the_first_renewal_that_finds_the_lease_gone_cancels_the_handler(
     server = scripted((status, {}, json.dumps({"message": "No.", "kind": kind}).encode()))
     delivery = Delivery("1-1", b"", "lease")
     delivery._state.deadline = time.monotonic() + 0.3
-    lease = KeptLease(spoolraft.Client(server.url, "test", retry_for=0), delivery, None)
+    client = spoolraft.Client(server.url, "test", retry_for=0)
+    lease = KeptLease(client, Settler(client), delivery, None)
     lease._left = lambda: 0.3  # the lease never expires, so only the response can end it
     lease.start()
     with pytest.raises(spoolraft.Cancelled):
@@ -248,3 +253,57 @@ def test_a_missing_queue_ends_the_worker_and_restores_signal_handlers(any_spool:
     with pytest.raises(spoolraft.Refused, match="queue_not_found"):
         Worker(any_spool.client, "missing", broken, concurrency=3).run()
     assert signal.getsignal(signal.SIGINT) is before
+
+
+def test_settlements_that_share_a_request_have_their_own_outcomes(
+    any_spool: Spool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    count = 10
+    requests: list[str] = []
+    discarded: list[str] = []
+    together = threading.Barrier(count)
+
+    def observe(operation: str) -> None:
+        requests.append(operation)
+        if operation == "settle-batch" and requests.count(operation) == 1:
+            first_sent.set()
+            until(lambda: worker._settler._open and len(worker._settler._open.settlements) == count - 1)
+
+    def handler(delivery: Delivery) -> None:
+        if delivery.text == "3":
+            any_spool.connect().discard(Delivery(delivery.id, b"", delivery.lease))  # as if another program did
+            discarded.append(delivery.id)
+        together.wait()
+        worker.stop()
+        if delivery.text != "0":
+            first_sent.wait()
+        if delivery.text == "5":
+            raise spoolraft.Permanent("no such customer")
+
+    first_sent = threading.Event()
+    monkeypatch.setattr("spoolraft._settler.MAX_REQUESTS", 1)
+    monkeypatch.setattr("spoolraft._settler.MAX_WAIT", 600)
+    any_spool.client.send_batch("q", [spoolraft.Message(str(n)) for n in range(count)])
+    worker = Worker(any_spool.connect(pool=Observed(observe)), "q", handler, concurrency=count)
+    worker.run()
+    assert (any_spool.stats()["ackedTotal"], any_spool.stats()["failed"]) == (count - 2, 1)
+    assert [m.split()[1] for m in caplog.messages if "the ack failed" in m] == [f"{discarded[0]}:"]
+
+
+def test_a_slow_request_does_not_hold_up_other_settlements(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    first_sent = threading.Event()
+
+    def hold_first(operation: str) -> None:
+        if operation == "settle-batch" and not first_sent.is_set():
+            first_sent.set()
+            until(lambda: spool.stats()["ackedTotal"] == 1)
+            overtaken.set()
+
+    overtaken = threading.Event()
+    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._settler.MAX_REQUESTS", 1)
+    spool.client.send_batch("q", map(spoolraft.Message, ["first", "second"]))
+    observed = spool.connect(pool=Observed(hold_first))
+    worker = Worker(observed, "q", lambda d: d.text == "first" or (first_sent.wait(), worker.stop()), concurrency=2)
+    worker.run()
+    assert overtaken.is_set() and spool.stats()["ackedTotal"] == 2

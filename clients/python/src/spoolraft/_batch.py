@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import TypeVar
 
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
+
+T = TypeVar("T")
 
 MAX_ITEMS = 1000
 MAX_BYTES = 4 << 20  # of payloads, which base64 enlarges by a third
@@ -41,12 +44,36 @@ def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -
     return outcomes
 
 
+def attempt_batch(
+    transport: Transport, request_for: Callable[[Sequence[T]], Request[Outcomes]], items: Sequence[T], pace: Pace
+) -> Outcomes:
+    """Makes one attempt at items that fit into one request. It raises Failure if the request fails as a whole."""
+    request, was_legacy = request_for(items), transport.legacy
+    outcomes = transport.attempt(request, pace)
+    # A half-upgraded cluster accepts the request and rejects its items one by one.
+    rejected = [i for i, o in enumerate(outcomes) if isinstance(o, Failure) and o.error.kind == "upgrade_pending"]
+    if rejected and request.fallback and not was_legacy:
+        transport.mark_legacy()
+        try:
+            again = attempt_batch(transport, request_for, [items[i] for i in rejected], pace)
+        except Failure as failure:
+            again = [failure] * len(rejected)
+        for i, outcome in zip(rejected, again, strict=True):
+            outcomes[i] = outcome
+    return outcomes
+
+
 class Batch:
     """Runs items in as many requests as they need, and stores the result in each item."""
 
     def __init__(
-        self, transport: Transport, request: Callable[[Sequence[Item]], Request[Outcomes]], end: float
+        self,
+        transport: Transport,
+        request: Callable[[Sequence[Item]], Request[Outcomes]],
+        end: float,
+        first_timeout: float | None = None,
     ) -> None:
+        self._first_timeout = first_timeout
         self._end = end
         self._transport = transport
         self._request = request
@@ -70,11 +97,11 @@ class Batch:
                 item.result = Refused(message, 409, "predecessor_failed")
             else:
                 pending.append(item)
-        pace = Pace(self._transport, end=self._end)
+        pace = Pace(self._transport, None, self._first_timeout, end=self._end)
         while pending:
             whole = None
             try:
-                outcomes = self._attempt(pending, pace)
+                outcomes = attempt_batch(self._transport, self._request, pending, pace)
             except Failure as failure:
                 outcomes, whole = [failure] * len(pending), failure.error
             pending, last = self._record(pending, outcomes, pace)
@@ -82,21 +109,6 @@ class Batch:
                 self._failed_groups.update(item.group for item in pending if item.group)
                 return whole
         return None
-
-    def _attempt(self, items: Sequence[Item], pace: Pace) -> Outcomes:
-        request, was_legacy = self._request(items), self._transport.legacy
-        outcomes = self._transport.attempt(request, pace)
-        # A half-upgraded cluster accepts the request and rejects its items one by one.
-        rejected = [i for i, o in enumerate(outcomes) if isinstance(o, Failure) and o.error.kind == "upgrade_pending"]
-        if rejected and request.fallback and not was_legacy:
-            self._transport.mark_legacy()
-            try:
-                again = self._attempt([items[i] for i in rejected], pace)
-            except Failure as failure:
-                again = [failure] * len(rejected)
-            for i, outcome in zip(rejected, again, strict=True):
-                outcomes[i] = outcome
-        return outcomes
 
     def _record(self, items: Sequence[Item], outcomes: Outcomes, pace: Pace) -> tuple[list[Item], Failure | None]:
         """Returns the items to retry, and the failure that decides when."""

@@ -292,8 +292,8 @@ class Client:
             return  # the key was not sent
         pace = Pace(self._transport, lambda: deadline, timeout)
         try:
-            for delivery in self._transport.call(self._requests.receive(queue, key, 1, 0), pace):
-                self._transport.call(self._requests.settle(Settlement(delivery, "release")), pace)
+            deliveries = self._transport.call(self._requests.receive(queue, key, 1, 0), pace)
+            self._settle_batch([Settlement(d, "release") for d in deliveries], deadline + timeout, timeout)
         except Error as e:
             if e.kind not in ("receive_key_spent", "rate_limited"):
                 raise
@@ -336,16 +336,17 @@ class Client:
 
     def settle_batch(self, settlements: Iterable[Settlement], *, timeout: float | None = None) -> None:
         """Settles any number of deliveries. If any fails, it raises BatchError."""
+        self._settle_batch(list(settlements), _end(timeout))
 
+    def _settle_batch(self, listed: Sequence[Settlement], end: float, first_timeout: float | None = None) -> None:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
             return self._requests.settle_batch([listed[item.index] for item in part])
 
-        listed = list(settlements)
         items, states = [Item(i) for i in range(len(listed))], [s.delivery._state for s in listed]
         with contextlib.ExitStack() as in_flight:
             for state in states:
                 in_flight.enter_context(state.settling())
-            Batch(self._transport, request, _end(timeout)).run(items)
+            Batch(self._transport, request, end, first_timeout).run(items)
             errors = [item.result if isinstance(item.result, Error) else None for item in items]
             for state, error in zip(states, errors, strict=True):
                 state.settled |= error is None

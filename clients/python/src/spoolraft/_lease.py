@@ -13,6 +13,7 @@ from ._errors import Error, OutcomeUnknown
 from ._log import describe, warn
 from ._messages import Delivery, Settlement
 from ._runner import start_thread
+from ._settler import Settler
 from ._state import LEASE_GONE
 from ._transport import History, Pace, Request, is_retryable
 
@@ -43,8 +44,9 @@ def call(client: Client, request: Request[T], pace: Pace, history: History) -> T
 class KeptLease:
     """Renews a lease from `start` until `settle` or `close`, and cancels its delivery if the lease is lost."""
 
-    def __init__(self, client: Client, delivery: Delivery, length: float | None) -> None:
+    def __init__(self, client: Client, settler: Settler, delivery: Delivery, length: float | None) -> None:
         self._client = client
+        self._settler = settler
         self._delivery = delivery
         self._length = None if delivery._state.legacy else length
         self._closed = threading.Event()
@@ -89,15 +91,11 @@ class KeptLease:
         def deadline() -> float:
             return max(start, min(self._delivery._state.lost_at, drain_deadline())) + SETTLE_GRACE
 
-        request, pace, history = (
-            self._client._requests.settle(settlement),
-            Pace(transport, deadline, self._patience),
-            History(),
-        )
+        pace, history = Pace(transport, deadline, self._patience), History()
         try:
             while True:
                 try:
-                    return call(self._client, request, pace, history)
+                    return self._settler.settle(settlement, pace, history)
                 except Error as e:
                     resume = time.monotonic() + ERROR_PAUSE
                     if not is_temporary(e) or resume > deadline():

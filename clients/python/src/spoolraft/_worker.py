@@ -25,6 +25,7 @@ from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds, whole_seconds
 from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS, Call, Runner
+from ._settler import Settler
 from ._signals import handling_stop_signals, resetting_in_children
 from ._transport import TICK, History, Pace, sleep_until
 
@@ -72,6 +73,7 @@ class Worker:
         check_seconds("lease", lease, infinite=True)
         check_seconds("drain_timeout", float(drain_timeout), zero=True, infinite=True)
         self._client: Client = client.sync if isinstance(client, AsyncClient) else client
+        self._settler = Settler(self._client)
         self._queue = queue
         self._handler = handler
         self._concurrency = concurrency
@@ -239,7 +241,7 @@ class Worker:
             process()  # which now only releases the message
 
     def _process(self, delivery: Delivery, runner: Runner) -> None:
-        lease = KeptLease(self._client, delivery, self._lease)
+        lease = KeptLease(self._client, self._settler, delivery, self._lease)
         release = Settlement(delivery, "release")
         try:
             if self._stopping:

@@ -72,13 +72,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, error) {
 	defer beginSettlement(ctx)()
 	errs := make([]error, len(settles))
-	outcomes, err := c.runBatch(ctx, len(settles), batch{
-		check:  func(i int) error { return settles[i].check() },
-		size:   func(int) int { return 0 },
-		effect: func(int) effect { return once },
-		group:  func(int) string { return "" },
-		call:   func(items []int) call { return c.settleBatchCall(settles, items) },
-	})
+	outcomes, err := c.runBatch(ctx, len(settles), c.settleBatch(settles))
 	for i, o := range outcomes {
 		if o.err != nil {
 			errs[i] = o.err
@@ -86,6 +80,16 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 		}
 	}
 	return errs, err
+}
+
+func (c *Client) settleBatch(settles []Settle) batch {
+	return batch{
+		check:  func(i int) error { return settles[i].check() },
+		size:   func(int) int { return 0 },
+		effect: func(int) effect { return once },
+		group:  func(int) string { return "" },
+		call:   func(items []int) call { return c.settleBatchCall(settles, items) },
+	}
 }
 
 func (c *Client) settleBatchCall(settles []Settle, items []int) call {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -37,6 +38,9 @@ const (
 
 // Consumer receives messages from a queue and passes each to a handler, renewing the lease
 // while the handler runs. Delivery is at least once, so the handler must be idempotent.
+//
+// One receive fills all idle workers, and concurrent settlements share a request. A message is leased
+// only if a worker is idle, and nothing waits for a batch to fill.
 //
 // No callback can stop a consumer. It survives a panic or runtime.Goexit in any of them, and
 // waits at most two seconds for those other than Handle.
@@ -80,9 +84,11 @@ type consumerRun struct {
 	*Consumer
 	receiving context.Context // ends when the shutdown begins
 	working   context.Context // ends at the drain deadline
+	waiting   context.Context // ends when the remaining handlers are abandoned
 	tasks     sync.WaitGroup
 	held      chan struct{} // a semaphore with maxHeld slots
-	window    *pollWindow
+	slots     *slots
+	settler   *settler
 
 	leaseForIgnored sync.Once
 }
@@ -102,59 +108,56 @@ func (c *Consumer) Run(ctx context.Context) error {
 	if c.Workers < 0 || c.Timeout < 0 || c.AbandonAfter < 0 || c.LeaseFor < 0 {
 		return errors.New("a Consumer's Workers, Timeout, AbandonAfter and LeaseFor must not be negative; 0 selects the default")
 	}
-	workers := max(c.Workers, 1)
 	receiving, stop := context.WithCancel(ctx)
 	defer stop()
 	working, cancel := withGrace(receiving, cmp.Or(c.DrainFor, DefaultDrainFor))
 	defer cancel()
-	r := &consumerRun{Consumer: c, receiving: receiving, working: working, held: make(chan struct{}, maxHeld), window: newPollWindow(workers)}
+	waiting, stopWaiting := withGrace(working, c.abandonAfter())
+	defer stopWaiting()
+	polling, cancelPolls := withGrace(receiving, pollWait+failoverAfter)
+	defer cancelPolls()
+	r := &consumerRun{
+		Consumer: c, receiving: receiving, working: working, waiting: waiting, held: make(chan struct{}, maxHeld),
+		slots: newSlots(c.Client, max(c.Workers, 1)), settler: newSettler(ctx),
+	}
 	var rejection error
 	var once sync.Once
-	for range workers {
+	for {
+		taken := r.slots.beginReceive(receiving)
+		if taken == 0 {
+			r.tasks.Wait()
+			return rejection
+		}
 		r.tasks.Go(func() {
-			if err := r.work(); err != nil {
+			deliveries, err := r.next(polling, taken)
+			limited := errors.Is(err, RateLimited)
+			if err != nil && !limited {
 				once.Do(func() { rejection = err })
 				stop()
 			}
+			for _, d := range deliveries {
+				r.tasks.Go(func() {
+					r.process(d)
+					r.slots.release()
+				})
+			}
+			r.slots.endReceive(taken, len(deliveries), limited)
 		})
 	}
-	r.tasks.Wait()
-	return rejection
 }
 
-// work processes one message at a time until the shutdown or a permanent rejection.
-func (r *consumerRun) work() error {
-	polling, cancel := withGrace(r.receiving, pollWait+failoverAfter)
-	defer cancel()
-	for r.window.enter(r.receiving) {
-		d, err := r.next(polling)
-		limited := errors.Is(err, RateLimited)
-		r.window.leave(d != nil, limited)
-		if err != nil && !limited {
-			return err
-		}
-		if d != nil {
-			r.process(d)
-		}
-	}
-	return nil
-}
-
-// next polls with one receive key. It returns when it gets a message, when it knows that no attempt
-// leased one, or when the shutdown begins. If the queue is rate limited, next waits until the limit
-// allows another delivery, and then returns [RateLimited].
-func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
+// next polls for up to count messages with one receive key. It returns when it gets some, when it knows
+// that no attempt leased any, or when the shutdown begins. If the queue is rate limited, next waits until
+// the limit allows another delivery, and then returns [RateLimited].
+func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
-	k := c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}).keyed(key)
-	k.retrying, k.ownRateWait = r.receiving, true
-	setLeaseFor(k.query, min(r.LeaseFor, longestLease))
-	unresolved := false // whether an attempt without a response may have leased a message
+	unresolved := false // whether an attempt without a response may have leased messages
 	for r.receiving.Err() == nil {
-		d, retried, err := c.receiveOne(polling, r.Queue, k)
+		deliveries, retried, err := r.poll(polling, c, key, count)
 		unresolved = unresolved || retried || errors.Is(err, Unknown)
 		switch {
-		case d != nil, errors.Is(err, ReceiveKeySpent), err == nil && !unresolved:
-			return d, nil
+		case len(deliveries) > 0, errors.Is(err, ReceiveKeySpent), err == nil && !unresolved:
+			return deliveries, nil
 		case err == nil, r.receiving.Err() != nil:
 		case !temporary(err):
 			return nil, err
@@ -173,10 +176,37 @@ func (r *consumerRun) next(polling context.Context) (*Delivery, error) {
 		cleanup, cancel := withGrace(r.receiving, settleGrace)
 		defer cancel()
 		if err := c.AbandonReceive(cleanup, r.Queue, key); err != nil {
-			r.report(nil, fmt.Errorf("a message may stay leased until its lease expires, because the last receive could not be undone: %w", err))
+			r.report(nil, fmt.Errorf("messages may stay leased until their leases expire, because the last receive could not be undone: %w", err))
 		}
 	}
 	return nil, nil
+}
+
+// poll makes one receive. It also reports whether that took more than one attempt.
+func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int) (deliveries []*Delivery, retried bool, err error) {
+	k := c.receiveBatchCall(r.Queue, count, ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease)}).keyed(key)
+	// A legacy cluster gets single receives. Its batches lack the creation time, and without a receive key,
+	// one lost response would cost every message of a batch a retry.
+	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
+	k.retrying, k.ownRateWait = r.receiving, true
+	k.read = func(a *response) (ok bool) {
+		deliveries, ok = a.deliveries()
+		return ok
+	}
+	a, err := c.do(ctx, k)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, d := range deliveries {
+		d.legacy, d.queueBackoff = a.legacy, a.header.Get(headerBackoff) == "true"
+		if !d.LeaseExpiresAt.IsZero() { // The leases were granted together, and none has been renewed yet.
+			d.left = a.until(d.LeaseExpiresAt)
+		}
+		if len(deliveries) > 1 { // A handler that keeps its payload must not keep the whole response in memory.
+			d.Payload = bytes.Clone(d.Payload)
+		}
+	}
+	return deliveries, a.attempts > 1, nil
 }
 
 // fastFailoverClient returns a client for requests that must finish before a lease or a

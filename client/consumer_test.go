@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -122,8 +123,9 @@ func TestConsumerStopsIfQueueIsMissing(t *testing.T) {
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
 	var given atomic.Bool
 	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice a disconnect.
 		switch {
-		case !strings.HasSuffix(r.URL.Path, "/recv"):
+		case !strings.Contains(r.URL.Path, "/recv"):
 			settle(w, r)
 		case given.Swap(true):
 			<-r.Context().Done()
@@ -254,7 +256,7 @@ func TestIdleWorkersCostNothing(t *testing.T) {
 			c := newClient(t, func(c *client.Config) {
 				c.Spool = s.name
 				c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
-					if strings.HasSuffix(r.URL.Path, "/recv") {
+					if strings.HasSuffix(r.URL.Path, "/recv-batch") {
 						receives.Add(1)
 					}
 					if !waits {
@@ -264,14 +266,14 @@ func TestIdleWorkersCostNothing(t *testing.T) {
 				})
 			})
 			consume(t, client.Consumer{Client: c, Queue: "q", Workers: workers, Handle: succeed}, func(s client.Stats) bool { return s.AckedTotal == messages })
-			if n := receives.Load(); n >= 4*messages {
+			if n := receives.Load(); n == 0 || n >= 4*messages {
 				t.Errorf("%d receives for %d messages", n, messages)
 			}
 		})
 	}
 }
 
-// A backlog occupies all workers, although only one polls at first.
+// A backlog occupies all workers.
 func TestEveryWorkerGetsAMessage(t *testing.T) {
 	t.Parallel()
 	const workers = 20

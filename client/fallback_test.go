@@ -79,6 +79,20 @@ func TestReleasedServer(t *testing.T) {
 		}
 	})
 
+	// A batch from this release has no creation times.
+	t.Run("consumer-gets-creation-times", func(t *testing.T) {
+		s := newSpool(t, node, client.Settings{})
+		s.send(make([]client.Message, 8)...)
+		consume(t, client.Consumer{Client: s.Client, Queue: "q", Workers: 8, DrainFor: time.Millisecond,
+			Handle: func(ctx context.Context, d *client.Delivery) error {
+				if d.CreatedAt.IsZero() {
+					t.Errorf("message %s has no creation time", d.ID)
+				}
+				<-ctx.Done()
+				return ctx.Err()
+			}}, func(s client.Stats) bool { return s.Pending == 8 })
+	})
+
 	// A failed message waits under its lease without occupying the only worker, and is nacked at shutdown.
 	t.Run("backoff", func(t *testing.T) {
 		s := newSpool(t, node, client.Settings{})

@@ -52,12 +52,16 @@ func failureReason(err error) string {
 // or the drain deadline. Losing the lease only cancels the handler's context: the worker still waits
 // for the handler to return.
 func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
-	ctx, cancel := r.withTimeout(leased)
+	ctx, cancel := context.WithCancel(leased)
 	defer cancel()
-	allowed, cancelAllowed := r.withTimeout(r.working)
-	defer cancelAllowed()
-	waiting, stopWaiting := withGrace(allowed, cmp.Or(r.AbandonAfter, defaultAbandonAfter))
-	defer stopWaiting()
+	waiting := r.waiting
+	if r.Timeout > 0 {
+		timeout := time.Now().Add(r.Timeout)
+		ctx, cancel = context.WithDeadlineCause(ctx, timeout, ErrHandlerTimeout)
+		defer cancel()
+		waiting, cancel = context.WithDeadline(waiting, timeout.Add(r.abandonAfter()))
+		defer cancel()
+	}
 
 	own := *d // An abandoned handler may still write to its copy.
 	var returned error
@@ -76,12 +80,7 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	return err
 }
 
-func (c *Consumer) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c.Timeout <= 0 {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeoutCause(ctx, c.Timeout, ErrHandlerTimeout)
-}
+func (c *Consumer) abandonAfter() time.Duration { return cmp.Or(c.AbandonAfter, defaultAbandonAfter) }
 
 const (
 	maxDefaultBackoff = 5 * time.Minute

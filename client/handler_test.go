@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"runtime"
 	"strings"
 	"testing"
@@ -122,14 +123,25 @@ func TestPanicAfterLostLease(t *testing.T) {
 	}
 }
 
-// A shutdown releases a message that was leased by a receive whose response never arrived.
+// A shutdown releases the messages that were leased by a receive whose response never arrived.
 func TestShutdownDuringLostReceive(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
-	s.send(client.Message{})
-	s.fault(client.FaultRule{Fault: "delay", When: "after", Operation: "receive", DelayMs: 6000})
-	consume(t, client.Consumer{Client: s.Client, Queue: "q", Handle: succeed}, func(s client.Stats) bool { return s.Pending == 1 })
-	if stats := s.stats(); stats.Visible != 1 || stats.ReleasedTotal != 1 {
+	s.send(make([]client.Message, 5)...)
+	c := newClient(t, func(c *client.Config) {
+		c.Spool = s.name
+		c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+			res, err := http.DefaultTransport.RoundTrip(r)
+			if err != nil || r.URL.Query().Get("waitSeconds") != "2" {
+				return res, err
+			}
+			res.Body.Close()
+			<-r.Context().Done() // The response to a long poll never arrives.
+			return nil, r.Context().Err()
+		})
+	})
+	consume(t, client.Consumer{Client: c, Queue: "q", Workers: 5, Handle: succeed}, func(s client.Stats) bool { return s.Pending == 5 })
+	if stats := s.stats(); stats.Visible != 5 || stats.ReleasedTotal != 5 {
 		t.Errorf("the queue is %+v", stats)
 	}
 }

@@ -20,8 +20,7 @@ type keptLease struct {
 	ctx    context.Context // ends when the lease is lost and at the drain deadline
 	cancel context.CancelCauseFunc
 
-	stopRenewing context.CancelFunc
-	renewer      sync.WaitGroup
+	stopRenewing func() // returns when no renewal is running
 
 	// The handler's own settlement holds a read lock on settlements while it is in flight. A
 	// concurrent renewal may find that this settlement has ended the lease. It then waits for the lock
@@ -62,26 +61,45 @@ func (r *consumerRun) keep(d *Delivery) *keptLease {
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
-	renewing, stop := context.WithCancel(context.WithoutCancel(r.working))
-	l.stopRenewing = stop
-	l.renewer.Go(func() {
-		for left := d.left; left > 0; {
-			left = l.renewWithin(renewing, left)
-		}
-	})
+	l.stopRenewing = l.startRenewing()
 	return l
 }
 
-// renewWithin renews the lease after a third of its remaining time, and keeps trying until it
-// expires. It returns the new remaining time, or 0 if there is nothing more to renew.
-func (l *keptLease) renewWithin(ctx context.Context, left time.Duration) time.Duration {
-	leased, cancel := context.WithTimeout(ctx, left)
+// startRenewing renews the lease whenever a third of its remaining time has passed. Most messages are
+// settled before that, so it starts no goroutine until then.
+func (l *keptLease) startRenewing() (stop func()) {
+	left := l.delivery.left
+	if left == 0 {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(l.run.working))
+	end, done := time.Now().Add(left), make(chan struct{})
+	first := time.AfterFunc(left/3, func() {
+		defer close(done)
+		for left = l.renewBefore(ctx, end); left > 0; left = l.renewBefore(ctx, end) {
+			if end = time.Now().Add(left); !sleep(ctx, left/3) {
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		if !first.Stop() {
+			<-done
+		}
+	}
+}
+
+// renewBefore tries to renew the lease until it ends. It returns the new remaining time, or 0 if there
+// is nothing more to renew.
+func (l *keptLease) renewBefore(ctx context.Context, end time.Time) time.Duration {
+	leased, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	var leaseFor time.Duration
 	if !l.delivery.legacy {
 		leaseFor = min(l.run.LeaseFor, longestLease)
 	}
-	for pause := left / 3; sleep(leased, pause); pause = min(left/6, errorPause) {
+	for pause := min(time.Until(end)/4, errorPause); leased.Err() == nil; sleep(leased, pause) {
 		_, renewed, err := l.client.renew(leased, l.delivery.Lease, leaseFor)
 		if err == nil {
 			return renewed
@@ -108,12 +126,12 @@ func (l *keptLease) loseAfterSettlements() {
 // settleGrace after that. It then closes the lease.
 func (l *keptLease) settle(s Settle) {
 	defer l.close()
-	ctx, cancel := withGrace(context.WithValue(l.ctx, leaseKey{}, nil), settleGrace)
+	ctx, cancel := withGrace(l.ctx, settleGrace)
 	defer cancel()
 	s.Lease = l.delivery.Lease
-	err := l.client.Settle(ctx, s)
+	err := l.run.settler.settle(ctx, l.client, s)
 	for temporary(err) && sleep(ctx, errorPause) {
-		err = l.client.Settle(ctx, s)
+		err = l.run.settler.settle(ctx, l.client, s)
 	}
 	switch {
 	case err == nil:
@@ -129,5 +147,4 @@ func (l *keptLease) settle(s Settle) {
 func (l *keptLease) close() {
 	l.cancel(nil)
 	l.stopRenewing()
-	l.renewer.Wait()
 }

@@ -22,6 +22,7 @@ type Delivery struct {
 	Traceparent    string // see [Message]; empty if the sender gave none
 	Metadata
 
+	// Only a [Consumer] sets these.
 	left         time.Duration // the lease's remaining time on arrival; 0 if it never expires
 	legacy       bool          // whether the cluster did not support the receive key
 	queueBackoff bool          // whether the queue has its own retry backoff
@@ -67,8 +68,7 @@ func (c *Client) Receive(ctx context.Context, queue string, wait time.Duration) 
 // ReceiveWith is [Client.Receive] with options.
 func (c *Client) ReceiveWith(ctx context.Context, queue string, o ReceiveOptions) (*Delivery, error) {
 	return withReceiveKey(ctx, c, queue, o, func(key string) (*Delivery, error) {
-		d, _, err := c.receiveOne(ctx, queue, c.receiveCall(queue, "/recv", o).keyed(key))
-		return d, err
+		return c.receiveOne(ctx, queue, c.receiveCall(queue, "/recv", o).keyed(key))
 	})
 }
 
@@ -80,13 +80,11 @@ func (c *Client) ReceiveBatch(ctx context.Context, queue string, max int, wait t
 
 // ReceiveBatchWith is [Client.ReceiveBatch] with options.
 func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o ReceiveOptions) ([]*Delivery, error) {
-	k := c.receiveCall(queue, "/recv-batch", o)
-	k.query.Set("max", strconv.Itoa(max))
-	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1")
+	k := c.receiveBatchCall(queue, max, o)
 	return withReceiveKey(ctx, c, queue, o, func(key string) (deliveries []*Delivery, err error) {
 		k.read = func(a *response) (ok bool) {
-			deliveries, ok = readDeliveries(a.body)
-			return ok || a.status == http.StatusNoContent
+			deliveries, ok = a.deliveries()
+			return ok
 		}
 		if _, err := c.do(ctx, k.keyed(key)); err != nil {
 			return nil, err
@@ -155,6 +153,13 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 
+func (c *Client) receiveBatchCall(queue string, max int, o ReceiveOptions) call {
+	k := c.receiveCall(queue, "/recv-batch", o)
+	k.query.Set("max", strconv.Itoa(max))
+	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1")
+	return k
+}
+
 var errNegativeLease = errors.New("the lease length must not be negative")
 
 func setLeaseFor(q url.Values, leaseFor time.Duration) {
@@ -163,36 +168,26 @@ func setLeaseFor(q url.Values, leaseFor time.Duration) {
 	}
 }
 
-// receiveOne receives at most one message. If it gets none, retried reports whether an earlier
-// attempt failed.
-func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Delivery, retried bool, err error) {
+// receiveOne receives at most one message.
+func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Delivery, err error) {
 	k.read = func(a *response) bool {
-		return a.status == http.StatusNoContent || a.header.Get(headerID) != "" && a.header.Get(headerLease) != ""
+		d = a.delivery()
+		return d != nil || a.status == http.StatusNoContent
 	}
 	a, err := c.do(ctx, k)
-	if err != nil {
-		return nil, false, err
+	if err != nil || d == nil {
+		return nil, err
 	}
-	if a.status == http.StatusNoContent {
-		return nil, a.attempts > 1, nil
-	}
-	d = &Delivery{
-		ID: a.header.Get(headerID), Lease: a.header.Get(headerLease), Payload: a.body, Traceparent: a.header.Get(headerTrace),
-		CreatedAt: a.instant(headerCreated), Metadata: a.metadata(), legacy: a.legacy, queueBackoff: a.header.Get(headerBackoff) == "true",
-	}
-	d.Retries, _ = strconv.Atoi(a.header.Get(headerRetries))
-	d.LeaseExpiresAt, d.left = a.leaseEnd()
 	if key := k.query.Get(paramReceiveKey); d.AttributesOmitted && key != "" && !a.legacy {
 		if err := c.fetchAttributes(ctx, queue, key, d); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	return d, false, nil
+	return d, nil
 }
 
 // fetchAttributes gets attributes that were too large for a header by repeating the receive as a batch.
 func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Delivery) error {
-	start := time.Now()
 	replayed, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if e, failed := errors.AsType[*Error](err); failed {
 		e.Outcome = Unknown // the message is leased, whatever happened to the second request
@@ -201,10 +196,30 @@ func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Deli
 	if len(replayed) > 0 && replayed[0].Lease == d.Lease {
 		d.Metadata = replayed[0].Metadata
 	}
-	if d.left > 0 {
-		d.left = max(d.left-time.Since(start), time.Millisecond)
-	}
 	return nil
+}
+
+// delivery returns the message in the response to a single receive, or nil if there is none.
+func (a *response) delivery() *Delivery {
+	if a.header.Get(headerID) == "" || a.header.Get(headerLease) == "" {
+		return nil
+	}
+	d := &Delivery{
+		ID: a.header.Get(headerID), Lease: a.header.Get(headerLease), Payload: a.body, Traceparent: a.header.Get(headerTrace),
+		CreatedAt: a.instant(headerCreated), LeaseExpiresAt: a.instant(headerExpires), Metadata: a.metadata(),
+	}
+	d.Retries, _ = strconv.Atoi(a.header.Get(headerRetries))
+	return d
+}
+
+// deliveries returns the messages in the response to a single or batch receive. It reports false if the
+// response is neither.
+func (a *response) deliveries() (deliveries []*Delivery, ok bool) {
+	if d := a.delivery(); d != nil {
+		return []*Delivery{d}, true
+	}
+	deliveries, ok = readDeliveries(a.body)
+	return deliveries, ok || a.status == http.StatusNoContent
 }
 
 // leaseEnd returns when the lease in the response expires, and how much time remains.

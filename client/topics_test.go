@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -112,6 +114,14 @@ func (s spool) wantInEveryFormat(want client.Metadata) {
 	must(s.t, s.Release(s.t.Context(), d.Lease, 0))
 	d = s.receiveBatch(1, client.ReceiveOptions{})[0]
 	check("batch", d.Metadata, d.Payload)
+	must(s.t, s.Release(s.t.Context(), d.Lease, 0))
+	ctx, stop := context.WithCancel(s.t.Context())
+	defer stop()
+	must(s.t, (&client.Consumer{Client: s.Client, Queue: "q", Handle: func(work context.Context, d *client.Delivery) error {
+		stop()
+		check("consumer", d.Metadata, d.Payload)
+		return cmp.Or(s.Release(work, d.Lease, 0), client.ErrSettled)
+	}}).Run(ctx))
 }
 
 func TestTopicAdministration(t *testing.T) {

@@ -1,0 +1,205 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakeQueue is a cluster with an endless backlog, for a consumer in virtual time. The test decides when each
+// handler returns and when each settle-batch gets its response. Message n has the lease "n".
+type fakeQueue struct {
+	t        *testing.T
+	requests chan settleRequest
+	reports  chan string // the leases of the deliveries that had errors
+
+	mu       sync.Mutex
+	receives []int           // how many messages each receive leased
+	finished []chan struct{} // by message; closing one lets its handler return
+}
+
+type settleRequest struct {
+	leases   []string
+	statuses chan map[string]int // by lease; the default is 204
+}
+
+func consumeFakeQueue(t *testing.T, workers int) *fakeQueue {
+	q := &fakeQueue{t: t, requests: make(chan settleRequest, 10_000), reports: make(chan string, 10_000)}
+	c, err := New(Config{Nodes: []string{"http://node.invalid"}, Transport: q})
+	if err != nil {
+		t.Fatal(err)
+	}
+	consumer := Consumer{
+		Client: c, Queue: "q", Workers: workers,
+		OnDeliveryError: func(d *Delivery, _ error) { q.reports <- d.Lease },
+		Handle: func(_ context.Context, d *Delivery) error {
+			n, _ := strconv.Atoi(d.Lease)
+			select {
+			case <-q.gate(n):
+				return nil
+			case <-t.Context().Done():
+				return ErrSettled
+			}
+		},
+	}
+	ended := make(chan error)
+	go func() { ended <- consumer.Run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	synctest.Wait()
+	return q
+}
+
+func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
+	var body []byte
+	if strings.HasSuffix(r.URL.Path, "/recv-batch") {
+		count, _ := strconv.Atoi(r.URL.Query().Get("max"))
+		body = q.lease(count)
+	} else if body = q.settle(r); body == nil {
+		return nil, errors.New("no response")
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, nil
+}
+
+func (q *fakeQueue) lease(count int) []byte {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.receives = append(q.receives, count)
+	return appendBatch(nil, batchDeliveries, make([]int, count), func(b []byte, _ int) []byte {
+		q.finished = append(q.finished, make(chan struct{}))
+		return appendText(append(b, 1, 1, 0, 0), strconv.Itoa(len(q.finished)-1))
+	})
+}
+
+// settle returns nil if the request is cancelled before the test responds.
+func (q *fakeQueue) settle(r *http.Request) []byte {
+	body, _ := io.ReadAll(r.Body)
+	leases, _ := readBatch(body, batchSettles, func(s *scan) string { return string(s.text[1:]) })
+	request := settleRequest{leases, make(chan map[string]int, 1)}
+	q.requests <- request
+	var statuses map[string]int
+	select {
+	case statuses = <-request.statuses:
+	case <-q.t.Context().Done():
+	case <-r.Context().Done():
+		return nil
+	}
+	return appendBatch(nil, batchOutcomes, make([]int, len(leases)), func(b []byte, _ int) []byte {
+		status := statuses[leases[0]]
+		if leases = leases[1:]; status == 0 {
+			return append(binary.AppendUvarint(b, http.StatusNoContent), 0)
+		}
+		return append(binary.AppendUvarint(b, uint64(status)), outcomeError, 0, 0, 0)
+	})
+}
+
+func (q *fakeQueue) gate(message int) chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.finished[message]
+}
+
+// finish lets count handlers return, one after another.
+func (q *fakeQueue) finish(first, count int) {
+	for n := range count {
+		close(q.gate(first + n))
+		synctest.Wait()
+	}
+}
+
+// wantRequests returns the new settle-batch requests, which must have these sizes.
+func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
+	q.t.Helper()
+	synctest.Wait()
+	var got []int
+	for len(q.requests) > 0 {
+		r := <-q.requests
+		requests, got = append(requests, r), append(got, len(r.leases))
+	}
+	if slices.Sort(got); !slices.Equal(got, sizes) {
+		q.t.Fatalf("the requests have %v settlements, want %v", got, sizes)
+	}
+	return requests
+}
+
+// occupy puts as many requests in flight as it takes to make further settlements wait.
+func (q *fakeQueue) occupy() []settleRequest {
+	q.t.Helper()
+	q.finish(0, maxSettleRequests)
+	return q.wantRequests(slices.Repeat([]int{1}, maxSettleRequests)...)
+}
+
+func (q *fakeQueue) wantLeased(total int) {
+	q.t.Helper()
+	synctest.Wait()
+	if len(q.finished) != total {
+		q.t.Fatalf("the receives leased %v messages, want %d in total", q.receives, total)
+	}
+}
+
+func TestOneReceiveFillsTheFreeSlots(t *testing.T) {
+	for workers, want := range map[int][]int{1: {1}, 256: {256}, maxBatchItems + 5: {maxBatchItems, 5}} {
+		synctest.Test(t, func(t *testing.T) {
+			if q := consumeFakeQueue(t, workers); !slices.Equal(q.receives, want) {
+				t.Errorf("the receives leased %v messages, want %v", q.receives, want)
+			}
+		})
+	}
+}
+
+// No virtual time passes in this test, so nothing in it waits for a timer.
+func TestSlotIsFreeOnceItsMessageIsSettled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := consumeFakeQueue(t, 10)
+		q.finish(3, 1)
+		lone := q.wantRequests(1)[0]
+		q.wantLeased(10)
+		close(lone.statuses)
+		q.wantLeased(11)
+	})
+}
+
+func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const workers = 30
+		q := consumeFakeQueue(t, workers)
+		first := q.occupy()[0]
+		q.finish(10, 10)
+		q.wantRequests()
+		close(first.statuses)
+		q.wantRequests(10)[0].statuses <- map[string]int{"12": http.StatusGone, "17": http.StatusServiceUnavailable}
+		q.wantLeased(workers + 1 + 9) // Only the settlement that is retried keeps its slot.
+
+		time.Sleep(2 * firstPause)
+		retry := q.wantRequests(1)[0]
+		close(retry.statuses)
+		q.wantLeased(workers + 1 + 10)
+		if retry.leases[0] != "17" || len(q.reports) != 1 || <-q.reports != "12" {
+			t.Errorf("the consumer retried %v, or did not report exactly the rejected settlement", retry.leases)
+		}
+	})
+}
+
+func TestSlowRequestsDoNotHoldUpSettlements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const waiting = maxBatchItems + 2
+		q := consumeFakeQueue(t, maxSettleRequests+waiting)
+		q.occupy()
+		q.finish(maxSettleRequests, waiting)
+		time.Sleep(maxSettleWait)
+		q.wantRequests(2, maxBatchItems)
+	})
+}

@@ -1,0 +1,102 @@
+package client
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+)
+
+const (
+	// maxSettleRequests is how many shared requests may be in flight before settlements wait for one to end.
+	maxSettleRequests = 4
+	// maxSettleWait limits that wait, so that slow requests do not hold up later settlements.
+	maxSettleWait = 20 * time.Millisecond
+)
+
+// settler lets a consumer's concurrent settlements share requests. It never waits for a batch to fill:
+// settlements accumulate only while earlier requests are in flight.
+//
+// Only first attempts are shared. A settlement that fails is retried alone and at its own pace, so it
+// cannot delay the others of its request.
+type settler struct {
+	ctx      context.Context // of the shared requests, which only their timeouts end
+	inFlight chan struct{}   // a semaphore with maxSettleRequests slots
+
+	mu   sync.Mutex
+	open *sharedSettle // the request that settlements can still join, or nil
+}
+
+// sharedSettle is one request. The settlement that opens it also sends it, at its own pace.
+type sharedSettle struct {
+	settles  []Settle
+	outcomes []itemOutcome
+	shortcut bool          // whether the request went directly to the leader
+	done     chan struct{} // closed when the request has ended
+}
+
+func newSettler(ctx context.Context) *settler {
+	return &settler{ctx: context.WithoutCancel(ctx), inFlight: make(chan struct{}, maxSettleRequests)}
+}
+
+// settle is like [Client.Settle], but makes the first attempt even if ctx ends.
+func (q *settler) settle(ctx context.Context, c *Client, s Settle) error {
+	var attempts attemptLog
+	p := c.newPace()
+	for err := q.share(p, s); err != nil; err = c.attemptSettles(ctx, p, []Settle{s})[0].err {
+		attempts.record(err, p)
+		if !c.again(err, once) || !p.next(ctx, err) {
+			return gaveUp(err, p.attempts, attempts.unknown)
+		}
+	}
+	return nil
+}
+
+// share makes the first attempt at a settlement.
+func (q *settler) share(p *pace, s Settle) *Error {
+	request, i := q.join(s)
+	if i == 0 {
+		q.send(p, request)
+	}
+	<-request.done
+	p.shortcut = request.shortcut
+	return request.outcomes[i].err
+}
+
+// join adds a settlement to the open request, or opens one. It returns the request and the index in it.
+func (q *settler) join(s Settle) (*sharedSettle, int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.open == nil || len(q.open.settles) == maxBatchItems {
+		q.open = &sharedSettle{done: make(chan struct{})}
+	}
+	q.open.settles = append(q.open.settles, s)
+	return q.open, len(q.open.settles) - 1
+}
+
+func (q *settler) send(p *pace, request *sharedSettle) {
+	defer close(request.done)
+	select {
+	case q.inFlight <- struct{}{}:
+		defer func() { <-q.inFlight }()
+	case <-time.After(maxSettleWait):
+	}
+	runtime.Gosched() // Settlements that are ready to run can still join.
+	q.mu.Lock()
+	if q.open == request {
+		q.open = nil
+	}
+	q.mu.Unlock()
+	request.outcomes = p.c.attemptSettles(q.ctx, p, request.settles)
+	request.shortcut = p.shortcut
+}
+
+// attemptSettles makes one attempt at settlements that fit into one request.
+func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
+	items := make([]int, len(settles))
+	for i := range items {
+		items[i] = i
+	}
+	outcomes, _ := c.attemptBatch(ctx, p, c.settleBatch(settles), items)
+	return outcomes
+}

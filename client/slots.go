@@ -1,0 +1,88 @@
+package client
+
+import (
+	"context"
+	"runtime"
+	"sync"
+)
+
+// maxReceives limits a consumer's concurrent batch receives. More would only make the batches smaller.
+const maxReceives = 4
+
+// slots accounts for a consumer's capacity. A slot is taken from before the receive that may fill it
+// until its message is settled, so the consumer never leases a message that it cannot start.
+//
+// It also limits the concurrent receives to a window, so that their number depends on the supply of
+// messages and not on the number of slots. A receive that gets messages widens the window by one, and
+// an empty one halves it.
+type slots struct {
+	client *Client
+	total  int
+
+	mu       sync.Mutex
+	changed  sync.Cond
+	free     int
+	window   int // at least 1
+	receives int
+	limited  bool // whether the latest receive hit the rate limit
+}
+
+func newSlots(c *Client, total int) *slots {
+	s := &slots{client: c, total: total, free: total, window: 1}
+	s.changed.L = &s.mu
+	return s
+}
+
+// limits returns how many slots one receive may fill, and how many receives may run at a time. A legacy
+// cluster delivers one message at a time; see [consumerRun.poll].
+func (s *slots) limits() (messages, receives int) {
+	if s.client.isLegacy() {
+		return 1, s.total
+	}
+	return maxBatchItems, maxReceives
+}
+
+// beginReceive waits until a receive may start, and takes free slots for it. It returns their number,
+// or 0 if ctx has ended by then. Only one goroutine may call it.
+func (s *slots) beginReceive(ctx context.Context) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.free == 0 || s.receives >= s.window {
+		s.changed.Wait()
+	}
+	s.mu.Unlock()
+	runtime.Gosched() // The other settlements of a shared request are about to free their slots too.
+	s.mu.Lock()
+	if ctx.Err() != nil {
+		return 0
+	}
+	messages, _ := s.limits()
+	taken := min(s.free, messages)
+	s.free -= taken
+	s.receives++
+	return taken
+}
+
+// endReceive frees the slots that a receive took and did not fill.
+func (s *slots) endReceive(taken, filled int, limited bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch _, receives := s.limits(); {
+	case filled == 0:
+		s.window = max(s.window/2, 1)
+	case !s.limited: // A message that had to wait for the rate limit does not indicate that more are available.
+		s.window = min(s.window+1, receives)
+	}
+	s.limited = limited
+	s.free += taken - filled
+	s.receives--
+	s.changed.Signal()
+}
+
+// release frees the slot of one message.
+func (s *slots) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free++
+	s.changed.Signal()
+}

@@ -69,7 +69,8 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 	if len(text) > tokenEncoding.EncodedLen(maxTokenBytes) {
 		return Token{}, ErrInvalidToken
 	}
-	b, err := tokenEncoding.DecodeString(text) // The decoder ignores newlines, so the length is checked too.
+	var buf [maxTokenBytes + 2]byte
+	b, err := tokenEncoding.AppendDecode(buf[:0], []byte(text)) // The decoder ignores newlines, so the length is checked too.
 	if err != nil || len(text) != tokenEncoding.EncodedLen(len(b)) || len(b) <= tokenMACBytes || b[0] != byte(sort) {
 		return Token{}, ErrInvalidToken
 	}
@@ -86,10 +87,20 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 	return t, nil
 }
 
+// mac returns the HMAC-SHA256 of a token's body, as RFC 2104 defines it. Package hmac would
+// allocate six times for each token.
 func (s Sealer) mac(body []byte) [sha256.Size]byte {
-	h := hmac.New(sha256.New, s.secret[:])
-	h.Write(body)
-	var sum [sha256.Size]byte
-	h.Sum(sum[:0])
-	return sum
+	inner := s.keyedHash(0x36, body)
+	return s.keyedHash(0x5c, inner[:])
+}
+
+// keyedHash hashes one block of the padded secret, followed by the data.
+func (s Sealer) keyedHash(pad byte, data []byte) [sha256.Size]byte {
+	var buf [2 * sha256.BlockSize]byte
+	block := buf[:sha256.BlockSize]
+	copy(block, s.secret[:])
+	for i := 0; i < len(block); i += 8 {
+		binary.NativeEndian.PutUint64(block[i:], binary.NativeEndian.Uint64(block[i:])^uint64(pad)*0x0101010101010101)
+	}
+	return sha256.Sum256(append(block, data...))
 }

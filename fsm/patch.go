@@ -21,7 +21,10 @@ func FullPatch(s Settings) Patch {
 }
 
 // Valid reports whether every setting that the patch carries is within its bounds.
-func (p Patch) Valid() bool {
+func (p Patch) Valid() bool { return p.Set == 0 || p.validValues() }
+
+// validValues is separate because it copies the patch to the heap, and most commands have none.
+func (p Patch) validValues() bool {
 	for setting := range p.Set.Settings() {
 		valid := true
 		switch v := setting.Value(&p.To).(type) {

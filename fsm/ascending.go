@@ -38,6 +38,9 @@ func (a *ascending[T]) find(number uint64) (i int, ok bool) {
 
 // floor returns the value with the highest number that is at most number, or nil.
 func (a *ascending[T]) floor(number uint64) *T {
+	if len(a.entries) > 1 && a.entries[0].number <= number && number < a.entries[1].number {
+		return a.entries[0].value // the usual case
+	}
 	i, ok := a.find(number)
 	if !ok {
 		i--

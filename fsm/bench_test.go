@@ -240,3 +240,71 @@ func BenchmarkListFailed(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkBatch measures decoding and applying the entries that clients cause when they send,
+// and later receive and ack, 1,000 messages at a time.
+func BenchmarkBatch(b *testing.B) {
+	const size, clients = 1000, 8
+	var (
+		batch   fsm.Batch
+		results []fsm.Result
+		n       uint64
+	)
+	commands := make([]fsm.Command, size)
+	apply := func(b *testing.B, m *fsm.Machine, commands []fsm.Command) {
+		entry := fsm.AppendBatch(make([]byte, 0, 300*len(commands)), fsm.Batch{NowMs: int64(n / size), Commands: commands})
+		text := string(entry)
+		b.StartTimer()
+		if err := batch.DecodeShared(entry, text); err != nil {
+			b.Fatal(err)
+		}
+		results = m.ApplyInto(results, n, batch)
+		b.StopTimer()
+		if code := results[len(results)-1].Code; code != fsm.CodeOK {
+			b.Fatal(code)
+		}
+	}
+	start := func(b *testing.B) *fsm.Machine {
+		b.StopTimer()
+		m := started(b)
+		m.Apply(2, fsm.Batch{NowMs: 1, Commands: []fsm.Command{fsm.AdoptRules(fsm.LastVersion, true)}})
+		return m
+	}
+	fill := func(b *testing.B, m *fsm.Machine, batches int) {
+		for range batches {
+			for i := range commands {
+				n++
+				commands[i] = keyed(n, payload)
+			}
+			apply(b, m, commands)
+		}
+	}
+	report := func(b *testing.B) { b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/size, "ns/message") }
+	b.Run("fill", func(b *testing.B) {
+		fill(b, start(b), b.N)
+		report(b)
+	})
+	b.Run("drain", func(b *testing.B) {
+		m := start(b)
+		fill(b, m, b.N+clients)
+		receive := func() []fsm.Delivery {
+			n += size
+			apply(b, m, []fsm.Command{{Op: fsm.OpReceiveMany, Spool: "default", Queue: "q", Count: size, MaxBytes: 1 << 20}})
+			return results[0].Deliveries
+		}
+		var leased [clients][]fsm.Delivery
+		for i := range leased {
+			leased[i] = receive()
+		}
+		b.ResetTimer()
+		for round := range b.N {
+			client := round * 3 % clients // Clients finish out of order.
+			for i, d := range leased[client] {
+				commands[i] = fsm.Command{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}}
+			}
+			apply(b, m, commands)
+			leased[client] = receive()
+		}
+		report(b)
+	})
+}

@@ -67,7 +67,7 @@ func (c *claims) index(windowMs int64) bool {
 	c.places = newPlaces(c.len())
 	for place := c.log.head; place < c.log.tail; {
 		k, end := c.log.span(place)
-		c.places.prefetch(k.keys[place-k.place : end-k.place])
+		c.places.prefetch(k.keys[place-k.place : end-k.place]...)
 		for ; place < end; place++ {
 			x := k.at(place)
 			if was, twice := c.get(x.key); twice && x.atMs-was.atMs < windowMs {

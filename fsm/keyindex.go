@@ -67,14 +67,12 @@ func (s *shard) probe(part uint32) (found *slot, i int) {
 
 // prefetch reads the slots of keys that are about to be added. The reads do not depend on each
 // other, so the processor waits for them together.
-func (p *places) prefetch(keys []Fingerprint) {
-	var all slot
+func (p *places) prefetch(keys ...Fingerprint) {
 	for i := range keys {
 		part := partOf(keys[i])
 		s := p.shard(part)
-		all |= s.slots[s.home(part)]
+		p.fetched |= s.slots[s.home(part)]
 	}
-	p.fetched = all
 }
 
 func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
@@ -86,6 +84,9 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 	}
 	// Look in the overflow map even if no slot has this hash. The key that occupied the slot may have been removed
 	// since.
+	if len(p.others) == 0 {
+		return claim{}, false
+	}
 	if place, ok := p.others[key]; ok {
 		return log.at(place), true
 	}

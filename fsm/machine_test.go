@@ -324,3 +324,35 @@ func TestAnImageStaysAsItWas(t *testing.T) {
 		t.Fatal("the image changed after it was taken")
 	}
 }
+
+// Consecutive sends and acks of an entry share some of their bookkeeping, which must not show.
+func TestAnEntryIsLikeItsCommands(t *testing.T) {
+	commands := []fsm.Command{
+		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 5}},
+		{Op: fsm.OpCreateQueue, Spool: "default", Queue: "other"},
+		keyed(1, "x"), keyed(2, "x"), keyed(1, "x"),
+		{Op: fsm.OpReceiveMany, Spool: "default", Queue: "q", Count: 2, MaxBytes: 100},
+		keyed(3, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, {Op: fsm.OpSend, Spool: "default", Queue: "other"},
+		keyed(4, "x"), // The spool is full until the ack.
+		{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}},
+		keyed(4, "x"), keyed(5, "x"),
+	}
+	together, apart := started(t), started(t)
+	results := together.Apply(2, fsm.Batch{NowMs: 2, Commands: commands})
+	full := 0
+	for i := range commands {
+		want := apart.Apply(2, fsm.Batch{NowMs: 2, Commands: commands[i : i+1]})[0]
+		if got := results[i]; got.Code != want.Code || got.ID != want.ID {
+			t.Errorf("command %d has the code %d and the id %v, but alone %d and %v", i, got.Code, got.ID, want.Code, want.ID)
+		}
+		if want.Code == fsm.CodeSpoolFull {
+			full++
+		}
+	}
+	if full != 2 {
+		t.Errorf("%d sends found the spool full, want 2", full)
+	}
+	if together.Hash() != apart.Hash() || together.PayloadSizes() != apart.PayloadSizes() {
+		t.Error("the hash or the size of the payloads depends on how the commands are divided into entries")
+	}
+}

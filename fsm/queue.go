@@ -61,13 +61,13 @@ type queue struct {
 // queueCounts is what a queue last contributed to the sums and indexes of its spool and the
 // machine.
 type queueCounts struct {
-	messages, dataBytes, keys uint64
-	digest                    uint64
-	dueMs                     int64
-	payloads                  PayloadSizes
-	reserve                   int64
-	works                     bool  // it has a running job, or dead letters to move
-	expiresMs                 int64 // the next end of retention, if it may unblock a group or free a tenant's slot
+	usage
+	digest    uint64
+	dueMs     int64
+	payloads  PayloadSizes
+	reserve   int64
+	works     bool  // it has a running job, or dead letters to move
+	expiresMs int64 // the next end of retention, if it may unblock a group or free a tenant's slot
 }
 
 // timed pairs the number of a message or a queue with a time.

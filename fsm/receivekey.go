@@ -45,6 +45,9 @@ func (k *keyedLeases) add(l keyedLease) {
 }
 
 func (k *keyedLeases) remove(number uint64) {
+	if k.byNumber.Len() == 0 {
+		return
+	}
 	if l, ok := k.byNumber.Delete(number); ok {
 		k.byKey.Delete(l)
 		k.content -= l.digest()

@@ -12,8 +12,29 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 		return r
 	}
 	r = m.enqueue(q, c)
-	m.done(sp, q)
+	m.doneLater(sp, q)
 	return r
+}
+
+// prefetchCommands is about how many loads from memory a processor can wait for at once.
+const prefetchCommands = 32
+
+// prefetchKeys loads the index entries of the commands' deduplication keys into the processor's
+// cache. Looking up one key at a time would wait for memory once per send.
+func (m *Machine) prefetchKeys(commands []Command) {
+	var q *queue
+	for i := range commands {
+		c := &commands[i]
+		if c.Op != OpSend || !c.Keyed {
+			continue
+		}
+		if q == nil || q.name != c.Queue || q.spool != c.Spool {
+			q, _ = m.peekDestination(c, m.nowMs)
+		}
+		if q != nil {
+			q.claims.places.prefetch(c.Key)
+		}
+	}
 }
 
 // accept checks everything that can reject a send. Callers may rely on the order: the queue or

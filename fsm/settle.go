@@ -18,6 +18,8 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		q.remove(number, x, m.nowMs)
 		q.totals.Acked++
 		m.receipts.repay()
+		m.doneLater(sp, q)
+		return Result{}
 	case OpNack:
 		q.nack(number, x, c, m.nowMs)
 	case OpRelease:

@@ -114,6 +114,7 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 // it applies all of them, which makes the spool's usage exact. A send calls it only if the spool seems full,
 // and each expiry is processed only once. Before [SparingSweeps], all due expiries were always applied.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
+	m.finishDone()
 	step := sweepBase
 	if enough == nil || m.rules < SparingSweeps {
 		step, enough = never, func() bool { return false }

@@ -52,6 +52,8 @@ var bugs = []bug{
 	{"expiries-depend-on-the-sweep", likeModel, "sweeps", "deadletter.go", "q.settings.DeadLetterExpired &&", "!BUG && OLD"},
 	{"groups-depend-on-the-sweep", likeModel, "sweeps", "receive.go", "q.groups.len() > 0", disabled},
 	{"result-depends-on-placement", likeModel, "payloads elsewhere", "payloads.go", "placed := r.placed(i, x)", "if BUG && x.bytes&enveloped != 0 { x.bytes -= enveloped }; OLD"},
+	{"quota-lags-within-an-entry", "TestAnEntryIsLikeItsCommands", "code", "machine.go", "sp.count(q, q.usage())", unless},
+	{"entry-leaves-a-queue-uncounted", "TestAnEntryIsLikeItsCommands", "hash", "machine.go", "m.unfinished != q {", disabled},
 	{"restore-forgets-failed-heads", likeModel, "FailedGroups", "builder.go", "b.m.count(sp, q, q.counts())", "OLD; if BUG { q.groups.failed = 0 }"},
 	{"snapshot-without-receive-keys", likeModel, "hash", "image.go", "r.ReceiveKey, r.Position = lease.key, lease.position", unless},
 

@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropCachedPages advises the kernel that part of a file will not be read soon. It never discards
+// DropCachedPages advises the kernel that part of a file will not be read soon. It never discards
 // unwritten data, and a failure costs only memory.
-func dropCachedPages(f syscall.Conn, offset, length int64) {
+func DropCachedPages(f syscall.Conn, offset, length int64) {
 	if raw, err := f.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), offset, length, unix.FADV_DONTNEED) })
 	}

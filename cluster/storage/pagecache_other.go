@@ -4,4 +4,4 @@ package storage
 
 import "syscall"
 
-func dropCachedPages(syscall.Conn, int64, int64) {}
+func DropCachedPages(syscall.Conn, int64, int64) {}

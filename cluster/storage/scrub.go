@@ -141,7 +141,7 @@ func (r *scrubReader) Read(b []byte) (int, error) {
 		r.err = err
 		return 0, err
 	}
-	dropCachedPages(f, r.at, int64(len(b))) // Read from the disk, and not from the page cache.
+	DropCachedPages(f, r.at, int64(len(b))) // Read from the disk, and not from the page cache.
 	n, err := f.ReadAt(b, r.at)
 	f.Close()
 	if r.at += int64(n); err != io.EOF {

@@ -102,7 +102,7 @@ func (f *segmentFile) Sync() error {
 		return err
 	}
 	if to := f.end - f.end%dropStepBytes; to > f.dropped {
-		dropCachedPages(f, f.dropped, to-f.dropped)
+		DropCachedPages(f, f.dropped, to-f.dropped)
 		f.dropped = to
 	}
 	return nil

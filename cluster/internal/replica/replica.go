@@ -48,11 +48,11 @@ type Replica struct {
 	m      *fsm.Machine
 	failed error // once this is set, no more entries are applied
 
-	index      atomic.Uint64 // the index of the last applied batch or restored snapshot
-	rules      atomic.Uint32 // see [fsm.Machine.Rules]
-	restored   atomic.Uint64 // the number of snapshots restored so far
-	largeBytes atomic.Int64  // the total size of the large payloads that this process has applied
-	hashes     hashRing
+	index        atomic.Uint64 // the index of the last applied batch or restored snapshot
+	rules        atomic.Uint32 // see [fsm.Machine.Rules]
+	restored     atomic.Uint64 // the number of snapshots restored so far
+	payloadBytes atomic.Int64  // the total size of the payloads that this process has applied
+	hashes       hashRing
 
 	toDisk    chan struct{}       // signals that payloads should spill to disk
 	moved     lifecycle.Broadcast // fired after each batch
@@ -96,7 +96,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 		return err
 	}
 	r.cfg.OnVersion(needs(b))
-	r.largeBytes.Add(largePayloadBytes(b))
+	r.payloadBytes.Add(payloadBytes(b))
 	r.mu.Lock()
 	revision := r.m.Revision()
 	results := r.m.Apply(l.Index, *b)

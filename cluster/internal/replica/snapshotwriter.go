@@ -99,6 +99,7 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 		if err := w.file.Sync(); err != nil {
 			return n, err
 		}
+		storage.DropCachedPages(w.file, 0, w.written) // Reusing a few pages is much cheaper than claiming new ones.
 	}
 	select {
 	case <-time.After(piecePauseFactor * time.Since(w.begun)):

@@ -1,9 +1,0 @@
-package replica
-
-import "testing"
-
-func TestSmallPayloadsDoNotPostponeASnapshot(t *testing.T) {
-	if got := (PayloadMark{inMemory: 2 * MinRewriteBytes}).RewrittenSince(PayloadMark{}); got != 0 {
-		t.Errorf("%d bytes of small payloads postpone a snapshot, which would slow down a restart", got)
-	}
-}

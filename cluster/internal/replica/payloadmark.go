@@ -1,0 +1,34 @@
+package replica
+
+import "github.com/spoolraft/spoolraft/fsm"
+
+// MinRewriteBytes is how much a snapshot must rewrite before postponing it is worthwhile.
+const MinRewriteBytes = 32 << 20
+
+// PayloadMark describes a node's payloads at one moment.
+type PayloadMark struct {
+	inMemory int64
+	applied  int64 // the total bytes of the payloads applied so far
+}
+
+// PayloadMark describes the payloads as they are now.
+func (r *Replica) PayloadMark() PayloadMark {
+	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.payloadBytes.Load()}
+}
+
+// RewrittenSince estimates how many of the log's bytes since an earlier mark are payloads that are
+// still in memory. A snapshot would write these bytes again instead of freeing them, and a restart
+// reads them as fast from the log, so they do not count toward the next snapshot.
+func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
+	if bytes := min(m.inMemory-earlier.inMemory, m.applied-earlier.applied); bytes >= MinRewriteBytes {
+		return bytes
+	}
+	return 0
+}
+
+func payloadBytes(b *fsm.Batch) (bytes int64) {
+	for i := range b.Commands {
+		bytes += int64(len(b.Commands[i].Payload))
+	}
+	return bytes
+}

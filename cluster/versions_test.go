@@ -153,7 +153,7 @@ func TestAdoption(t *testing.T) {
 	wantBehind("with a node that refuses the setting")
 	var behind *fsm.BehindError
 	command := fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "long", Patch: long}
-	if _, err := c.leader().batcher.Apply([]fsm.Command{command}, 512); !errors.As(err, &behind) {
+	if _, err := c.leader().batcher.Apply(command); !errors.As(err, &behind) {
 		t.Errorf("a leader that proposes it by itself: %v", err)
 	}
 	c.stop("c")

@@ -83,7 +83,7 @@ func (n *Node) wireLimits() {
 	n.versions = versions.New(versions.Config{
 		Supported: t.version, Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Tasks: n.life.Tasks(),
 		Interval: t.pingInterval, Log: n.log, Applied: n.replica.Rules,
-		Propose: func(cmds []fsm.Command, size int) (*replica.Applied, error) { return n.batcher.Apply(cmds, size) },
+		Propose: func(cmds ...fsm.Command) (*replica.Applied, error) { return n.batcher.Apply(cmds...) },
 	})
 	n.disk = capacity.NewDisk(capacity.DiskConfig{
 		Dir: n.cfg.DataDir, LogPath: n.store.Log.Path, MinFreeBytes: t.minFreeBytes, Log: n.log,

@@ -38,22 +38,21 @@ type decoder struct {
 	shared string // if not empty, a copy of the whole input; b holds the unread rest of that input
 }
 
-// minSharedBytes is the length from which a string points into its entry instead of being
-// copied. For shorter strings, a copy is cheaper than keeping the whole entry alive.
-const minSharedBytes = 2 << 10
+// minSharedBytes is the length from which a payload points into its entry instead of being
+// copied. An entry of shorter payloads consists mostly of other fields, which need not stay alive.
+const minSharedBytes = 128
 
-// DecodeShared is like [Batch.Decode], but large payloads are substrings of text, which must
+// DecodeShared is like [Batch.Decode], but all but the shortest payloads are substrings of text, which must
 // equal data. All of text stays in memory for as long as one of those payloads does.
 func (b *Batch) DecodeShared(data []byte, text string) error {
 	return b.decode(decoder{b: data, shared: text})
 }
 
-// DecodeSharedCommands is like [DecodeCommands], but large payloads are substrings of text,
-// which must equal data.
-func DecodeSharedCommands(data []byte, text string) ([]Command, error) {
+// DecodeSharedCommands is like [Batch.DecodeShared], for what [AppendCommands] wrote.
+func (b *Batch) DecodeSharedCommands(data []byte, text string) error {
 	d := decoder{b: data, shared: text}
-	cs := d.commands(nil)
-	return cs, d.end()
+	b.Commands = d.commands(b.Commands[:0])
+	return d.end()
 }
 
 func (d *decoder) fail() {
@@ -140,18 +139,25 @@ func (d *decoder) fixed(n int) []byte {
 	return b
 }
 
-func (d *decoder) string(maxBytes int) string {
+// sized returns the bytes that follow their length, without copying them.
+func (d *decoder) sized(maxBytes int) []byte {
 	n := d.uvarint()
 	if n > uint64(maxBytes) {
 		d.fail()
-		return ""
+		return nil
 	}
-	b := d.fixed(int(n))
-	if d.shared != "" && len(b) >= minSharedBytes {
-		end := len(d.shared) - len(d.b)
-		return d.shared[end-len(b) : end]
+	return d.fixed(int(n))
+}
+
+func (d *decoder) string(maxBytes int) string { return string(d.sized(maxBytes)) }
+
+func (d *decoder) payload() string {
+	b := d.sized(MaxPayloadBytes)
+	if d.shared == "" || len(b) < minSharedBytes {
+		return string(b)
 	}
-	return string(b)
+	end := len(d.shared) - len(d.b)
+	return d.shared[end-len(b) : end]
 }
 
 // end returns the first error. Leftover bytes are an error too.

@@ -29,3 +29,13 @@ func (m *Machine) QueueName(number uint64) (spoolName, queueName string, ok bool
 	}
 	return q.spool, q.name, true
 }
+
+// DecodeSharedCommands is like [DecodeCommands], but payloads may be substrings of text, which
+// must equal data.
+//
+// Deprecated: Use [Batch.DecodeSharedCommands], which can reuse its slice.
+func DecodeSharedCommands(data []byte, text string) ([]Command, error) {
+	var b Batch
+	err := b.DecodeSharedCommands(data, text)
+	return b.Commands, err
+}

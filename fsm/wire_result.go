@@ -1,6 +1,9 @@
 package fsm
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"iter"
+)
 
 // These flags mark the parts of a result, which are encoded only if they are set.
 const (
@@ -131,15 +134,24 @@ func appendDeliveries(dst []byte, all []Delivery) []byte {
 // DecodeResults reads n results that [AppendResult] wrote, and nothing else.
 // The error is [ErrMalformed].
 func DecodeResults(data []byte, n int) ([]Result, error) {
-	d := decoder{b: data}
 	if n < 0 || n > len(data) {
 		return nil, ErrMalformed
 	}
 	rs := make([]Result, n)
-	for i := range rs {
-		d.result(&rs[i])
+	return rs, DecodeSharedResults(data, "", func(yield func(*Result) bool) {
+		for i := 0; i < n && yield(&rs[i]); i++ {
+		}
+	})
+}
+
+// DecodeSharedResults is like [DecodeResults], but reads one result into each of the given ones,
+// which must be zero. Unless text is empty, it must equal data, and payloads may be substrings of it.
+func DecodeSharedResults(data []byte, text string, into iter.Seq[*Result]) error {
+	d := decoder{b: data, shared: text}
+	for r := range into {
+		d.result(r)
 	}
-	return rs, d.end()
+	return d.end()
 }
 
 func (d *decoder) result(r *Result) {
@@ -158,7 +170,7 @@ func (d *decoder) result(r *Result) {
 		d.expect(r.Cap != 0 || r.Max != 0 || r.RetryAfterMs != 0)
 	}
 	if parts&resultPayload != 0 {
-		r.Payload = d.string(MaxPayloadBytes)
+		r.Payload = d.payload()
 		d.expect(r.Payload != "")
 	}
 	if parts&resultQueue != 0 {
@@ -192,7 +204,7 @@ func (d *decoder) deliveries() []Delivery {
 		x := &all[i]
 		x.ID = MessageID{Queue: d.uvarint(), Message: d.uvarint()}
 		x.Moves, x.CreatedAtMs, x.Trace = d.moves()
-		x.Retries, x.LeaseExpiresAtMs, x.Payload = d.uint32(), d.int63(), d.string(MaxPayloadBytes)
+		x.Retries, x.LeaseExpiresAtMs, x.Payload = d.uint32(), d.int63(), d.payload()
 	}
 	return all
 }

@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
+	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
@@ -34,13 +36,22 @@ type itemCount struct {
 	items   int
 }
 
+// sparePlans holds empty plans for reuse, because a plan is often larger than its request.
+var sparePlans = sync.Pool{New: func() any { return new(batchPlan) }}
+
 func newBatchPlan(items int) *batchPlan {
-	return &batchPlan{
-		commands: make([]fsm.Command, 0, items),
-		items:    make([]int, 0, items),
-		results:  make([]batch.Result, items),
-		counts:   make([]itemCount, 0, 4), // Few batches have more outcomes.
-	}
+	b := sparePlans.Get().(*batchPlan)
+	b.commands, b.items = slices.Grow(b.commands, items), slices.Grow(b.items, items)
+	b.results = slices.Grow(b.results, items)[:items]
+	return b
+}
+
+// recycle lets another request use the plan. Nothing may refer to its commands any more.
+func (b *batchPlan) recycle() {
+	clear(b.commands)
+	clear(b.results)
+	*b = batchPlan{commands: b.commands[:0], items: b.items[:0], results: b.results[:0], counts: b.counts[:0]}
+	sparePlans.Put(b)
 }
 
 // add returns a new command for an item, which the caller fills in.
@@ -75,6 +86,7 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 // runBatch proposes the plan's commands and writes the response. The function succeeded builds the
 // result of each command that was not rejected.
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
+	settled := true // A command without a result may still be queued in the broker.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := c.problemOfOutcome(o); p != nil {
@@ -88,6 +100,7 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 		outcomes := c.doAll(b.commands)
 		for i := range outcomes {
 			o, ordered := &outcomes[i], b.ordered[b.items[i]]
+			settled = settled && o.Err == nil
 			if ordered == nil {
 				record(b.items[i], o)
 			}
@@ -104,6 +117,9 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 		}
 	}
 	_ = c.respondBatch(encoding, encoding.EncodeResults(b.results))
+	if settled {
+		b.recycle()
+	}
 }
 
 func (c *request) problemOfOutcome(o *fsm.Outcome) *problem {

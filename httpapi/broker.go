@@ -13,7 +13,7 @@ type Broker interface {
 	// Do proposes one command and waits for its result.
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 	// DoAll proposes commands together and waits for all of them. They are applied in order,
-	// and each has its own outcome.
+	// and each has its own outcome. If no outcome is an error, the caller may reuse the slice.
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	// Receive leases the oldest visible message of the queue. The code is fsm.CodeEmpty if
 	// there is none. If ctx has ended by the time of the grant, Receive releases the lease.

@@ -44,7 +44,7 @@ func newLeader(t *testing.T) *leader {
 	if _, err := batcher.Apply([]fsm.Command{
 		{Op: fsm.OpInit, ClusterID: n.Identity.ClusterID()}, fsm.AdoptRules(fsm.LastVersion, true),
 		{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: window},
-	}, 0); err != nil {
+	}...); err != nil {
 		t.Fatal(err)
 	}
 	n.Raft.BeginLeadership(new(raftview.Leadership))

@@ -182,7 +182,7 @@ func (l *Role) prepare(next *tenure) error {
 		if l.cfg.Caps != (fsm.Caps{}) {
 			commands = append(commands, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: l.cfg.Caps})
 		}
-		if _, err := l.cfg.Batcher.Apply(commands, 512); err != nil {
+		if _, err := l.cfg.Batcher.Apply(commands...); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,7 +16,7 @@ import (
 )
 
 // MaxBatchBytes bounds the commands of one entry or frame. Only a single command may exceed it.
-const MaxBatchBytes = 512 << 10
+const MaxBatchBytes = 1 << 20
 
 const (
 	maxBatchCommands = 4096
@@ -68,8 +69,6 @@ type Batcher struct {
 	timer        *time.Timer
 	timerSet     bool
 	networkDelay time.Duration // the last value of BatcherConfig.RoundTrip
-
-	buffer []fsm.Command // a buffer for the next entry's commands, owned by the proposing goroutine
 
 	stop     chan struct{}
 	awaiting sync.WaitGroup
@@ -205,12 +204,6 @@ func (b *Batcher) propose(p *proposal) {
 		b.end(p, nil, err)
 		return
 	}
-	size := 16
-	cmds := b.buffer[:0]
-	for _, i := range p.items {
-		cmds = append(cmds, *i.cmd)
-		size += i.encodedBytes() + 64
-	}
 	r := b.cfg.Raft()
 	if r == nil {
 		b.end(p, nil, fsm.ErrNoLeader)
@@ -218,15 +211,13 @@ func (b *Batcher) propose(p *proposal) {
 	}
 	b.mu.Lock()
 	p.stampMs = b.stamp()
-	ticketed := b.worthTickets(p)
 	b.mu.Unlock()
 	var tickets []byte
-	if ticketed {
+	if b.cfg.MayOverlap() {
 		tickets = encodeTickets(ticketsOf(p.items))
 	}
-	data := encode(p.stampMs, cmds, size)
-	clear(cmds)
-	b.buffer = cmds
+	// Raft and the state machine keep the entry's bytes, so they are never reused.
+	data := appendCommands(fsm.AppendBatchTime(make([]byte, 0, encodedBytes(p.items)), p.stampMs), p.items)
 	p.entry.Store(&data[0])
 	f := b.enter(r, raft.Log{Data: data, Extensions: tickets})
 	b.mu.Lock()
@@ -278,11 +269,8 @@ func (b *Batcher) awaitFuturesLocked() {
 		}
 		p.awaited = true
 		b.awaiting.Go(func() {
-			a, err := b.outcome(p.future)
-			if err == nil && len(a.Results) != len(p.items) {
-				err = Unknown("the state machine returned the wrong number of results")
-			}
-			b.end(p, a, err)
+			_, err := b.outcome(p.future) // After a success, OnApplied has already ended the entry.
+			b.end(p, nil, cmp.Or(err, Unknown("the state machine did not report the results")))
 		})
 	}
 }
@@ -305,11 +293,6 @@ func (b *Batcher) StampFrom(ms int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.lastMs = max(b.lastMs, ms)
-}
-
-// encode returns an entry. Raft and the state machine keep its bytes, so they are never reused.
-func encode(stampMs int64, cmds []fsm.Command, size int) []byte {
-	return fsm.AppendBatch(make([]byte, 0, size), fsm.Batch{NowMs: stampMs, Commands: cmds})
 }
 
 // OnApplied ends an entry in flight after the state machine has applied it.
@@ -359,7 +342,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 
 // Apply proposes an entry without queueing it, and waits for its outcome. It returns an
 // [fsm.BehindError] if a member may not know one of the commands.
-func (b *Batcher) Apply(cmds []fsm.Command, size int) (*replica.Applied, error) {
+func (b *Batcher) Apply(cmds ...fsm.Command) (*replica.Applied, error) {
 	for i := range cmds {
 		if err := b.cfg.CheckVersion(&cmds[i]); err != nil {
 			return nil, err
@@ -368,7 +351,7 @@ func (b *Batcher) Apply(cmds []fsm.Command, size int) (*replica.Applied, error) 
 	b.mu.Lock()
 	stampMs := b.stamp()
 	b.mu.Unlock()
-	return b.commit(encode(stampMs, cmds, size))
+	return b.commit(fsm.AppendBatch(nil, fsm.Batch{NowMs: stampMs, Commands: cmds}))
 }
 
 // CatchUp proposes an empty entry and waits until it and all earlier entries are applied. The

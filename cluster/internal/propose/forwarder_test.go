@@ -29,7 +29,7 @@ func TestSmallCommandsAreForwardedPastLargeOnes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, cmds, err := decodeProposal(fr.Payload); err != nil || len(cmds) != 1 || cmds[0].Payload != payload {
+		if _, cmds, err := proposalOf(fr.Payload); err != nil || len(cmds) != 1 || cmds[0].Payload != payload {
 			t.Fatalf("a frame of %d bytes, want one command with %d: %v", len(fr.Payload), len(payload), err)
 		}
 		return fr
@@ -136,7 +136,7 @@ func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
 	if fr.Type != peer.FrameTracedPropose || err != nil || ts[0].Get("traceparent") == "" {
 		t.Fatalf("a peer that knows traces gets a frame of type %d with %v, %v", fr.Type, ts, err)
 	}
-	if _, cmds, err := decodeProposal(proposal); err != nil || len(cmds) != 1 {
+	if _, cmds, err := proposalOf(proposal); err != nil || len(cmds) != 1 {
 		t.Errorf("with it come %d commands, %v", len(cmds), err)
 	}
 }

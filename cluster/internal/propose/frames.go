@@ -14,14 +14,8 @@ import (
 // appendProposal encodes the commands that a follower forwards. A list of runs precedes the
 // commands. Each run is a count of consecutive commands and the number of their call.
 func appendProposal(dst []byte, items []*Item) []byte {
-	cmds := make([]fsm.Command, len(items))
-	size := 0
-	for n, i := range items {
-		cmds[n] = *i.cmd
-		size += i.bytes() + itemOverheadBytes
-	}
 	if dst == nil {
-		dst = peer.Buffer(size)
+		dst = peer.Buffer(encodedBytes(items))
 	}
 	for first := 0; first < len(items); {
 		end := first + 1
@@ -32,37 +26,51 @@ func appendProposal(dst []byte, items []*Item) []byte {
 		dst = binary.AppendUvarint(dst, items[first].call.number)
 		first = end
 	}
-	dst = append(dst, 0)
-	return fsm.AppendCommands(dst, cmds)
+	return appendCommands(append(dst, 0), items)
+}
+
+func appendCommands(dst []byte, items []*Item) []byte {
+	return fsm.AppendCommandsFunc(dst, len(items), func(i int) *fsm.Command { return items[i].cmd })
+}
+
+// encodedBytes returns the capacity that an entry or a frame of the items usually needs. It leaves
+// little to spare, because stored messages may keep the entry in memory.
+func encodedBytes(items []*Item) int {
+	size := 256
+	for _, i := range items {
+		c := i.cmd
+		size += (1+len(c.Sends()))*(24+len(c.Spool)+len(c.Queue)+len(c.Topic)) + c.DataBytes() + len(c.Reason)
+	}
+	return size
 }
 
 // callRun is a run of consecutive commands that belong to one call.
 type callRun struct{ commands, call uint64 }
 
-// decodeProposal returns commands whose large payloads point into data.
-func decodeProposal(data []byte) (runs []callRun, cmds []fsm.Command, err error) {
+// decodeProposal decodes commands into b. Their payloads may point into data.
+func decodeProposal(b *fsm.Batch, data []byte) (runs []callRun, err error) {
 	total := uint64(0)
 	for {
 		commands, n := binary.Uvarint(data)
 		if n <= 0 || commands > fsm.MaxBatchCommands {
-			return nil, nil, peer.ErrBadFrame
+			return nil, peer.ErrBadFrame
 		}
 		if data = data[n:]; commands == 0 {
 			break
 		}
 		call, n := binary.Uvarint(data)
 		if n <= 0 {
-			return nil, nil, peer.ErrBadFrame
+			return nil, peer.ErrBadFrame
 		}
 		data = data[n:]
 		total += commands
 		runs = append(runs, callRun{commands, call})
 	}
-	cmds, err = fsm.DecodeSharedCommands(data, unsafe.String(unsafe.SliceData(data), len(data)))
-	if err == nil && (uint64(len(cmds)) != total || total == 0) {
+	err = b.DecodeSharedCommands(data, asString(data))
+	if err == nil && (uint64(len(b.Commands)) != total || total == 0) {
 		err = peer.ErrBadFrame
 	}
-	return runs, cmds, err
+	return runs, err
 }
 
 // appendResults encodes the outcomes of consecutive commands, starting at slot first. It writes
@@ -81,6 +89,7 @@ func appendResults(dst []byte, first int, outs []fsm.Outcome) []byte {
 	return dst
 }
 
+// decodeResults returns outcomes whose payloads may point into data.
 func decodeResults(data []byte) (first int, outs []fsm.Outcome, err error) {
 	start, n := binary.Uvarint(data)
 	if n <= 0 || start > fsm.MaxBatchCommands {
@@ -93,32 +102,30 @@ func decodeResults(data []byte) (first int, outs []fsm.Outcome, err error) {
 	}
 	codes, data := data[n:n+int(count)], data[n+int(count):]
 	outs = make([]fsm.Outcome, count)
-	with := 0
 	for i, c := range codes {
-		if outs[i].Err = outcomeCode(c).err(); outs[i].Err == nil {
-			with++
-		}
+		outs[i].Err = outcomeCode(c).err()
 	}
-	results, err := fsm.DecodeResults(data, with)
+	err = fsm.DecodeSharedResults(data, asString(data), func(yield func(*fsm.Result) bool) {
+		for i := range outs {
+			if outs[i].Err == nil && !yield(&outs[i].Result) {
+				return
+			}
+		}
+	})
 	if err != nil {
 		return 0, nil, fmt.Errorf("%w: %w", peer.ErrBadFrame, err)
-	}
-	for i := range outs {
-		if outs[i].Err == nil {
-			outs[i].Result, results = results[0], results[1:]
-		}
 	}
 	return int(start), outs, nil
 }
 
 // splitResults divides outcomes into frames of about [peer.ChunkBytes], because the response to
 // a receive can be far larger than its request.
-func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome)) {
+func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome, bytes int)) {
 	first, size := 0, 0
 	for i := range outs {
 		size += resultBytes(&outs[i].Result)
 		if size >= peer.ChunkBytes || i == len(outs)-1 {
-			yield(first, outs[first:i+1])
+			yield(first, outs[first:i+1], size)
 			first, size = i+1, 0
 		}
 	}
@@ -132,6 +139,9 @@ func resultBytes(r *fsm.Result) int {
 	}
 	return size
 }
+
+// asString returns b without a copy. Nothing may change b while any part of the string is in use.
+func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 func decodeUint64(data []byte) (uint64, error) {
 	if len(data) != 8 {

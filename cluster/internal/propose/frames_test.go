@@ -29,7 +29,7 @@ func FuzzFrame(f *testing.F) {
 		}
 		// No decoder may panic or hang, whatever the payload contains.
 		_, _, _ = decodeResults(x.Payload)
-		if runs, cmds, err := decodeProposal(x.Payload); err == nil && len(runs) > len(cmds) {
+		if runs, cmds, err := proposalOf(x.Payload); err == nil && len(runs) > len(cmds) {
 			t.Errorf("%d runs of %d commands", len(runs), len(cmds))
 		}
 		_, _, _ = decodeTraces(x.Payload)
@@ -45,7 +45,7 @@ func TestResults(t *testing.T) {
 	}
 	got := make([]fsm.Outcome, len(outs))
 	frames := 0
-	splitResults(outs, func(first int, part []fsm.Outcome) {
+	splitResults(outs, func(first int, part []fsm.Outcome, _ int) {
 		frames++
 		from, back, err := decodeResults(appendResults(nil, first, part))
 		if err != nil || from != first || len(back) != len(part) {
@@ -73,7 +73,7 @@ func TestProposals(t *testing.T) {
 		items = append(items, &Item{cmd: &cmd, call: callID{number: call}})
 	}
 	data := appendProposal(nil, items)
-	runs, cmds, err := decodeProposal(data)
+	runs, cmds, err := proposalOf(data)
 	if want := []callRun{{2, 0}, {3, 7}, {1, 300}, {1, 0}}; err != nil || !reflect.DeepEqual(runs, want) {
 		t.Errorf("runs %v, %v; want %v", runs, err, want)
 	}
@@ -83,7 +83,7 @@ func TestProposals(t *testing.T) {
 		}
 	}
 	for end := range data {
-		if _, _, err := decodeProposal(data[:end]); err == nil {
+		if _, _, err := proposalOf(data[:end]); err == nil {
 			t.Errorf("%d of %d bytes were accepted", end, len(data))
 		}
 	}
@@ -92,7 +92,7 @@ func TestProposals(t *testing.T) {
 		"fewer than in runs": appendProposal([]byte{1, 0}, items),
 		"more than in runs":  data[2:],
 	} {
-		if _, _, err := decodeProposal(bad); err == nil {
+		if _, _, err := proposalOf(bad); err == nil {
 			t.Errorf("%s: accepted", what)
 		}
 	}
@@ -124,7 +124,7 @@ func rewritten(f peer.Frame) (again []byte, err error) {
 		}
 		again = appendTraces(nil, ts)
 	}
-	runs, cmds, err := decodeProposal(f.Payload)
+	runs, cmds, err := proposalOf(f.Payload)
 	if err != nil {
 		return nil, err
 	}
@@ -135,4 +135,10 @@ func rewritten(f peer.Frame) (again []byte, err error) {
 		}
 	}
 	return appendProposal(again, items), nil
+}
+
+func proposalOf(data []byte) ([]callRun, []fsm.Command, error) {
+	var b fsm.Batch
+	runs, err := decodeProposal(&b, data)
+	return runs, b.Commands, err
 }

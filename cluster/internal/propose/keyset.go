@@ -1,29 +1,30 @@
 package propose
 
 import (
-	"encoding/binary"
+	"hash/maphash"
 	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// flightKey identifies a deduplication key that is in flight.
-type flightKey struct {
-	spool, queue, topic string
-	key                 fsm.Fingerprint
-}
+// flightKey is the hash of a deduplication key and its destination. If two keys in flight had the
+// same hash, the later send would be told to retry.
+type flightKey uint64
+
+var flightSeed = maphash.MakeSeed()
 
 // eachKey calls f with everything by which a retry of the command can be recognized: its
 // deduplication keys, and the leased message of a repeatable ack-and-send.
 func eachKey(c *fsm.Command, f func(flightKey)) {
+	type sent struct {
+		spool, queue, topic string
+		key                 fsm.Fingerprint
+	}
 	if c.Keyed && (c.Op == fsm.OpSend || c.Op == fsm.OpAckAndSend) {
-		f(flightKey{c.Spool, c.Queue, c.Topic, c.Key})
+		f(flightKey(maphash.Comparable(flightSeed, sent{c.Spool, c.Queue, c.Topic, c.Key})))
 	}
 	if c.Repeatable && c.Op == fsm.OpAckAndSend {
-		leased := flightKey{spool: c.Spool}
-		binary.BigEndian.PutUint64(leased.key[:], c.Token.Queue)
-		binary.BigEndian.PutUint64(leased.key[8:], c.Token.Message)
-		f(leased)
+		f(flightKey(maphash.Comparable(flightSeed, fsm.MessageID{Queue: c.Token.Queue, Message: c.Token.Message})))
 	}
 	for i := range c.Sends() {
 		eachKey(&c.Sends()[i], f)
@@ -40,7 +41,6 @@ type keySet struct {
 
 // flight is one call's use of a key.
 type flight struct {
-	call  callID
 	first *Item // the item that began this use
 	items int
 }
@@ -60,9 +60,9 @@ func (s *keySet) enter(i *Item, always bool) (entered bool) {
 		// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
 		free := !taken || f.first.state.Load() == itemWithdrawn
 		if free {
-			f.call, f.first = i.call, i
+			f.first = i
 		}
-		if entered = always || free || i.call != (callID{}) && i.call == f.call; entered {
+		if entered = always || free || i.call != (callID{}) && i.call == f.first.call; entered {
 			f.items++
 			s.keys[k] = f
 			i.keys = s

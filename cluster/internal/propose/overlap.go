@@ -31,7 +31,7 @@ const (
 	entryShareTime = 4 * time.Millisecond
 	// The window limits the bytes in flight. It is just large enough to keep the network, the disks
 	// and the state machine busy, because every later command must wait for those bytes.
-	baseWindowBytes  = 2 * MaxBatchBytes
+	baseWindowBytes  = MaxBatchBytes
 	windowBytesPerMs = 512 << 10
 )
 
@@ -84,13 +84,6 @@ func (b *Batcher) mayAddEntry() bool {
 func (b *Batcher) yields() bool {
 	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
-}
-
-// worthTickets reports whether an entry should carry tickets, which let followers take the results of
-// their forwarded commands from their own state. For a single command on a fast network, the leader's
-// response is faster than the commit notices that tickets require.
-func (b *Batcher) worthTickets(p *proposal) bool {
-	return b.cfg.MayOverlap() && (len(p.items) > 1 || b.networkDelay >= slowRoundTrip)
 }
 
 // overlapsSmallEntries reports whether the network is slow and the cluster's version allows

@@ -124,7 +124,7 @@ func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
 }
 
 func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
-	const large = baseWindowBytes * 3 / 4
+	const large = MaxBatchBytes // Two of these fill the window.
 	p := newPlanner(t, slowRoundTrip)
 	p.add(0, large, large, large)
 	p.expect(t, "nothing is in flight", 0)

@@ -41,8 +41,17 @@ type forwarded struct {
 	frame []byte // holds the commands' payloads until all are settled
 	mu    sync.Mutex
 	left  int
+	*frameBuffers
+}
+
+// frameBuffers holds the commands of a frame and their outcomes. These are several times as large
+// as the frame, so they are reused once all are settled.
+type frameBuffers struct {
+	batch fsm.Batch
 	outs  []fsm.Outcome
 }
+
+var spareBuffers = sync.Pool{New: func() any { return new(frameBuffers) }}
 
 // Handle accepts the commands of a frame, and responds when all are settled. It returns an error
 // if the frame is malformed.
@@ -55,11 +64,14 @@ func (r *Receiver) Handle(f peer.Frame) error {
 			return err
 		}
 	}
-	runs, cmds, err := decodeProposal(f.Payload)
+	buffers := spareBuffers.Get().(*frameBuffers)
+	runs, err := decodeProposal(&buffers.batch, f.Payload)
 	if err != nil {
 		return err
 	}
-	fw := &forwarded{from: r, id: f.ID, frame: frame, left: len(cmds), outs: make([]fsm.Outcome, len(cmds))}
+	cmds := buffers.batch.Commands
+	buffers.outs = slices.Grow(buffers.outs[:0], len(cmds))[:len(cmds)]
+	fw := &forwarded{from: r, id: f.ID, frame: frame, left: len(cmds), frameBuffers: buffers}
 	all, items := make([]Item, len(cmds)), make([]*Item, len(cmds))
 	slot := 0
 	for _, run := range runs {
@@ -110,8 +122,11 @@ func (fw *forwarded) respond() {
 			}
 		}
 	}
-	splitResults(fw.outs, func(first int, part []fsm.Outcome) {
-		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(nil, first, part))
+	splitResults(fw.outs, func(first int, part []fsm.Outcome, bytes int) {
+		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(make([]byte, 0, bytes), first, part))
 	})
+	clear(fw.batch.Commands)
+	clear(fw.outs)
+	spareBuffers.Put(fw.frameBuffers)
 	fw.from.open.Add(-1)
 }

@@ -59,7 +59,8 @@ type Replica struct {
 	documents lifecycle.Broadcast // fired when a document or the membership changes
 
 	// Only Apply uses these fields.
-	batch   fsm.Batch // a buffer for the decoded commands
+	batch   fsm.Batch    // a buffer for the decoded commands
+	results []fsm.Result // a buffer for their results
 	entries sharedEntries
 	late    bool // whether Config.Elected was true for the last batch
 }
@@ -75,9 +76,9 @@ func New(cfg Config) *Replica {
 // Applied describes a batch that has been applied. Apply returns it to the proposer.
 type Applied struct {
 	Index, Term uint64
-	Committed   time.Time // when this node knew of the commit and had fsynced the entry
-	Results     []fsm.Result
-	AfterLate   bool // whether the previous batch is from an earlier term, and may have been committed only now
+	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
+	Results     []fsm.Result // valid only during the callbacks
+	AfterLate   bool         // whether the previous batch is from an earlier term, and may have been committed only now
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
@@ -99,7 +100,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	r.payloadBytes.Add(payloadBytes(b))
 	r.mu.Lock()
 	revision := r.m.Revision()
-	results := r.m.Apply(l.Index, *b)
+	r.results = r.m.ApplyInto(r.results, l.Index, *b)
 	r.index.Store(l.Index)
 	r.rules.Store(uint32(r.m.Rules()))
 	if l.Index%HashEvery == 0 {
@@ -124,12 +125,14 @@ func (r *Replica) Apply(l *raft.Log) any {
 	if changed {
 		r.documents.Fire()
 	}
-	a := &Applied{l.Index, l.Term, committed, results, r.late}
+	a := &Applied{l.Index, l.Term, committed, r.results, r.late}
 	r.late = r.cfg.Elected(l.Term)
 	r.cfg.OnApplied(b, a)
 	r.cfg.OnResults(l, a)
 	r.moved.Fire()
-	clear(b.Commands) // The reused buffer must not keep payloads alive.
+	clear(b.Commands) // The reused buffers must not keep payloads alive.
+	clear(a.Results)
+	a.Results = nil
 	return a
 }
 

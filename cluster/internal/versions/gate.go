@@ -26,8 +26,8 @@ type Config struct {
 	Interval  time.Duration // how often the leader tries to adopt a version
 	Log       *slog.Logger
 
-	Applied func() fsm.Version                                 // returns the adopted version, as far as this node has applied the log
-	Propose func([]fsm.Command, int) (*replica.Applied, error) // see [propose.Batcher.Apply]
+	Applied func() fsm.Version                             // returns the adopted version, as far as this node has applied the log
+	Propose func(...fsm.Command) (*replica.Applied, error) // see [propose.Batcher.Apply]
 }
 
 // Gate keeps commands out of the log until every member can apply them, and makes the
@@ -145,7 +145,7 @@ func (g *Gate) adopt() {
 	case recorded < v:
 		g.persistMinVersion(v)
 	default:
-		if _, err := g.cfg.Propose([]fsm.Command{fsm.AdoptRules(v, false)}, 16); err != nil {
+		if _, err := g.cfg.Propose(fsm.AdoptRules(v, false)); err != nil {
 			g.cfg.Log.Debug("cannot adopt a version yet", "version", v, "error", err)
 			return
 		}

@@ -45,8 +45,11 @@ func (r *run) checkTenure() {
 }
 
 // awaitFailover sends through every machine but "it", and requires all acknowledgements in time. The
-// first attempts may still go to the old leader.
+// first attempts may still go to the old leader. Two voters have no quorum without it.
 func (r *run) awaitFailover(s Step) {
+	if r.count(voter) < 3 {
+		return
+	}
 	begun := time.Now()
 	var senders sync.WaitGroup
 	for _, m := range r.resolve("others") {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // The scrubber counts each payload and each read as at least this many bytes, so that its rate also
@@ -34,7 +35,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 		if s.scrub(ctx, fsm.MessageID{}) {
 			s.Counters.ScrubPasses.Add(1)
 		}
-		sleep(ctx, s.Interval-time.Since(begun))
+		sleep.For(ctx, s.Interval-time.Since(begun))
 	}
 }
 
@@ -63,7 +64,7 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 		from.Message++
 		cost := max(bytes, int64(len(extent))*minPayloadCost, minReadCost)
 		clear(extent)
-		sleep(ctx, time.Duration(float64(cost)/float64(s.Rate)*float64(time.Second)))
+		sleep.For(ctx, time.Duration(float64(cost)/float64(s.Rate)*float64(time.Second)))
 	}
 	return false
 }
@@ -85,13 +86,4 @@ func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes in
 	last := &extent[len(extent)-1]
 	f.evict(extent[0].At, last.At+int64(last.Bytes)-extent[0].At)
 	return bytes
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

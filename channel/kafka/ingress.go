@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // ingress implements [channel.Ingress]. It runs one session at a time.
@@ -109,7 +110,7 @@ func (i *ingress) run() {
 		s.leave(graceCtx)
 		cancel()
 		i.session.Store(nil)
-		if !sleep(i.working, metadataPause) { // the client serves cached metadata for this long
+		if !sleep.For(i.working, metadataPause) { // the client serves cached metadata for this long
 			return
 		}
 	}

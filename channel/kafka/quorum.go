@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -33,7 +35,7 @@ func (i *ingress) awaitQuorum() bool {
 			i.warn(err, "this node cannot reach a quorum, so it reads no Kafka partitions until it can")
 			reported = true
 		}
-		if !sleep(i.working, probeEvery) {
+		if !sleep.For(i.working, probeEvery) {
 			return false
 		}
 	}
@@ -42,7 +44,7 @@ func (i *ingress) awaitQuorum() bool {
 // watchQuorum ends the session when this node is cut off from its cluster. Kafka would never
 // reassign the partitions of a member that still sends heartbeats.
 func (s *session) watchQuorum() {
-	for reached := time.Now(); sleep(s.active, probeEvery); {
+	for reached := time.Now(); sleep.For(s.active, probeEvery); {
 		err := s.probe(s.active)
 		if err == nil {
 			reached = time.Now()
@@ -50,15 +52,5 @@ func (s *session) watchQuorum() {
 			s.warn(err, "this node cannot reach a quorum, so it leaves its Kafka partitions to the other nodes until it can")
 			s.end()
 		}
-	}
-}
-
-// sleep waits for the given time, and reports false if ctx ends first.
-func sleep(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-time.After(pause):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -82,7 +82,7 @@ var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries may be imported by any package except the fault harness. TestMachineIsPure also keeps
 // them out of the state machine.
-var libraries = []string{"internal/filter", "internal/jsonscan"}
+var libraries = []string{"internal/filter", "internal/jsonscan", "internal/sleep"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // client sends requests over one connection and records the results.
@@ -93,7 +95,7 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 	default:
 		c.shard.failure(due, err.Error(), 1)
 		if errors.Is(err, callError{notConnected}) {
-			c.run.sleep(reconnectPause)
+			sleep.For(c.run.ctx, reconnectPause)
 		}
 	}
 	return res, false

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // run is the state of one benchmark run.
@@ -106,7 +108,7 @@ const grace = 10 * time.Second
 // awaitReceived waits up to the grace period for the receivers to get every sent message.
 func (r *run) awaitReceived() {
 	for end := r.until.Add(grace); r.received.Load() < r.sent.Load() && time.Now().Before(end) && r.ctx.Err() == nil; {
-		r.sleep(10 * time.Millisecond)
+		sleep.For(r.ctx, 10*time.Millisecond)
 	}
 	r.missed.Add(r.sent.Load() - r.received.Load())
 }
@@ -128,7 +130,7 @@ func (c *client) loop(turn, clients int) {
 			return
 		}
 		if ahead := time.Until(due); ahead > 0 {
-			c.run.sleep(ahead)
+			sleep.For(c.run.ctx, ahead)
 		} else if time.Since(c.run.until) > grace {
 			c.run.missed.Add(1)
 			continue
@@ -148,15 +150,5 @@ func (r *run) stopped() bool {
 		return true
 	default:
 		return r.ctx.Err() != nil
-	}
-}
-
-// sleep waits for d, or until the run is cancelled.
-func (r *run) sleep(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-r.ctx.Done():
 	}
 }

@@ -3,6 +3,8 @@ package bench
 import (
 	"strconv"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // sendStamped sends a message that carries its scheduled time.
@@ -52,5 +54,5 @@ func (c *client) receiveFailed(now time.Time, res response, err error) {
 		kind = responseKind(res)
 	}
 	c.shard.failure(now, "receive: "+kind, 1)
-	c.run.sleep(reconnectPause)
+	sleep.For(c.run.ctx, reconnectPause)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 func clusterCommand() *cobra.Command {
@@ -276,8 +277,8 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 		if said.isNews(what) {
 			w.note("waiting: " + what)
 		}
-		if err := sleep(w.c.Context(), watchEvery); err != nil {
-			return o, Failure{err}
+		if ctx := w.c.Context(); !sleep.For(ctx, watchEvery) {
+			return o, Failure{context.Cause(ctx)}
 		}
 	}
 }
@@ -343,13 +344,4 @@ func (w watcher) gone(unknown error, name, instance string) error {
 		return unknown
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

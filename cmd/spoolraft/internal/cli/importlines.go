@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -145,7 +146,7 @@ func readBlocks(ctx context.Context, r io.Reader, splitter textfile.Splitter, bl
 		n, readErr := r.Read(buffer)
 		lines, err := splitter.Split(buffer[:n], readErr == io.EOF)
 		if readErr == io.EOF && len(lines) > 0 && isPipe(r) {
-			if pause(ctx, cutLineWait); ctx.Err() != nil {
+			if !sleep.For(ctx, cutLineWait) {
 				return
 			}
 		}

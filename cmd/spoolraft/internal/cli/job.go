@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const jobHelp = `
@@ -138,7 +139,7 @@ func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Jo
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 	for j.Running() {
-		pause(ctx, jobPoll)
+		sleep.For(ctx, jobPoll)
 		next, err := api.Job(ctx, queue, j.ID)
 		switch {
 		case err == nil:

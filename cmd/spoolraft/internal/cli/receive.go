@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -141,7 +142,7 @@ func (r *receiver) run(ctx context.Context) error {
 	defer end()
 	ctx, stop := untilSignalThen(ctx, func() {
 		force()
-		pause(ended, time.Second)
+		sleep.For(ended, time.Second)
 	})
 	defer stop()
 	finishing, cancel := outlive(ctx, stopGrace)
@@ -160,7 +161,7 @@ func (r *receiver) run(ctx context.Context) error {
 			break
 		}
 		if len(deliveries) == 0 && r.wait == 0 {
-			pause(ctx, emptyPause)
+			sleep.For(ctx, emptyPause)
 		}
 	}
 	if ctx.Err() != nil && !r.follow {
@@ -219,7 +220,7 @@ func (r *receiver) request(ctx context.Context, api *client.Client, key string) 
 		if !failed || e.Kind != client.RateLimited || e.Outcome == client.Unknown || e.RetryAfter == 0 || e.RetryAfter > time.Until(end) {
 			return deliveries, err
 		}
-		if pause(ctx, e.RetryAfter); ctx.Err() != nil {
+		if !sleep.For(ctx, e.RetryAfter) {
 			return nil, err
 		}
 	}

@@ -93,11 +93,3 @@ func outlive(parent context.Context, grace time.Duration) (context.Context, cont
 		cancel()
 	}
 }
-
-// pause waits for a duration, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}

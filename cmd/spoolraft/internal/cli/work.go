@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -159,7 +160,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 			// Some supervisors signal every process of a service, so the worker may be about to
 			// stop too.
 			if errors.Is(err, errStopSignal) {
-				pause(signaled, sharedSignalWait)
+				sleep.For(signaled, sharedSignalWait)
 			}
 			if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {
 				return releaseDelivery(ctx, api, d)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -44,7 +45,7 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 		var causes []error
 		for _, q := range queues {
 			err := d.declareOne(ctx, q, logger)
-			for err != nil && !errors.Is(err, errNoTarget) && !awaitsUpgrade(err) && sleep(ctx, declarePause) {
+			for err != nil && !errors.Is(err, errNoTarget) && !awaitsUpgrade(err) && sleep.For(ctx, declarePause) {
 				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
@@ -62,7 +63,7 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 				logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", slices.ContainsFunc(causes, awaitsUpgrade), "error", causes[i])
 			}
 		}
-		if len(waiting) == len(queues) && !sleep(ctx, declareWait) {
+		if len(waiting) == len(queues) && !sleep.For(ctx, declareWait) {
 			return
 		}
 		queues = waiting
@@ -76,16 +77,6 @@ var errNoTarget = errors.New("a queue that the file names is missing or draining
 func awaitsUpgrade(err error) bool {
 	behind, ok := errors.AsType[*fsm.BehindError](err)
 	return ok && len(behind.Nodes) > 0
-}
-
-// sleep waits for d. It reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // declareOne creates a queue or a topic if it is missing. It returns an error if the attempt must

@@ -53,6 +53,7 @@ type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
 	locator *fsm.Locator // finds moved messages in a later state; created on demand
+	reached bool         // whether the members without a link have been dialed
 }
 
 // A member that is ahead may have moved a message to another queue. This node then retries
@@ -101,7 +102,13 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 
 // salvage decides what a backup does about a payload that this node cannot read.
 func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
-	if text, ok := b.fetch(s); ok {
+	text, ok := b.fetch(s)
+	if !ok && !b.reached { // The last good copy may be behind a partition that has just healed.
+		b.reached = true
+		b.n.mesh.Reach()
+		text, ok = b.fetch(s)
+	}
+	if ok {
 		return text, nil
 	}
 	if !errors.Is(unread, fsm.ErrBadCopy) {

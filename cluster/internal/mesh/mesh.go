@@ -145,26 +145,46 @@ func (m *Mesh) Connect(id member.ID) {
 func (m *Mesh) CallBack(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if c := m.contacts[id]; time.Since(c.calledBack) >= m.cfg.PingInterval && m.startDial(id) {
+	if c := m.contacts[id]; time.Since(c.calledBack) >= m.cfg.PingInterval && m.startDial(id) != nil {
 		c.calledBack = time.Now()
 		m.contacts[id] = c
 	}
 }
 
-// startDial reports false if no dial is needed. The caller holds the lock.
-func (m *Mesh) startDial(id member.ID) bool {
+// Reach dials the members that have no link, and waits for the outcomes. Afterwards, a member
+// without a link was unreachable during the call, and not merely at the last periodic dial.
+func (m *Mesh) Reach() {
+	var dials []<-chan struct{}
+	peers := m.cfg.Raft.Peers()
+	m.mu.Lock()
+	for _, id := range peers {
+		if ended := m.startDial(id); ended != nil {
+			dials = append(dials, ended)
+		}
+	}
+	m.mu.Unlock()
+	for _, ended := range dials {
+		<-ended
+	}
+}
+
+// startDial returns a channel that is closed when the dial has ended, or nil if no dial is needed.
+// The caller holds the lock.
+func (m *Mesh) startDial(id member.ID) <-chan struct{} {
 	l := m.links[id]
 	if m.stopped || l != nil && l.Alive() {
-		return false
+		return nil
 	}
 	m.dialing[id]++
-	m.wg.Add(1)
-	go m.dial(id, l != nil)
-	return true
+	ended := make(chan struct{})
+	m.wg.Go(func() {
+		defer close(ended)
+		m.dial(id, l != nil)
+	})
+	return ended
 }
 
 func (m *Mesh) dial(id member.ID, lost bool) {
-	defer m.wg.Done()
 	l, view, err := m.find(id)
 	m.mu.Lock()
 	if m.dialing[id]--; m.dialing[id] == 0 {

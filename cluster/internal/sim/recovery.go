@@ -36,7 +36,6 @@ func (r *run) settle() bool {
 		r.eventually(r.ensureTopic) &&
 		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
 		r.eventually(r.converged) &&
-		(!r.net.dialLost.Swap(false) || r.eventually(r.linked)) &&
 		r.checkTenants()
 	r.enlargeDisk()
 	var names []string

@@ -133,6 +133,10 @@ func (r *run) take(step Step, do func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		// Transfers and failovers are timed with all links up, but a backup must be complete at once.
+		if r.calm && step.Verb != "backup" && r.net.dialLost.Swap(false) {
+			r.eventually(r.linked)
+		}
 		do()
 		r.checkTenure()
 	}()

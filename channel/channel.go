@@ -52,7 +52,7 @@ type Env struct {
 	unsettled sync.Map
 }
 
-// Delivery is a request to a channel, over any transport. The transport supplies the three
+// Delivery is a request to a channel, over any transport. The transport supplies the
 // check functions, and a nil function accepts every delivery.
 type Delivery struct {
 	Header       http.Header // holds the content type, the trace context and, unless Record is set, the key
@@ -63,6 +63,7 @@ type Delivery struct {
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
+	Admit        func() error             // called in place of Authenticate, once a signature has been verified
 }
 
 // passedOn returns the body that the first step receives.

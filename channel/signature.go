@@ -137,8 +137,10 @@ func (ch *Channel) expectSignature(d *Delivery) error {
 	}
 	d.Read = nil
 	d.Authenticate = func() error {
-		_, err := ch.config.Signature.check(got, d.Body)
-		return err
+		if _, err := ch.config.Signature.check(got, d.Body); err != nil || d.Admit == nil {
+			return err
+		}
+		return d.Admit()
 	}
 	return ch.checkBody(d.Body)
 }

@@ -39,7 +39,7 @@ func (s *Server) logAudit(c *request) {
 	}
 	rejected := 0
 	if c.status/100 == 4 || c.status == http.StatusServiceUnavailable {
-		rejected = s.rejectedAudits.count(fmt.Sprint(c.bodyMemory.Owner, " ", c.op.name, " ", c.result()))
+		rejected = s.rejectedAudits.count(fmt.Sprint(c.responseMemory.Owner, " ", c.op.name, " ", c.result()))
 	}
 	if rejected > maxRejectedAudits {
 		return

@@ -37,7 +37,7 @@ func (c *request) authorize(need Scope) *problem {
 // admit checks that an API key permits the request, and that the key may have the connection.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
 	p := c.permit(k, need)
-	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest), c.start) {
+	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest)) {
 		return problemNoConnection
 	}
 	return p

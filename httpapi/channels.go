@@ -229,6 +229,12 @@ func deliver(c *request) *problem {
 		// A delivery with a signature skips authorize, which would otherwise make this check.
 		return orNil(c.rejectOwnChannel())
 	}
+	d.Admit = func() error {
+		if !c.s.clients.Claim(c.r, channelOwner(c.document)) {
+			return problemNoConnection
+		}
+		return nil
+	}
 	d.Read = func(maxBytes int) error {
 		c.maxBodyBytes = int64(maxBytes)
 		if c.key == nil {

@@ -90,7 +90,7 @@ func (c *Clients) CountRefused() { c.refused.Inc() }
 // has a key.
 func (c *Clients) enter(conn *net.TCPConn) *socket {
 	s := &socket{TCPConn: conn, clients: c}
-	s.use(time.Now())
+	s.use()
 	address := AddressOwner(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,16 +102,16 @@ func (c *Clients) enter(conn *net.TCPConn) *socket {
 	return s
 }
 
-// Claim records that an authenticated request began at the given time. The first such request
-// makes its API key the owner of the connection. If keys already own as many connections as the
-// limit allows, the key with the most gives one up. Claim returns false if that would not make
-// their shares more even.
-func (c *Clients) Claim(r *http.Request, key uint64, at time.Time) bool {
+// Claim records that an authenticated request is using its connection. The first such request
+// makes its API key, or a webhook's channel, the owner of the connection. If keys already own as
+// many connections as the limit allows, the key with the most gives one up. Claim returns false if
+// that would not make their shares more even.
+func (c *Clients) Claim(r *http.Request, key uint64) bool {
 	s := socketOf(r)
 	if s == nil {
 		return true
 	}
-	if s.use(at); s.claimed.Load() {
+	if s.use(); s.claimed.Load() {
 		return true
 	}
 	c.mu.Lock()

@@ -21,7 +21,7 @@ type socket struct {
 	responded atomic.Bool // something was written after the last read
 	closing   atomic.Bool
 	claimed   atomic.Bool  // whether an API key owns the connection
-	usedAt    atomic.Int64 // when it was opened or its last authenticated request began, since epoch
+	usedAt    atomic.Int64 // when it was opened or last claimed, since epoch
 
 	// The lock of clients guards the connection's place among its owner's.
 	in    *owners // nil once the connection is closed
@@ -31,7 +31,7 @@ type socket struct {
 
 var epoch = time.Now()
 
-func (s *socket) use(at time.Time) { s.usedAt.Store(int64(at.Sub(epoch))) }
+func (s *socket) use() { s.usedAt.Store(int64(time.Since(epoch))) }
 
 // Read implements [net.Conn].
 func (s *socket) Read(p []byte) (int, error) {

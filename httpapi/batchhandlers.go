@@ -155,6 +155,11 @@ func receiveBatch(c *request) *problem {
 			deliveries[i] = batch.Delivery{Delivery: d, Lease: c.sealer.Seal(leaseOf(d))}
 			c.linkTo(d.Trace)
 		}
+		// Base64 and ordinary escapes add less than half, and are not worth a wait.
+		body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
+		if body == nil {
+			return c.rejectGranted()
+		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
 			// The leases of a batch have the same deadline, unless the response repeats an earlier
@@ -162,7 +167,7 @@ func receiveBatch(c *request) *problem {
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)
-		if err := c.respondBatch(encoding, encoding.EncodeDeliveries(deliveries)); err != nil {
+		if err := c.respondBatch(encoding, body); err != nil {
 			return err
 		}
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(len(deliveries)))

@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/plain"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -208,8 +209,50 @@ func TestStalledStreamsGiveWay(t *testing.T) {
 	}
 
 	wantStatus(t, do(s, "POST", testQueue+"/recv", ""), 200)
-	if _, err := io.Copy(io.Discard, unread.Body); err == nil {
-		t.Error("the unread response was not interrupted")
+	if _, err := io.Copy(io.Discard, unread.Body); err == nil || !strings.Contains(err.Error(), "stream error") {
+		t.Errorf("the unread response ended with %v, but only its stream should have been reset", err)
+	}
+}
+
+// blockedStream is an HTTP/2 response on which a deadline has no effect.
+type blockedStream struct{ http.ResponseWriter }
+
+// A connection that does not accept the reset of a stream is closed.
+func TestBlockedConnectionIsClosed(t *testing.T) {
+	t.Parallel()
+	url, client := listenTLS(t, newTestServer(t, &fakeBroker{}), func(s *http.Server) {
+		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			(&responseReader{w: blockedStream{w}, r: r}).Interrupt()
+			<-r.Context().Done()
+		})
+	})
+	if w, err := client.Get(url); err == nil {
+		w.Body.Close()
+		t.Errorf("the request got %d", w.StatusCode)
+	}
+}
+
+// A JSON batch that escapes make much larger than its messages waits for memory. If it gets none, its
+// messages are released, or kept for a retry with the same receive key.
+func TestEscapedBatchesWaitForMemory(t *testing.T) {
+	const size = 10_000
+	for query, want := range map[string]int{"": 503, "&receiveKey=0123456789abcdef": 500} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTestServer(t, newLocalBroker(), withMemory(8*size*responsesDivisor), func(c *Config) { c.MaxPayloadBytes = size })
+			newQueue(t, s, "")
+			for range 2 {
+				wantStatus(t, do(s, "POST", testQueue+"/send", strings.Repeat("\x00", size)), 201)
+			}
+			const path = testQueue + "/recv-batch?max=1&waitSeconds=0"
+			writing, read := make(chan struct{}), make(chan struct{})
+			go s.ServeHTTP(blockedWriter{httptest.NewRecorder(), writing, read}, newRequest("POST", path, "", nil))
+			<-writing
+			if w := do(s, "POST", path+query, ""); w.Code != want {
+				t.Errorf("status %d, want %d", w.Code, want)
+			}
+			close(read)
+			wantStatus(t, do(s, "POST", path+query, ""), 200)
+		})
 	}
 }
 
@@ -239,5 +282,67 @@ func TestKeysShareTheConnections(t *testing.T) {
 		if w, _ := c.read(); w.StatusCode != 200 {
 			t.Errorf("a remaining poll got %d", w.StatusCode)
 		}
+	}
+}
+
+// A long request that is still active, such as a backup, is not the least recently used.
+func TestActiveRequestKeepsItsConnection(t *testing.T) {
+	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
+	step := make(chan struct{})
+	addr, _ := listen(t, s, func(h *http.Server) {
+		h.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/long" {
+				c := &request{s: s, r: r, op: &operation{}, start: time.Now()}
+				for range 2 {
+					_ = c.authorizeAgain()
+					step <- struct{}{}
+					<-step
+				}
+			}
+			s.ServeHTTP(w, r)
+		})
+	})
+	get := func(path, key string) *rawConn {
+		c := dial(t, addr)
+		c.write("GET " + path + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + key + "\r\n\r\n")
+		return c
+	}
+	long := get("/long", "k")
+	<-step
+	idle := get("/v1/key", "k")
+	idle.read()
+	step <- struct{}{}
+	<-step
+	get("/v1/key", "other").read()
+	step <- struct{}{}
+	long.read()
+	idle.wantClosed()
+}
+
+// A verified webhook owns its connection as an API key does, so newer connections cannot close it.
+func TestVerifiedWebhookKeepsItsConnection(t *testing.T) {
+	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
+	c := newChannelServer(t, func(c *Config) { c.MaxConnections = 1 })
+	wantStatus(t, do(c, "PUT", testChannel, `{"steps": [{"http": {"url": "`+c.steps+`"}}], "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`), 200)
+	running, finish := make(chan struct{}), make(chan struct{})
+	c.during = func() { close(running); <-finish }
+	addr, _ := listen(t, c.Server)
+	deliver := func() *rawConn {
+		conn := dial(t, addr)
+		conn.write("POST " + testDelivery + " HTTP/1.1\r\nHost: x\r\nContent-Length: 13\r\n" +
+			"X-Hub-Signature-256: sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17\r\n\r\nHello, World!")
+		return conn
+	}
+	first := deliver()
+	<-running
+	for range plain.SpareConnections {
+		dial(t, addr)
+	}
+	if w, body := deliver().read(); w.StatusCode != 503 {
+		t.Errorf("a webhook beyond the limit got %d %s", w.StatusCode, body)
+	}
+	close(finish)
+	if w, body := first.read(); w.StatusCode != 200 {
+		t.Errorf("the running webhook got %d %s", w.StatusCode, body)
 	}
 }

@@ -23,6 +23,8 @@ const (
 	deliveredDivisor = 8 * responsesDivisor
 	// memoryTimeout is how long a request waits for other requests to release memory.
 	memoryTimeout = 5 * time.Second
+	// resetTimeout is how long an HTTP/2 connection may take to accept the reset of a stream.
+	resetTimeout = 2 * time.Second
 )
 
 // ownerOf returns the number under which an API key holds memory and connections.
@@ -52,9 +54,22 @@ var longAgo = time.Unix(1, 0)
 // Interrupt implements [budget.Client].
 func (c *bodySender) Interrupt() { _ = http.NewResponseController(c.w).SetReadDeadline(longAgo) }
 
-// Interrupt implements [budget.Client]. A deadline would not be enough, because HTTP/2 ends a
-// response only after it has written a frame to the blocked connection.
-func (c *responseReader) Interrupt() { plain.Disconnect(c.r) }
+// Interrupt implements [budget.Client]. Over HTTP/2 it resets only the stream, because the connection
+// may be a proxy's and carry the requests of other clients. The reset takes effect once it has been
+// written, so a connection that is itself blocked is closed after all.
+func (c *responseReader) Interrupt() {
+	r := c.r
+	if r.ProtoMajor == 1 {
+		plain.Disconnect(r)
+		return
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(longAgo)
+	time.AfterFunc(resetTimeout, func() {
+		if r.Context().Err() == nil {
+			plain.Disconnect(r)
+		}
+	})
+}
 
 // holdWhileWriting adjusts the request's reservations for a response of the given length, and lets
 // the pools take them back if the client reads too slowly. Like a short body, a short response
@@ -72,14 +87,25 @@ func (c *request) holdWhileWriting(length int) {
 }
 
 // reserveEncoded raises the reservation of a receive to the size of its encoded messages. It waits
-// only if that is more than the receive was granted at first.
-func (c *request) reserveEncoded(bytes, granted int64) bool {
+// only if that is more than allowed.
+func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	held := c.responseMemory.Bytes()
-	if bytes > max(held, granted) {
+	if bytes > max(held, allowed) {
 		return c.responseMemory.Exceed(bytes-held, memoryTimeout)
 	}
 	c.responseMemory.Set(max(held, bytes))
 	return true
+}
+
+// rejectGranted responds to a receive that was granted messages but has no memory to encode them.
+// A grant with a receive key is not released, so the response must not say that nothing changed.
+func (c *request) rejectGranted() error {
+	if c.hasReceiveKey() {
+		c.reject(problemUnconfirmed)
+	} else {
+		c.reject(problemOfError(errNoMemory))
+	}
+	return errNoMemory
 }
 
 var errNoMemory error = fsm.NotAppliedError("other requests are using all the memory that this node reserves for responses")

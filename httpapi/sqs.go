@@ -220,8 +220,7 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 			c.linkTo(r.Deliveries[i].Trace)
 		}
 		if !c.sqs.WriteMessages(r.Deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes) }) {
-			c.reject(problemOfError(errNoMemory))
-			return errNoMemory
+			return c.rejectGranted()
 		}
 		c.items = len(r.Deliveries)
 		if err := c.respondSQS(); err != nil {

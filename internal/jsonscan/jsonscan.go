@@ -189,3 +189,18 @@ func AppendText(dst []byte, text string) []byte {
 	}
 	return append(append(dst, text[start:]...), '"')
 }
+
+// TextLen returns the number of bytes that [AppendText] appends.
+func TextLen(text string) int {
+	n := len(text) + len(`""`)
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c >= ' ' && c != '"' && c != '\\':
+		case c >= ' ', c == '\b', c == '\f', c == '\n', c == '\r', c == '\t':
+			n++
+		default:
+			n += len(`u0000`)
+		}
+	}
+	return n
+}

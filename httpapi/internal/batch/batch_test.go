@@ -65,7 +65,7 @@ func TestGoldenBatches(t *testing.T) {
 	line("deliveries", string(binaryEncoding{}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1 << 40}, Retries: 3, LeaseExpiresAtMs: 1_767_323_045_678, Payload: "\x00payload"}, "AQEBAbf23vCbNWC1wBgDbQ"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
-	})))
+	}, nil)))
 
 	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	if got := must(binaryEncoding{}.DecodeSends(batches["traced sends"]))[0]; got.Payload != "payload" || got.Trace.String() != trace {
@@ -74,7 +74,7 @@ func TestGoldenBatches(t *testing.T) {
 	line("traced deliveries", string(binaryEncoding{traced: true}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1}, Trace: fsm.ParseTraceContext(trace), Payload: "payload"}, "a"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
-	})))
+	}, nil)))
 }
 
 // TestDocumentedBatch reads the batch that docs/reference/http-batches.md writes out.

@@ -322,7 +322,7 @@ func (r *Result) appendBinary(b []byte) []byte {
 	return b
 }
 
-func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
+func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool) []byte {
 	size, kind := 16, byte(kindDeliveries)
 	if e.metadata {
 		kind = kindMetadata

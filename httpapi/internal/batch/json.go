@@ -259,10 +259,13 @@ func (f *Failure) appendJSON(b []byte) []byte {
 	return b
 }
 
-func (jsonEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
+func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte {
 	size := 64
 	for i := range deliveries {
-		size += 232 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
+		size += deliveries[i].estimateJSON()
+	}
+	if !reserve(size) {
+		return nil
 	}
 	b := append(make([]byte, 0, size), `{"items":[`...)
 	for i := range deliveries {
@@ -272,6 +275,19 @@ func (jsonEncoding) EncodeDeliveries(deliveries []Delivery) []byte {
 		b = deliveries[i].appendJSON(b)
 	}
 	return append(b, "]}\n"...)
+}
+
+// estimateJSON returns about how many bytes appendJSON appends. Escapes can make that six times the
+// size of the message.
+func (d *Delivery) estimateJSON() int {
+	size := 232 + jsonscan.TextLen(d.Envelope.Group()) + jsonscan.TextLen(d.Envelope.Tenant()) + jsonscan.TextLen(d.Reason)
+	for name, value := range d.Envelope.Attributes() {
+		size += jsonscan.TextLen(name) + jsonscan.TextLen(value) + len(":,")
+	}
+	if utf8.ValidString(d.Payload) {
+		return size + jsonscan.TextLen(d.Payload)
+	}
+	return size + payloadEncoding.EncodedLen(len(d.Payload))
 }
 
 func (d *Delivery) appendJSON(b []byte) []byte {

@@ -127,14 +127,14 @@ func TestFaultyConsumer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A settlement names no queue, so the settlement rules also affect other tests. Those tests
+	// A settlement names no queue, so the ack rules also affect other tests. Those tests
 	// tolerate it.
 	for _, rule := range []client.FaultRule{
-		{Fault: "drop", Operation: "receive_batch", Queue: queue, Probability: 0.1},
-		{Fault: "500", Operation: "receive_batch", Queue: queue, Probability: 0.1},
-		{Fault: "drop", Operation: "settle_batch", Probability: 0.2},
-		{Fault: "reset", Operation: "settle_batch", Probability: 0.1},
-		{Fault: "500", Operation: "settle_batch", When: "before", Probability: 0.1},
+		{Fault: "drop", Operation: "receive", Queue: queue, Probability: 0.1},
+		{Fault: "500", Operation: "receive", Queue: queue, Probability: 0.1},
+		{Fault: "drop", Operation: "ack", Probability: 0.2},
+		{Fault: "reset", Operation: "ack", Probability: 0.1},
+		{Fault: "500", Operation: "ack", When: "before", Probability: 0.1},
 	} {
 		id := fault(t, c, rule)
 		defer func() {

@@ -123,7 +123,7 @@ func (i *Injector) serve(api http.Handler, ports []*Port, w http.ResponseWriter,
 		return
 	}
 	body := readAhead(w, r)
-	t.attempt = attemptOf(&t.operation, r, body)
+	t.attempts = attemptsOf(&t.operation, r, body)
 	i.serveTarget(api, ports, w, r, t, body)
 }
 

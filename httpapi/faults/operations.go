@@ -1,11 +1,12 @@
 package faults
 
 import (
-	"crypto/sha256"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
@@ -169,7 +170,7 @@ type target struct {
 	queue     string
 	topic     string
 	key       string // the deduplication key, if there is one
-	attempt   string // identifies a receive or a settlement and its retries; may be empty
+	attempts  []attempt
 
 	sqs      bool          // the request is for the SQS API
 	protocol wire.Protocol // the protocol of an SQS request
@@ -200,19 +201,32 @@ func targetOf(r *http.Request) target {
 	return target{}
 }
 
-// attemptOf returns a value that is the same for a request and its retries: the receive key, the
-// lease, or a digest of a settle-batch body.
-func attemptOf(op *operation, r *http.Request, body []byte) string {
+// attempt is a receive or an operation on a lease. A worker decides by itself whether it is a single request
+// or part of a batch, so rules treat both alike.
+type attempt struct {
+	operation string // the name of the single request
+	key       string // the receive key or the lease, which retries repeat; may be empty
+}
+
+// itemOperations names the single request for each operation of a settle-batch.
+var itemOperations = map[fsm.Op]string{
+	fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release", fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew",
+}
+
+// attemptsOf returns the receive or the operations on leases that a request consists of.
+func attemptsOf(op *operation, r *http.Request, body []byte) (attempts []attempt) {
 	switch {
 	case op.set() == setReceives:
-		return r.URL.Query().Get("receiveKey")
+		return []attempt{{"receive", r.URL.Query().Get("receiveKey")}}
 	case op.name == "settle_batch":
-		digest := sha256.Sum256(body)
-		return string(digest[:])
+		items, _ := batch.ForContentType(r.Header["Content-Type"]).DecodeSettlements(string(body)) // The API reports the error.
+		for _, item := range items {
+			attempts = append(attempts, attempt{itemOperations[item.Op], item.Lease})
+		}
 	case op.set() == setSettlements:
-		return r.Header.Get("Spooler-Lease")
+		return []attempt{{op.name, r.Header.Get("Spooler-Lease")}}
 	}
-	return ""
+	return attempts
 }
 
 // matchPath matches the segments of a request's path against a pattern. It returns the decoded values

@@ -81,11 +81,11 @@ type rule struct {
 	spec
 	id          uint64
 	random      *rand.Rand
-	matched     uint64            // requests that matched the rule
-	injected    uint64            // requests into which it injected its fault
-	hidden      uint64            // of those, the requests that succeeded without the client learning it
-	longestWait time.Duration     // the longest delay that the client of a send waited through
-	attempts    map[string]uint64 // injected faults by key, if FirstOfKey is set
+	matched     uint64             // requests that matched the rule
+	injected    uint64             // requests into which it injected its fault
+	hidden      uint64             // of those, the requests that succeeded without the client learning it
+	longestWait time.Duration      // the longest delay that the client of a send waited through
+	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }
 
 // newRule returns the rule for a spec. It seeds the random generator with the fault and the target as
@@ -98,18 +98,24 @@ func newRule(id uint64, s spec) *rule {
 	}
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue+s.Topic) // never fails
-	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[string]uint64)}
+	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[attempt]uint64)}
 }
 
-// keyOf returns the key under which FirstOfKey counts the attempts of a request. That is normally the
-// deduplication key. For a rule that names receives or settlements, it is the value that [attemptOf]
-// returned.
-func (r *rule) keyOf(t target) string {
-	if r.Operation == "" || r.Operation == t.operation.name && t.operation.keyed() {
-		return t.key
+// match reports whether the rule's operation covers a request or a part of it. It also returns what
+// FirstOfKey counts: the receives or settlements that the rule names, or else the deduplication key.
+func (r *rule) match(t target) (attempts []attempt, ok bool) {
+	switch {
+	case r.Operation == "", r.Operation == t.operation.name && t.operation.keyed():
+		return []attempt{{key: t.key}}, true
+	case r.Operation == t.operation.name, r.Operation == t.operation.set():
+		return t.attempts, true
 	}
-	return t.attempt
+	attempts = slices.DeleteFunc(slices.Clone(t.attempts), func(a attempt) bool { return a.operation != r.Operation })
+	return attempts, len(attempts) > 0
 }
+
+// isEarly reports whether FirstOfKey lets the rule affect an attempt.
+func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
 // awaitsResponse reports whether the rule must see the response before it decides, because it applies
 // only to receives that return a message.
@@ -120,13 +126,13 @@ func (r *rule) awaitsResponse(t target) bool {
 // fires reports whether the rule injects its fault into a request. It counts the request if it
 // matches, and then decides at random.
 func (r *rule) fires(t target) bool {
-	key := r.keyOf(t)
-	if r.Operation != "" && r.Operation != t.operation.name && r.Operation != t.operation.set() ||
+	attempts, ok := r.match(t)
+	if !ok ||
 		r.Spool != "" && !t.isIn(r.Spool) ||
 		r.Queue != "" && r.Queue != t.queue ||
 		r.Topic != "" && r.Topic != t.topic ||
 		r.Fault == fault409 && (t.key == "" || t.sqs) || // SQS has no such response
-		r.FirstOfKey > 0 && (key == "" || r.attempts[key] == r.FirstOfKey) ||
+		r.FirstOfKey > 0 && !slices.ContainsFunc(attempts, r.isEarly) ||
 		r.Count > 0 && r.injected == r.Count {
 		return false
 	}
@@ -136,7 +142,9 @@ func (r *rule) fires(t target) bool {
 	}
 	r.injected++
 	if r.FirstOfKey > 0 {
-		r.attempts[key]++
+		for _, a := range attempts {
+			r.attempts[a]++
+		}
 	}
 	return true
 }

@@ -48,7 +48,7 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 	if t.operation.keyed() {
 		t.key = cmp.Or(call.Request.MessageDeduplicationID.Value, invocation)
 	} else {
-		t.attempt = cmp.Or(call.Request.ReceiveRequestAttemptID.Value, call.Request.ReceiptHandle, invocation)
+		t.attempts = []attempt{{action.Native, cmp.Or(call.Request.ReceiveRequestAttemptID.Value, call.Request.ReceiptHandle, invocation)}}
 	}
 	return t
 }

@@ -70,3 +70,18 @@ func TestDroppedSettlements(t *testing.T) {
 		t.Errorf("%+v", rules)
 	}
 }
+
+// A worker chooses between single requests and batches by itself, and retries a shared settlement alone.
+func TestRulesForSingleRequestsMatchBatches(t *testing.T) {
+	s := newServer(t)
+	s.add(`{"fault":"drop","operation":"receive","count":1}`)
+	s.wantDropped(queueURL+"/recv-batch?max=2", "")
+
+	lease := func(n uint64) string { return fsm.Sealer{}.Seal(fsm.Token{Sort: fsm.Lease, Queue: 1, Message: n}) }
+	item := func(op string, n uint64) string { return `{"op":"` + op + `","lease":"` + lease(n) + `"}` }
+	s.add(`{"fault":"drop","operation":"ack","firstOfKey":1}`)
+	s.mustCall("POST", spoolURL+"/settle-batch", `{"items":[`+item("nack", 1)+`,`+item("renew", 2)+`]}`, 200)
+	s.wantDropped(spoolURL+"/settle-batch", `{"items":[`+item("nack", 1)+`,`+item("ack", 2)+`]}`)
+	s.mustCall("POST", spoolURL+"/ack", "", 204, "Spooler-Lease", lease(2))
+	s.wantDropped(spoolURL+"/settle-batch", `{"items":[`+item("ack", 2)+`,`+item("ack", 3)+`]}`)
+}

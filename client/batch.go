@@ -223,6 +223,8 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
+		// A node without a leader responds with 200 and fails each item.
+		a.failOver = slices.ContainsFunc(outcomes, func(o itemOutcome) bool { return o.err != nil && shouldFailOver(o.err) })
 		return ok && len(outcomes) == len(items)
 	}
 	a, whole := c.attemptOrFallback(ctx, p, k)

@@ -1,15 +1,14 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,7 +16,7 @@ import (
 )
 
 // fakeQueue is a cluster with an endless backlog, for a consumer in virtual time. The test decides when each
-// handler returns and when each settle-batch gets its response. Message n has the lease "n".
+// handler returns and when each settlement request gets its response. Message n has the lease "n".
 type fakeQueue struct {
 	t        *testing.T
 	requests chan settleRequest
@@ -29,13 +28,14 @@ type fakeQueue struct {
 }
 
 type settleRequest struct {
+	node     string
 	leases   []string
 	statuses chan map[string]int // by lease; the default is 204
 }
 
 func consumeFakeQueue(t *testing.T, workers int) *fakeQueue {
 	q := &fakeQueue{t: t, requests: make(chan settleRequest, 10_000), reports: make(chan string, 10_000)}
-	c, err := New(Config{Nodes: []string{"http://node.invalid"}, Transport: q})
+	c, err := New(Config{Nodes: []string{"http://a.invalid", "http://b.invalid"}, Transport: q})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,46 +64,58 @@ func consumeFakeQueue(t *testing.T, workers int) *fakeQueue {
 }
 
 func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
-	var body []byte
-	if strings.HasSuffix(r.URL.Path, "/recv-batch") {
+	w := httptest.NewRecorder()
+	switch path.Base(r.URL.Path) {
+	case "recv":
+		w.Header().Set(headerID, "1-1")
+		w.Header().Set(headerLease, q.lease(1)[0])
+	case "recv-batch":
 		count, _ := strconv.Atoi(r.URL.Query().Get("max"))
-		body = q.lease(count)
-	} else if body = q.settle(r); body == nil {
-		return nil, errors.New("no response")
+		leases := q.lease(count)
+		_, _ = w.Write(appendBatch(nil, batchDeliveries, indexes(count), func(b []byte, i int) []byte {
+			return appendText(append(b, 1, 1, 0, 0), leases[i])
+		}))
+	case "ack":
+		q.awaitStatuses(r, []string{r.Header.Get(headerLease)})
+		w.WriteHeader(http.StatusNoContent)
+	case "settle-batch":
+		body, _ := io.ReadAll(r.Body)
+		leases, _ := readBatch(body, batchSettles, func(s *scan) string { return string(s.text[1:]) })
+		if len(leases) == 1 {
+			q.t.Error("a lone settlement was sent as a batch")
+		}
+		statuses := q.awaitStatuses(r, leases)
+		_, _ = w.Write(appendBatch(nil, batchOutcomes, indexes(len(leases)), func(b []byte, i int) []byte {
+			if status := statuses[leases[i]]; status != 0 {
+				return append(binary.AppendUvarint(b, uint64(status)), outcomeError, 0, 0, 0)
+			}
+			return append(binary.AppendUvarint(b, http.StatusNoContent), 0)
+		}))
 	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, nil
+	return w.Result(), r.Context().Err()
 }
 
-func (q *fakeQueue) lease(count int) []byte {
+func (q *fakeQueue) lease(count int) (leases []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.receives = append(q.receives, count)
-	return appendBatch(nil, batchDeliveries, make([]int, count), func(b []byte, _ int) []byte {
+	for range count {
+		leases = append(leases, strconv.Itoa(len(q.finished)))
 		q.finished = append(q.finished, make(chan struct{}))
-		return appendText(append(b, 1, 1, 0, 0), strconv.Itoa(len(q.finished)-1))
-	})
+	}
+	return leases
 }
 
-// settle returns nil if the request is cancelled before the test responds.
-func (q *fakeQueue) settle(r *http.Request) []byte {
-	body, _ := io.ReadAll(r.Body)
-	leases, _ := readBatch(body, batchSettles, func(s *scan) string { return string(s.text[1:]) })
-	request := settleRequest{leases, make(chan map[string]int, 1)}
+// awaitStatuses waits until the test responds to a request, or the request is cancelled.
+func (q *fakeQueue) awaitStatuses(r *http.Request, leases []string) (statuses map[string]int) {
+	request := settleRequest{r.URL.Host, leases, make(chan map[string]int, 1)}
 	q.requests <- request
-	var statuses map[string]int
 	select {
 	case statuses = <-request.statuses:
 	case <-q.t.Context().Done():
 	case <-r.Context().Done():
-		return nil
 	}
-	return appendBatch(nil, batchOutcomes, make([]int, len(leases)), func(b []byte, _ int) []byte {
-		status := statuses[leases[0]]
-		if leases = leases[1:]; status == 0 {
-			return append(binary.AppendUvarint(b, http.StatusNoContent), 0)
-		}
-		return append(binary.AppendUvarint(b, uint64(status)), outcomeError, 0, 0, 0)
-	})
+	return statuses
 }
 
 func (q *fakeQueue) gate(message int) chan struct{} {
@@ -120,7 +132,7 @@ func (q *fakeQueue) finish(first, count int) {
 	}
 }
 
-// wantRequests returns the new settle-batch requests, which must have these sizes.
+// wantRequests returns the new settlement requests, which must have these sizes.
 func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 	q.t.Helper()
 	synctest.Wait()
@@ -180,11 +192,14 @@ func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
 		q.finish(10, 10)
 		q.wantRequests()
 		close(first.statuses)
-		q.wantRequests(10)[0].statuses <- map[string]int{"12": http.StatusGone, "17": http.StatusServiceUnavailable}
+		shared := q.wantRequests(10)[0]
+		shared.statuses <- map[string]int{"12": http.StatusGone, "17": http.StatusServiceUnavailable}
 		q.wantLeased(workers + 1 + 9) // Only the settlement that is retried keeps its slot.
 
-		time.Sleep(2 * firstPause)
 		retry := q.wantRequests(1)[0]
+		if retry.node == shared.node {
+			t.Error("the retry went to the node that was unavailable")
+		}
 		close(retry.statuses)
 		q.wantLeased(workers + 1 + 10)
 		if retry.leases[0] != "17" || len(q.reports) != 1 || <-q.reports != "12" {

@@ -65,6 +65,8 @@ type response struct {
 	stream   io.ReadCloser // replaces body if the call sets stream
 	attempts int
 	legacy   bool // whether this is the response to the call's fallback
+	// failOver is set by the call's read function if items of a batch might succeed on another node.
+	failOver bool
 }
 
 func (c *Client) inSpool(path string) string {
@@ -238,7 +240,7 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 	if err != nil {
 		err.repeatable = k.query.Has(paramRepeatable)
 	}
-	if err != nil && shouldFailOver(err) && !errors.Is(ctx.Err(), context.Canceled) {
+	if err == nil && a.failOver || err != nil && shouldFailOver(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		if address == current {
 			c.node.CompareAndSwap(node, node+1) // Advance by one node only, even if many concurrent requests failed.
 		}

@@ -38,7 +38,7 @@ func TestFailingCallbacks(t *testing.T) {
 					c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
 						res, err := http.DefaultTransport.RoundTrip(r)
 						// The first message is leased by now.
-						if err == nil && strings.HasSuffix(r.URL.Path, "/recv-batch") && receives.Add(1) == 1 {
+						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 {
 							res.Body.Close()
 							if how != "block" {
 								fail(t)

@@ -184,7 +184,12 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 
 // poll makes one receive. It also reports whether that took more than one attempt.
 func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int) (deliveries []*Delivery, retried bool, err error) {
-	k := c.receiveBatchCall(r.Queue, count, ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease)}).keyed(key)
+	o := ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease)}
+	k := c.receiveCall(r.Queue, "/recv", o)
+	if count > 1 {
+		k = c.receiveBatchCall(r.Queue, count, o)
+	}
+	k = k.keyed(key)
 	// A legacy cluster gets single receives. Its batches lack the creation time, and without a receive key,
 	// one lost response would cost every message of a batch a retry.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
@@ -197,10 +202,16 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 	if err != nil {
 		return nil, false, err
 	}
+	arrived := time.Now()
 	for _, d := range deliveries {
+		if d.AttributesOmitted && !a.legacy {
+			if err := c.fetchAttributes(ctx, r.Queue, key, d); err != nil {
+				return nil, false, err
+			}
+		}
 		d.legacy, d.queueBackoff = a.legacy, a.header.Get(headerBackoff) == "true"
 		if !d.LeaseExpiresAt.IsZero() { // The leases were granted together, and none has been renewed yet.
-			d.left = a.until(d.LeaseExpiresAt)
+			d.left = max(a.until(d.LeaseExpiresAt)-time.Since(arrived), time.Millisecond)
 		}
 		if len(deliveries) > 1 { // A handler that keeps its payload must not keep the whole response in memory.
 			d.Payload = bytes.Clone(d.Payload)

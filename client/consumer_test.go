@@ -256,7 +256,7 @@ func TestIdleWorkersCostNothing(t *testing.T) {
 			c := newClient(t, func(c *client.Config) {
 				c.Spool = s.name
 				c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
-					if strings.HasSuffix(r.URL.Path, "/recv-batch") {
+					if strings.Contains(r.URL.Path, "/recv") {
 						receives.Add(1)
 					}
 					if !waits {

@@ -110,6 +110,11 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 		return invalid(err)
 	}
 	defer beginSettlement(ctx)()
+	_, err := c.do(ctx, c.settleCall(s))
+	return err
+}
+
+func (c *Client) settleCall(s Settle) call {
 	k := c.tokenCall(opRoutes[s.Op], headerLease, s.Lease)
 	setLeaseFor(k.query, s.LeaseFor)
 	if seconds, given := s.delaySeconds(); given {
@@ -122,8 +127,7 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 	if s.Op != OpRenew {
 		k = c.repeatable(k)
 	}
-	_, err := c.do(ctx, k)
-	return err
+	return k
 }
 
 // Renew makes a lease last for the queue's lease timeout from now. It returns when the

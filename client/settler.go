@@ -91,12 +91,22 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 	request.shortcut = p.shortcut
 }
 
-// attemptSettles makes one attempt at settlements that fit into one request.
+// attemptSettles makes one attempt at settlements that fit into one request. A lone one is a single
+// request, which proxies, metrics and fault rules know by its operation.
 func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
-	items := make([]int, len(settles))
-	for i := range items {
-		items[i] = i
+	if len(settles) == 1 {
+		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))
+		return []itemOutcome{{err: err}}
 	}
-	outcomes, _ := c.attemptBatch(ctx, p, c.settleBatch(settles), items)
+	outcomes, _ := c.attemptBatch(ctx, p, c.settleBatch(settles), indexes(len(settles)))
 	return outcomes
+}
+
+// indexes returns the numbers from 0 to n-1.
+func indexes(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
 }

@@ -119,7 +119,7 @@ func lostResponses(t *testing.T, k kind, on target) {
 	operations := []string{"receives", "settlements"}
 	if on.legacy {
 		settings = client.Settings{LeaseTimeoutSeconds: new(10)}
-		operations = []string{"receive", "receive_batch", "settle_batch"}
+		operations = []string{"receive", "receive_batch", "ack", "settle_batch"}
 	}
 	s, orders := newSite(t, k, on.nodes, settings), numbered(0, 40)
 	s.send(orders...)

@@ -55,6 +55,12 @@ def test_a_batch_retries_a_group_from_its_failed_message(scripted: Callable[...,
     assert len(server.paths) == 2
 
 
+def test_a_batch_leaves_a_node_that_fails_its_items(scripted: Callable[..., Scripted]) -> None:
+    cut_off, healthy = scripted(items({"status": 503})), scripted(items({"status": 201}))
+    spoolraft.Client([cut_off.url, healthy.url], "test", in_order=True).send_batch("q", [Message("a")])
+    assert (len(cut_off.paths), len(healthy.paths)) == (1, 1)
+
+
 def test_a_batch_stops_when_the_cluster_accepts_nothing(scripted: Callable[..., Scripted]) -> None:
     server = scripted(NO_LEADER)
     with pytest.raises(spoolraft.BatchError) as failure:

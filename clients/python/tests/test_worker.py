@@ -66,7 +66,7 @@ def test_a_broken_log_and_connection_pool_strand_nothing(spool: Spool, monkeypat
 
     def fail_once(operation: str) -> None:
         seen[operation] += 1
-        if (operation, seen[operation]) in (("recv-batch", 1), ("settle-batch", 1), ("settle-batch", 3)):
+        if seen[operation] == 1 and operation in ("recv-batch", "nack", "ack"):
             explode()
 
     monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
@@ -265,7 +265,7 @@ def test_settlements_that_share_a_request_have_their_own_outcomes(
 
     def observe(operation: str) -> None:
         requests.append(operation)
-        if operation == "settle-batch" and requests.count(operation) == 1:
+        if operation == "ack" and requests.count(operation) == 1:
             first_sent.set()
             until(lambda: worker._settler._open and len(worker._settler._open.settlements) == count - 1)
 
@@ -287,6 +287,7 @@ def test_settlements_that_share_a_request_have_their_own_outcomes(
     worker = Worker(any_spool.connect(pool=Observed(observe)), "q", handler, concurrency=count)
     worker.run()
     assert (any_spool.stats()["ackedTotal"], any_spool.stats()["failed"]) == (count - 2, 1)
+    assert "settle-batch" in requests
     assert [m.split()[1] for m in caplog.messages if "the ack failed" in m] == [f"{discarded[0]}:"]
 
 
@@ -294,7 +295,7 @@ def test_a_slow_request_does_not_hold_up_other_settlements(spool: Spool, monkeyp
     first_sent = threading.Event()
 
     def hold_first(operation: str) -> None:
-        if operation == "settle-batch" and not first_sent.is_set():
+        if operation == "ack" and not first_sent.is_set():
             first_sent.set()
             until(lambda: spool.stats()["ackedTotal"] == 1)
             overtaken.set()

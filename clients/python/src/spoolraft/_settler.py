@@ -75,8 +75,13 @@ class Settler:
 
     def _attempt(self, settlements: Sequence[Settlement], pace: Pace) -> Outcomes:
         """Whatever the application's connection pool raises counts as a lost response."""
+        transport, requests = self._client._transport, self._client._requests
         try:
-            return attempt_batch(self._client._transport, self._client._requests.settle_batch, settlements, pace)
+            if len(settlements) > 1:
+                return attempt_batch(transport, requests.settle_batch, settlements, pace)
+            # Proxies, metrics and fault rules know a single request by its operation.
+            transport.attempt(requests.settle(settlements[0]), pace)
+            return [{}]
         except Failure as failure:
             return [failure] * len(settlements)
         except BaseException as e:

@@ -286,19 +286,25 @@ class Transport:
             pace.shortcut = address != current
             if pace.shortcut and retriable:
                 timeout = min(timeout, SHORTCUT_TIMEOUT)
+
+        def fail_over() -> None:
+            self._shortcut.failed(address)
+            with self._lock:
+                if address == current and self._node == node:  # once, however many requests it failed
+                    self._node += 1
+
         try:
             response = self._exchange(address, request, timeout, legacy, left)
             result = self._read(request, response)
         except Failure as failure:
             self._met = self._met or (failure.error.status != 0 and not failure.error._foreign)
             if failure.try_elsewhere:
-                self._shortcut.failed(address)
-                with self._lock:
-                    if address == current and self._node == node:  # once, however many requests it failed
-                        self._node += 1
+                fail_over()
             failure.receipt = "repeatable" in request.query
             raise
         self._met = True
+        if isinstance(result, list) and any(isinstance(item, Failure) and item.try_elsewhere for item in result):
+            fail_over()  # a node without a leader responds to a batch with 200 and fails each item
         if request.suits_shortcut:
             self._shortcut.note(address, response.headers.get(LEADER_HEADER))
         return result

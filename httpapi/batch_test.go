@@ -143,10 +143,12 @@ type outcomesBroker struct {
 	fakeBroker
 	outs  []fsm.Outcome
 	calls int
+	last  []fsm.Command // the slice of the last call
 }
 
-func (b *outcomesBroker) DoAll(context.Context, []fsm.Command) []fsm.Outcome {
+func (b *outcomesBroker) DoAll(_ context.Context, cs []fsm.Command) []fsm.Outcome {
 	b.calls++
+	b.last = cs
 	return b.outs
 }
 
@@ -189,6 +191,17 @@ func TestBatchOutcomes(t *testing.T) {
 		}
 		if proposals, _ := b.asked(); b.calls != 1 || proposals != 0 {
 			t.Errorf("%d calls and %d single commands", b.calls, proposals)
+		}
+	})
+}
+
+// The broker may still propose a command whose outcome is unknown, so no other request may reuse it.
+func TestBatchLeavesUnsettledCommandsToTheBroker(t *testing.T) {
+	eachEncoding(t, func(t *testing.T, c client) {
+		b := &outcomesBroker{outs: []fsm.Outcome{{}, {Err: fsm.ErrUnknown}, {}}}
+		c.send(t, newTestServer(t, b), "", sentItem{}, sentItem{payload: "kept"}, sentItem{})
+		if got := b.last[1].Payload; got != "kept" {
+			t.Errorf("after the response, the unsettled command has the payload %q", got)
 		}
 	})
 }

@@ -238,7 +238,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.self)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.cfg.tuning.heartbeat, n.cfg.tuning.heartbeat, n.cfg.tuning.lease
-	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be half a MiB.
+	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be a MiB.
 	c.SnapshotThreshold = 1 << 62
 	c.TrailingLogs = snapshotter.MinTrailing
 	c.NoLegacyTelemetry = true

@@ -8,6 +8,8 @@ root=$(cd ../.. && pwd)
 out=$root/out/clients
 document=$root/httpapi/openapi.yaml
 mkdir -p "$out"
+# Maven exits before the JVM's optimizing compiler pays off.
+export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}"
 
 skip() {
   mkdir -p "$root/out/test"

@@ -71,8 +71,8 @@ func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 
 // dropUnsupportedTrace removes a command's trace context if the cluster's version cannot store it yet,
 // because tracing must not cause a message to be rejected. A follower cannot tell whether that is the
-// case until it has the leader's status. Until then it returns [fsm.ErrNoLeader], so that the command
-// is retried.
+// case until it has a conclusive status of the leader. Until then it returns [fsm.ErrNoLeader], so that
+// the command is retried.
 func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	if c.Trace == (fsm.TraceContext{}) {
 		return nil
@@ -80,7 +80,7 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	leader := g.cfg.Raft.RemoteLeader()
 	// Read the leader's status before the adopted version. They are updated in the opposite order, so
 	// the version is then at least as new as the status.
-	informed := g.cfg.Raft.Serving() || g.cfg.Mesh.Contact(leader).View != nil
+	informed := g.cfg.Raft.Serving() || isConclusive(g.cfg.Mesh.Contact(leader).View)
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
 	case informed:
@@ -90,6 +90,12 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 		return fsm.ErrNoLeader
 	}
 	return nil
+}
+
+// isConclusive reports whether a leader's status would show it if the cluster had adopted trace contexts.
+// After a restart, a node has recorded that version but reports no adoption until it has replayed its log.
+func isConclusive(v *mesh.View) bool {
+	return v != nil && (v.Noted < fsm.TraceContexts || v.Commit > 0 && v.Applied >= v.Commit)
 }
 
 // Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has

@@ -65,3 +65,19 @@ func TestOnlyAMemberRaisesTheRecordedVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestALeaderThatReplaysItsLogCannotRuleOutTraces(t *testing.T) {
+	for name, c := range map[string]struct {
+		status mesh.Status
+		want   bool
+	}{
+		"an earlier release": {mesh.Status{}, true},
+		"just restarted":     {mesh.Status{Noted: fsm.LastVersion}, false},
+		"replaying":          {mesh.Status{Noted: fsm.LastVersion, Applied: 1, Commit: 900}, false},
+		"about to adopt":     {mesh.Status{Noted: fsm.LastVersion, Applied: 900, Commit: 900}, true},
+	} {
+		if got := isConclusive(&mesh.View{Status: c.status}); got != c.want {
+			t.Errorf("%s: the status is conclusive: %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"runtime"
@@ -18,7 +17,6 @@ func TestMain(m *testing.M) {
 	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // The process may not be allowed to lock memory.
 		storage.BoltLocked = syscall.Munlock(some) == nil
 	}
-	_ = flag.Set("test.parallel", "6") // the tests spend most of their time waiting
 	code := m.Run()
 	if left := leftovers(); code == 0 && left != "" {
 		fmt.Fprintln(os.Stderr, "goroutines left behind:\n"+left)

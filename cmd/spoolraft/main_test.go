@@ -15,7 +15,6 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "3") // the tests spend much of their time waiting
 	flag.Parse()
 	if testing.Short() {
 		os.Exit(m.Run())

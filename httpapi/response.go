@@ -2,12 +2,13 @@ package httpapi
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
@@ -59,7 +60,7 @@ func (c *request) respondBody(status int, contentType, body string) error {
 	c.holdWhileWriting(len(body))
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
-	n, err := io.WriteString(c.w, body)
+	n, err := c.w.Write(input.AsBytes(body)) // WriteString would need a system call for every 4 KiB.
 	c.bytesOut = int64(n)
 	return err
 }

@@ -79,3 +79,6 @@ func Trim(value string) string { return strings.Trim(value, " \t") }
 
 // AsString converts b to a string without copying it. The caller must never change b again.
 func AsString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// AsBytes converts s to bytes without copying it. Nothing may change the bytes.
+func AsBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

@@ -116,12 +116,24 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
 }
 
+// drainDetector notices that payloads leave memory faster than the log grows. The log and the next
+// snapshot together then get smaller with every check that the snapshot waits.
+type drainDetector struct{ inMemory, logBytes int64 } // at the previous check
+
+// check reports whether waiting has paid since the previous call.
+func (d *drainDetector) check(inMemory, logBytes int64) bool {
+	draining := d.inMemory-inMemory > logBytes-d.logBytes
+	*d = drainDetector{inMemory, logBytes}
+	return draining
+}
+
 // Run takes a snapshot whenever one is due. On a low disk, one is due as soon as it frees anything.
 func (s *Scheduler) Run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.cfg.Replica.PayloadMark())
 	again := time.Now() // when a snapshot may next be taken although it frees little
 	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
 	var idle idleDetector
+	var drain drainDetector
 	for wait := snapshotCheckInterval; ; {
 		needed := false
 		select {
@@ -147,6 +159,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 		if idle.due(g, s.cfg.MinBytes) && time.Now().After(again) {
 			g.Limit = min(g.Limit, g.Bytes)
 		}
+		draining := drain.check(int64(s.cfg.Replica.Shared().PayloadSizes().InMemory), s.cfg.Store.Log.Bytes.Load())
 		if (g.Bytes < g.Limit || s.replaying()) && !needed {
 			free = 0
 			continue
@@ -154,7 +167,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 		if free++; s.peerSaving() {
 			free = 0
 		}
-		if !needed && !snapshotTurn(free, s.rank(), g.Bytes, g.Limit) {
+		if !needed && (draining || !snapshotTurn(free, s.rank(), g.Bytes, g.Limit)) {
 			continue
 		}
 		begun := time.Now()

@@ -47,3 +47,22 @@ func TestEarlySnapshotWhenIdle(t *testing.T) {
 		}
 	}
 }
+
+func TestASnapshotWaitsWhileABacklogDrains(t *testing.T) {
+	var drain drainDetector
+	for _, step := range []struct {
+		name               string
+		inMemory, logBytes int64
+		want               bool
+	}{
+		{"filling", 1_000, 1_100, false},
+		{"draining", 700, 1_110, true},
+		{"draining slowly beside many sends", 600, 1_500, false},
+		{"draining again", 0, 1_520, true},
+		{"idle", 0, 1_520, false},
+	} {
+		if got := drain.check(step.inMemory, step.logBytes); got != step.want {
+			t.Errorf("%s: the snapshot waits: %t", step.name, got)
+		}
+	}
+}

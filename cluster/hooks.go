@@ -52,9 +52,12 @@ func (n *Node) onLogWritten(took time.Duration) {
 
 // onResults settles the commands of an applied entry that wait at this node.
 func (n *Node) onResults(l *raft.Log, a *replica.Applied) {
-	n.batcher.OnApplied(l.Data, a)
+	proposedHere := n.batcher.OnApplied(l.Data, a)
 	n.forwarder.OnApplied(l.Extensions, a.Results)
 	n.noticed.OnEnded(l.Index)
+	for i := 0; !proposedHere && i < len(a.Results); i++ { // A follower never answers a receive from its own results.
+		a.Results[i].Recycle()
+	}
 }
 
 // onApplied updates the memory budget, the long polls and the metrics after a batch. It does not
@@ -64,11 +67,23 @@ func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 	n.capacity.OnApplied(b, a.Results)
 	n.waits.Applied(b, a.Results)
 	for i := range a.Results {
-		hit := a.Results[i].Code == fsm.CodeDuplicate || a.Results[i].Code == fsm.CodeDedupClaimed
-		if c := &b.Commands[i]; hit && c.Keyed && a.Index > n.store.Held {
-			n.metrics.dedupHits.WithLabelValues(c.Spool).Inc()
+		if c := &b.Commands[i]; a.Index > n.store.Held {
+			if hits := dedupHits(c, &a.Results[i]); hits > 0 {
+				n.metrics.dedupHits.WithLabelValues(c.Spool).Add(float64(hits))
+			}
 		}
 	}
+}
+
+// dedupHits returns how many of a command's deduplication keys were already remembered.
+func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
+	switch {
+	case c.Op == fsm.OpSendMany:
+		return r.Retries
+	case c.Keyed && (r.Code == fsm.CodeDuplicate || r.Code == fsm.CodeDedupClaimed):
+		return 1
+	}
+	return 0
 }
 
 // lastNoticed returns the index of the last entry that a follower may have applied before this leader

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -307,4 +308,59 @@ func BenchmarkBatch(b *testing.B) {
 		}
 		report(b)
 	})
+}
+
+// BenchmarkBundles measures one message while a backlog is filled and then drained in batches of 1,000,
+// including the decoding of the log entries.
+func BenchmarkBundles(b *testing.B) {
+	const backlog, leasedAtOnce = 2_000, 8 // in batches
+	var m *fsm.Machine
+	var entry fsm.Batch
+	index, commands := uint64(1), make([]fsm.Command, fsm.MaxBundled)
+	apply := func(c fsm.Command) fsm.Result {
+		index++
+		data := fsm.AppendBatch(nil, fsm.Batch{NowMs: int64(index), Commands: []fsm.Command{c}})
+		text := string(data)
+		b.StartTimer()
+		defer b.StopTimer()
+		if err := entry.DecodeShared(data, text); err != nil {
+			b.Fatal(err)
+		}
+		return m.Apply(index, entry)[0]
+	}
+	b.StopTimer()
+	var filling time.Duration
+	for range b.N {
+		m = started(b)
+		apply(fsm.AdoptRules(fsm.LastVersion, true))
+		apply(fsm.Command{Op: fsm.OpUpdateQueue, Spool: "default", Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 300}}})
+		filling -= b.Elapsed()
+		for n := range backlog {
+			for i := range commands {
+				commands[i] = keyed(uint64(n*len(commands)+i), payload)
+			}
+			sends, _ := fsm.Bundled(commands, fsm.MaxPayloadBytes)
+			apply(sends)
+		}
+		filling += b.Elapsed()
+		for range backlog / leasedAtOnce {
+			var leased [leasedAtOnce]fsm.Result
+			for i := range leased {
+				leased[i] = apply(fsm.Command{Op: fsm.OpReceiveMany, Spool: "default", Queue: "q", Count: fsm.MaxBundled, MaxBytes: fsm.MaxPayloadBytes})
+			}
+			for _, r := range slices.Backward(leased[:]) {
+				for i, d := range r.Deliveries {
+					commands[i] = fsm.Command{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}}
+				}
+				acks, _ := fsm.Bundled(commands, fsm.MaxPayloadBytes)
+				apply(acks)
+			}
+		}
+		if left := m.PayloadSizes().InMemory; left != 0 {
+			b.Fatalf("%d bytes are left", left)
+		}
+	}
+	messages := float64(b.N * backlog * len(commands))
+	b.ReportMetric(float64(filling)/messages, "ns/send")
+	b.ReportMetric(float64(b.Elapsed()-filling)/messages, "ns/receive+ack")
 }

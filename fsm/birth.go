@@ -132,7 +132,7 @@ func (b *Batch) Texts() iter.Seq[string] {
 		for i := range b.Commands {
 			commands := b.Commands[i].Sends()
 			if commands == nil {
-				commands = b.Commands[i : i+1]
+				commands = Batch{Commands: b.Commands[i : i+1]}.Unbundled().Commands
 			}
 			for j := range commands {
 				if text := commands[j].storedText(); text != "" && !yield(text) {

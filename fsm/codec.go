@@ -32,10 +32,11 @@ func (e LaterError) Error() string {
 // decoder reads the primitives of the log format. After the first failure it sets err and
 // returns zeros.
 type decoder struct {
-	b      []byte
-	err    error
-	nested bool   // it is reading the items of an OpSendInOrder
-	shared string // if not empty, a copy of the whole input; b holds the unread rest of that input
+	b       []byte
+	err     error
+	nested  bool     // it is reading the items of an OpSendInOrder
+	omitted fieldSet // the fields that the commands of a bundle lack
+	shared  string   // if not empty, a copy of the whole input; b holds the unread rest of that input
 }
 
 // minSharedBytes is the length from which a payload points into its entry instead of being
@@ -156,8 +157,13 @@ func (d *decoder) payload() string {
 	if d.shared == "" || len(b) < minSharedBytes {
 		return string(b)
 	}
+	return d.justRead(len(b))
+}
+
+// justRead returns the last n bytes that were read, as a part of the shared copy.
+func (d *decoder) justRead(n int) string {
 	end := len(d.shared) - len(d.b)
-	return d.shared[end-len(b) : end]
+	return d.shared[end-n : end]
 }
 
 // end returns the first error. Leftover bytes are an error too.

@@ -23,6 +23,10 @@ func (c *Command) Footprint() int {
 		for i := range c.Sends() {
 			size += c.Ordered.Sends[i].Footprint()
 		}
+	case c.Op == OpSendMany:
+		size = c.Len()*messageBytes + c.DataBytes()
+	case c.Op == OpAckMany:
+		size = c.Len() * receiptBytes
 	case c.Adds(), c.Op == OpAckAndSend:
 		size = messageBytes + c.DataBytes()
 		if c.Envelope.Group() != "" {

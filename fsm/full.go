@@ -39,7 +39,7 @@ func (f *FullNode) String() string { return "the node " + f.Name + " has too lit
 // free space.
 func (c *Command) Adds() bool {
 	switch c.Op {
-	case OpSend, OpSendInOrder, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
+	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
 		return true
 	case OpPutDocument:
 		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument

@@ -54,7 +54,7 @@ type namedCommand struct {
 // everyCommand returns every command with every field that it takes, in each form that the
 // field can have.
 func everyCommand() []namedCommand {
-	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands())
+	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands())
 }
 
 // laterCommands returns the commands that need the cluster to adopt a version first.
@@ -195,6 +195,7 @@ func TestGoldenLog(t *testing.T) {
 	commands(expiryCommands())
 	commands(topicCommands())
 	commands(tenantCommands())
+	commands(bundleCommands())
 	golden(t, "log.golden", lines)
 
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})
@@ -381,7 +382,7 @@ func TestGoldenState(t *testing.T) {
 	for _, named := range laterCommands() {
 		step(named.name, laterMs+400_000, named.c)
 	}
-	for _, named := range slices.Concat(deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands()) {
+	for _, named := range slices.Concat(deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands()) {
 		if r := step(named.name, laterMs+400_000, named.c); r[0].Code != fsm.CodeOK {
 			t.Errorf("%s: code %d", named.name, r[0].Code)
 		}

@@ -102,7 +102,7 @@ func (c *Command) receiptKey() Fingerprint {
 	request := *c
 	request.Trace, request.Reason = TraceContext{}, ""
 	request.Route = nil
-	sum := sha256.Sum256(appendCommand(make([]byte, 0, 512), &request))
+	sum := sha256.Sum256(appendCommand(make([]byte, 0, 512), &request, 0))
 	return Fingerprint(sum[:])
 }
 

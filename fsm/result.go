@@ -158,14 +158,14 @@ type Result struct {
 	Collision        bool      // a send was stored although its key is remembered; see [Command.Attempt]
 	ID               MessageID // OpMarkAndSend: zero if the record was already handled
 	Moves            uint32    // the message's count of state changes, for its handle (sends) or its lease (receives)
-	Retries          uint32
-	LeaseExpiresAtMs int64 // 0 if the lease never expires; for OpClaim, when the claim lapses
-	CreatedAtMs      int64 // when a received message was created; 0 before [MessageTimes]
+	Retries          uint32    // OpSendMany: how many of its sends were duplicates
+	LeaseExpiresAtMs int64     // 0 if the lease never expires; for OpClaim, when the claim lapses
+	CreatedAtMs      int64     // when a received message was created; 0 before [MessageTimes]
 	RetryAfterMs     int64
 	Max              uint64       // the limit that caused a rejection; for a takeover by OpMoveMark, the mark's position
 	Version          uint64       // OpPutDocument, OpSubscribe: the new version; for a takeover by OpMoveMark, the new generation
 	Trace            TraceContext // the trace context of a received message; loaded together with Payload
-	Payload          string       // see [Result.Load]
+	Payload          string       // see [Result.Load] and [Result.Unbundle]
 	Queue            *QueueInfo   // set by OpCreateQueue and OpUpdateQueue; for CodeQueueReplaced, the current queue
 	Deliveries       []Delivery   // OpReceiveMany: at least one if Code is CodeOK
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool

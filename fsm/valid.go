@@ -27,6 +27,7 @@ func (c *Command) valid() bool {
 		has&hasMark != 0 && !c.validMark(),
 		has&hasOnce != 0 && (c.WindowSeconds > MaxClaimWindowSeconds || c.WindowSeconds > 0 && c.MaxKeys < 1),
 		has&hasJob != 0 && !c.validJob(),
+		has&hasBundle != 0 && c.bundle().count == 0,
 		has&hasOrdered != 0 && !c.validSends(),
 		has&hasPatch != 0 && c.Patch.Set&FieldDeadLetterQueue != 0 && c.Patch.To.DeadLetterQueue == c.Queue,
 		options&optEnvelope != 0 && c.Envelope.Tenant() != "" && !ValidTenant(c.Envelope.Tenant()),

@@ -83,6 +83,9 @@ const (
 
 	// Tenants adds [Envelope.Tenant], [Settings.TenantConcurrency], [Job.Tenant] and [QueryTenants].
 	Tenants Version = 28
+
+	// Bundles adds [OpSendMany] and [OpAckMany].
+	Bundles Version = 28
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -107,6 +110,9 @@ var laterOps = [...]Version{
 	OpDeleteTopic: Topics,
 	OpSubscribe:   Topics,
 	OpUnsubscribe: Topics,
+
+	OpSendMany: Bundles,
+	OpAckMany:  Bundles,
 }
 
 // Needs returns the lowest version that understands the command: the maximum over its

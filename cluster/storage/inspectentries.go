@@ -33,7 +33,7 @@ type LogEntry struct {
 	Kind        string
 	AppendedAt  time.Time // by the clock of the leader that made the entry
 
-	Batch   fsm.Batch    // set for EntryBatch
+	Batch   fsm.Batch    // set for EntryBatch; without bundles
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
@@ -86,6 +86,7 @@ func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 		if e.Batch, err = fsm.DecodeBatch(l.Data); err != nil {
 			err = fmt.Errorf("entry %d is not a batch that this version can read: %w", l.Index, err)
 		}
+		e.Batch = e.Batch.Unbundled()
 	case raft.LogConfiguration:
 		e.Kind = EntryConfiguration
 		err = sheltered(path, func() error { // Raft panics on data that it cannot decode.

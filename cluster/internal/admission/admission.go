@@ -124,6 +124,10 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 		return items
 	}
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
+		if i.Command().Op == fsm.OpSendMany { // The caller then proposes the sends one by one.
+			i.Resolve(full.Refusal())
+			return true
+		}
 		if !a.adds(i.Command()) {
 			return false
 		}

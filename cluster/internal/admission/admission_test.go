@@ -63,7 +63,8 @@ func newLeader(t *testing.T) *leader {
 	})
 	dispatcher := propose.NewDispatcher(propose.DispatcherConfig{
 		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: -1, Explain: func(err error) error { return err },
-		Offer: func(_ context.Context, items []*propose.Item) { controller.Accept(items...) },
+		Offer:     func(_ context.Context, items []*propose.Item) { controller.Accept(items...) },
+		MayBundle: func() bool { return true },
 	})
 	return &leader{n, t, dispatcher, func() {
 		free = 1 << 20
@@ -97,6 +98,9 @@ func TestAFullClusterRejectsOnlyWhatWouldGrowIt(t *testing.T) {
 	}
 	if out, _ := l.do(fsm.SendInOrder([]fsm.Command{send("stored"), send("new")})); out.Result.FullNode() == nil || len(out.Result.Sent) != 1 {
 		t.Errorf("an ordered send that begins with a stored message got %+v", out)
+	}
+	if outs := l.dispatcher.DoAll(t.Context(), []fsm.Command{send("new"), send("stored")}); outs[0].Result.FullNode() == nil || outs[1].Result.Code != fsm.CodeDuplicate {
+		t.Errorf("a batch of a new and a stored send got %+v", outs)
 	}
 	if out, _ := l.do(receive); out.Err != nil || out.Result.Code != fsm.CodeOK {
 		t.Errorf("a receive got %+v", out)

@@ -295,8 +295,9 @@ func (b *Batcher) StampFrom(ms int64) {
 	b.lastMs = max(b.lastMs, ms)
 }
 
-// OnApplied ends an entry in flight after the state machine has applied it.
-func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
+// OnApplied ends an entry in flight after the state machine has applied it. It reports whether the
+// entry was in flight here, in which case its callers now have its results.
+func (b *Batcher) OnApplied(data []byte, a *replica.Applied) bool {
 	var found *proposal
 	b.mu.Lock()
 	for _, p := range b.inFlight {
@@ -311,6 +312,7 @@ func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
 	if found != nil {
 		b.end(found, a, nil)
 	}
+	return found != nil
 }
 
 // end settles the commands of an entry and proposes the next entry. Only the first call for an
@@ -320,7 +322,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		return
 	}
 	took := time.Since(p.begun)
-	b.cfg.Observe(len(p.items), took)
+	b.cfg.Observe(p.commands, took)
 	for n, i := range p.items {
 		i.leave()
 		p.describe(i, a)

@@ -50,15 +50,16 @@ func (q *commandQueue) drain() []*Item {
 
 // batch is the commands of one log entry or frame.
 type batch struct {
-	items []*Item
-	bytes int
+	items    []*Item
+	bytes    int
+	commands int // counts each command in a bundle
 }
 
 // add moves an item into the batch, or drops it if its caller has withdrawn it. It reports false
 // if the batch is too full for it.
 func (b *batch) add(from *commandQueue, i *Item) bool {
 	size := i.bytes()
-	if len(b.items) == maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
+	if b.commands+i.cmd.Len() > maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
 		return false
 	}
 	from.count(i, -1)
@@ -68,6 +69,7 @@ func (b *batch) add(from *commandQueue, i *Item) bool {
 	}
 	b.items = append(b.items, i)
 	b.bytes += size
+	b.commands += i.cmd.Len()
 	return true
 }
 

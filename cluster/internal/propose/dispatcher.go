@@ -3,6 +3,7 @@ package propose
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,8 @@ type DispatcherConfig struct {
 	Raft       *raftview.View
 	Requests   *lifecycle.Requests
 	LeaderWait time.Duration // how long a command waits for a leader before it is refused
+
+	MayBundle func() bool // reports whether the cluster has adopted [fsm.Bundles]
 
 	// Offer passes items to the leader's admission or to the [Forwarder], or refuses them. It may
 	// reorder the slice.
@@ -45,12 +48,53 @@ func (d *Dispatcher) Do(ctx context.Context, cmd *fsm.Command, late func(fsm.Res
 // DoAll returns the outcomes of several commands, which keep their order and may share a
 // deduplication key.
 func (d *Dispatcher) DoAll(ctx context.Context, cmds []fsm.Command) []fsm.Outcome {
+	if outs, ok := d.doBundled(ctx, cmds); ok {
+		return outs
+	}
 	c := newCall(len(cmds), nil)
 	for i := range cmds {
 		c.items[i].cmd = &cmds[i]
 	}
 	d.dispatch(ctx, c, callID{number: d.calls.Add(1)})
 	return c.outs
+}
+
+// doBundled proposes commands as one bundle. It reports false if they cannot form one, or if the
+// bundle was rejected as a whole, for example because one of its keys is in flight. None of the
+// commands has been applied then, and each must be judged by itself.
+func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.Outcome, bool) {
+	if !d.cfg.MayBundle() {
+		return nil, false
+	}
+	bundle, ok := fsm.Bundled(cmds, MaxBatchBytes)
+	if !ok {
+		return nil, false
+	}
+	out := d.Do(ctx, &bundle, nil)
+	if out.Err == nil && out.Result.Code != fsm.CodeOK {
+		return nil, false
+	}
+	outs, err := slices.Grow(*spareOutcomes.Get().(*[]fsm.Outcome), len(cmds))[:len(cmds)], out.Err
+	if err == nil && out.Result.Unbundle(outs) != nil {
+		err = Unknown("the results of a batch are malformed")
+	}
+	if err != nil {
+		for i := range outs {
+			outs[i] = fsm.Outcome{Err: err}
+		}
+	}
+	return outs, true
+}
+
+// spareOutcomes holds empty lists for the outcomes of bundles, which are often larger than their messages.
+var spareOutcomes = sync.Pool{New: func() any { return new([]fsm.Outcome) }}
+
+// Recycle lets a later call of DoAll reuse the outcomes of an earlier one.
+func Recycle(outs []fsm.Outcome) {
+	if len(outs) > 1 { // A single outcome is a part of its call.
+		clear(outs)
+		spareOutcomes.Put(new(outs[:0]))
+	}
 }
 
 // dispatch offers the commands of a call until each has an outcome.

@@ -2,6 +2,7 @@ package propose
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,5 +28,68 @@ func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {
 		if out := d.Do(t.Context(), &cmd, nil); offers != want || (out.Err == nil) != (want == 2) {
 			t.Errorf("after %q, the command was offered %d times and ended with %v", first, offers, out.Err)
 		}
+	}
+}
+
+// The leader rejects a bundle as a whole if one of its keys is in flight. That must fail only one send.
+func TestABundleWithAKeyInFlightIsOfferedAsSingleSends(t *testing.T) {
+	n, b := parttest.New(t, nil), testBatcher()
+	b.Submit(new(outcomes).item(0, keyed("q", "busy", "")))
+	inFlight := b.queue.take().items[0]
+	var proposed []fsm.Op
+	d := NewDispatcher(DispatcherConfig{
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Offer: func(_ context.Context, items []*Item) {
+			b.Submit(items...)
+			for _, i := range b.queue.take().items {
+				proposed = append(proposed, i.cmd.Op)
+				i.leave()
+				i.settle(fsm.Result{}, nil)
+			}
+		},
+	})
+	outs := d.DoAll(t.Context(), []fsm.Command{keyed("q", "before", ""), keyed("q", "busy", ""), keyed("q", "after", "")})
+	for i, want := range []fsm.Code{fsm.CodeOK, fsm.CodeDedupInFlight, fsm.CodeOK} {
+		if outs[i].Err != nil || outs[i].Result.Code != want {
+			t.Errorf("send %d: %+v, want code %d", i, outs[i], want)
+		}
+	}
+	if !slices.Equal(proposed, []fsm.Op{fsm.OpSend, fsm.OpSend}) {
+		t.Errorf("proposed the commands %v", proposed)
+	}
+	if inFlight.leave(); len(b.keys.keys) != 0 {
+		t.Errorf("%d keys stayed in flight", len(b.keys.keys))
+	}
+}
+
+func TestTheKeysOfABundleAreInFlight(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	bundle, _ := fsm.Bundled([]fsm.Command{keyed("q", "a", ""), keyed("q", "b", ""), keyed("q", "a", "")}, MaxBatchBytes)
+	b.Submit(o.item(0, bundle), o.item(1, keyed("q", "b", "")), o.item(2, keyed("other", "b", "")))
+	if len(o.got) != 1 || o.got[1].Result.Code != fsm.CodeDedupInFlight {
+		t.Fatalf("settled: %+v", o.got)
+	}
+	taken := b.queue.take()
+	if taken.commands != 4 {
+		t.Errorf("the entry counts %d commands, want 4", taken.commands)
+	}
+	for _, i := range taken.items {
+		i.leave()
+	}
+	if len(b.keys.keys) != 0 {
+		t.Errorf("%d keys stayed in flight", len(b.keys.keys))
+	}
+}
+
+// After an unknown outcome, a second attempt could store a send without a key twice.
+func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
+	n, offers, broken := parttest.New(t, nil), 0, Unknown("the link broke")
+	d := NewDispatcher(DispatcherConfig{
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Offer: func(_ context.Context, items []*Item) { offers++; RefuseAll(items, broken) },
+	})
+	outs := d.DoAll(t.Context(), []fsm.Command{keyed("q", "a", ""), keyed("q", "b", "")})
+	if offers != 1 || len(outs) != 2 || outs[0].Err != broken || outs[1].Err != broken {
+		t.Errorf("after %d offers: %+v", offers, outs)
 	}
 }

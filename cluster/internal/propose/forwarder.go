@@ -130,7 +130,7 @@ func (f *Forwarder) OnLeaderChanged() {
 }
 
 func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
-	f.sent(len(fr.items))
+	f.sent(fr.commands)
 	typ := peer.FramePropose
 	if ts := tracesOf(fr.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
 		typ, fr.payload = peer.FrameTracedPropose, appendTraces(nil, ts)

@@ -15,7 +15,7 @@ type Item struct {
 	to    sink
 	slot  int // the item's position in its sink
 	call  callID
-	keys  *keySet
+	held  heldKeys
 	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
 
@@ -73,7 +73,7 @@ func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
 // encodedBytes estimates the length of the item's encoding.
 func (i *Item) encodedBytes() int {
-	return itemOverheadBytes*(1+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)
+	return itemOverheadBytes*(i.cmd.Len()+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)
 }
 
 const itemOverheadBytes = 64

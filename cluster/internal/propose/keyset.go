@@ -2,6 +2,7 @@ package propose
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -13,22 +14,43 @@ type flightKey uint64
 
 var flightSeed = maphash.MakeSeed()
 
-// eachKey calls f with everything by which a retry of the command can be recognized: its
+// appendKeys appends everything by which a retry of the command can be recognized: its
 // deduplication keys, and the leased message of a repeatable ack-and-send.
-func eachKey(c *fsm.Command, f func(flightKey)) {
-	type sent struct {
-		spool, queue, topic string
-		key                 fsm.Fingerprint
-	}
+func appendKeys(keys []flightKey, c *fsm.Command) []flightKey {
 	if c.Keyed && (c.Op == fsm.OpSend || c.Op == fsm.OpAckAndSend) {
-		f(flightKey(maphash.Comparable(flightSeed, sent{c.Spool, c.Queue, c.Topic, c.Key})))
+		keys = append(keys, destinationOf(c).with(c.Key))
 	}
 	if c.Repeatable && c.Op == fsm.OpAckAndSend {
-		f(flightKey(maphash.Comparable(flightSeed, fsm.MessageID{Queue: c.Token.Queue, Message: c.Token.Message})))
+		keys = append(keys, flightKey(maphash.Comparable(flightSeed, fsm.MessageID{Queue: c.Token.Queue, Message: c.Token.Message})))
 	}
 	for i := range c.Sends() {
-		eachKey(&c.Sends()[i], f)
+		keys = appendKeys(keys, &c.Sends()[i])
 	}
+	if c.Op == fsm.OpSendMany {
+		keys = appendBundledKeys(keys, c)
+	}
+	return keys
+}
+
+func appendBundledKeys(keys []flightKey, c *fsm.Command) []flightKey {
+	keys, to := slices.Grow(keys, c.Len()), destinationOf(c)
+	for send := range c.Unbundle() {
+		if send.Keyed {
+			keys = append(keys, to.with(send.Key))
+		}
+	}
+	return keys
+}
+
+// destination is the hash of a queue or a topic.
+type destination uint64
+
+func destinationOf(c *fsm.Command) destination {
+	return destination(maphash.Comparable(flightSeed, [...]string{c.Spool, c.Queue, c.Topic}))
+}
+
+func (d destination) with(key fsm.Fingerprint) flightKey {
+	return flightKey(uint64(d) ^ maphash.Comparable(flightSeed, key))
 }
 
 // keySet holds the keys that are in flight during one leadership. It lets the leader quickly
@@ -45,54 +67,69 @@ type flight struct {
 	items int
 }
 
+// heldKeys are the keys that an item has in a set.
+type heldKeys struct {
+	set    *keySet
+	keys   []flightKey
+	single [1]flightKey // saves an allocation for a single send
+}
+
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys as in flight. It reports false if another call has the key in flight,
+// enter records the item's keys as in flight. It reports false if another call has one of them in flight,
 // unless the argument always is true. It never rejects ordered sends or repeatable ack-and-sends,
 // because only the state machine can tell which of their messages are already stored.
-func (s *keySet) enter(i *Item, always bool) (entered bool) {
+func (s *keySet) enter(i *Item, always bool) bool {
+	keys := appendKeys(i.held.single[:0], i.cmd)
+	if len(keys) == 0 {
+		return true
+	}
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
-	entered = true
-	eachKey(i.cmd, func(k flightKey) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for n, k := range keys {
 		f, taken := s.keys[k]
 		// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
-		free := !taken || f.first.state.Load() == itemWithdrawn
-		if free {
+		if !taken || f.first.state.Load() == itemWithdrawn {
 			f.first = i
 		}
-		if entered = always || free || i.call != (callID{}) && i.call == f.first.call; entered {
-			f.items++
-			s.keys[k] = f
-			i.keys = s
+		if !always && f.first != i && (i.call == callID{} || i.call != f.first.call) {
+			s.remove(keys[:n])
+			return false
 		}
-	})
-	return entered
+		f.items++
+		s.keys[k] = f
+	}
+	i.held.set, i.held.keys = s, keys
+	return true
+}
+
+// remove ends one use of each key. The caller holds the lock.
+func (s *keySet) remove(keys []flightKey) {
+	for _, k := range keys {
+		if f := s.keys[k]; f.items > 1 {
+			f.items--
+			s.keys[k] = f
+		} else {
+			delete(s.keys, k)
+		}
+	}
 }
 
 // has reports whether a key of the command is in flight.
-func (s *keySet) has(c *fsm.Command) (found bool) {
+func (s *keySet) has(c *fsm.Command) bool {
+	keys := appendKeys(nil, c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	eachKey(c, func(k flightKey) { found = found || s.keys[k].items > 0 })
-	return found
+	return slices.ContainsFunc(keys, func(k flightKey) bool { return s.keys[k].items > 0 })
 }
 
 // leave removes the item's keys from the set of keys in flight, whatever its outcome.
 func (i *Item) leave() {
-	if i.keys == nil {
-		return
+	if s := i.held.set; s != nil {
+		s.mu.Lock()
+		s.remove(i.held.keys)
+		s.mu.Unlock()
+		i.held = heldKeys{}
 	}
-	i.keys.mu.Lock()
-	eachKey(i.cmd, func(k flightKey) {
-		if f := i.keys.keys[k]; f.items > 1 {
-			f.items--
-			i.keys.keys[k] = f
-		} else {
-			delete(i.keys.keys, k)
-		}
-	})
-	i.keys.mu.Unlock()
-	i.keys = nil
 }

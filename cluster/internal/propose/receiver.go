@@ -73,7 +73,7 @@ func (r *Receiver) Handle(f peer.Frame) error {
 	buffers.outs = slices.Grow(buffers.outs[:0], len(cmds))[:len(cmds)]
 	fw := &forwarded{from: r, id: f.ID, frame: frame, left: len(cmds), frameBuffers: buffers}
 	all, items := make([]Item, len(cmds)), make([]*Item, len(cmds))
-	slot := 0
+	slot, commands := 0, 0
 	for _, run := range runs {
 		var call callID
 		if run.call != 0 {
@@ -85,10 +85,11 @@ func (r *Receiver) Handle(f peer.Frame) error {
 			items[slot] = i
 			i.resume(r.cfg.Tracer, ts)
 			slot++
+			commands += i.cmd.Len()
 		}
 	}
 	r.open.Add(1)
-	r.cfg.Received(len(cmds))
+	r.cfg.Received(commands)
 	r.cfg.Accept(items...)
 	return nil
 }
@@ -125,6 +126,9 @@ func (fw *forwarded) respond() {
 	splitResults(fw.outs, func(first int, part []fsm.Outcome, bytes int) {
 		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(make([]byte, 0, bytes), first, part))
 	})
+	for i := range fw.outs {
+		fw.outs[i].Result.Recycle()
+	}
 	clear(fw.batch.Commands)
 	clear(fw.outs)
 	spareBuffers.Put(fw.frameBuffers)

@@ -19,7 +19,11 @@ type ticket struct {
 // may take the result from its own state. The result of a receive can differ, because it depends on
 // which payloads the node can read.
 func followerMaySettle(c *fsm.Command) bool {
-	return c.Op == fsm.OpSend || c.Op == fsm.OpSendInOrder || c.Op == fsm.OpAck || c.Op == fsm.OpAckAndSend
+	switch c.Op {
+	case fsm.OpSend, fsm.OpSendInOrder, fsm.OpSendMany, fsm.OpAck, fsm.OpAckMany, fsm.OpAckAndSend:
+		return true
+	}
+	return false
 }
 
 // ticketsOf returns the tickets for the items of an entry.

@@ -44,7 +44,7 @@ func (p *proposal) describe(i *Item, a *replica.Applied) {
 		return
 	}
 	i.span.AddEvent("proposed", trace.WithTimestamp(p.begun))
-	i.span.SetAttributes(attribute.Int("spoolraft.entry.commands", len(p.items)))
+	i.span.SetAttributes(attribute.Int("spoolraft.entry.commands", p.commands))
 	if a != nil {
 		i.span.AddEvent("committed", trace.WithTimestamp(a.Committed))
 		i.span.AddEvent("applied")

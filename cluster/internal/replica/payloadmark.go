@@ -28,7 +28,11 @@ func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 
 func payloadBytes(b *fsm.Batch) (bytes int64) {
 	for i := range b.Commands {
-		bytes += int64(len(b.Commands[i].Payload))
+		if c := &b.Commands[i]; c.Op == fsm.OpSendMany {
+			bytes += int64(c.DataBytes()) // This includes the keys, which a snapshot would write again too.
+		} else {
+			bytes += int64(len(c.Payload))
+		}
 	}
 	return bytes
 }

@@ -161,18 +161,9 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil
-	unseen := r.left // A message with a text in memory exists. Only the others need a lookup.
-	for _, text := range r.texts {
-		if text != "" {
-			unseen--
-		}
-	}
 	for i, after := range r.after {
-		if r.place != nil || r.texts[i] == "" {
-			if unseen == 0 || !exists(r.first+uint64(after)) {
-				continue
-			}
-			unseen--
+		if !exists(r.first + uint64(after)) {
+			continue
 		}
 		if c.after = append(c.after, after); r.place == nil {
 			c.texts = append(c.texts, r.texts[i])

@@ -14,12 +14,11 @@ const (
 // most fields take two bytes or fewer. An image may share the pages and leaves of an earlier epoch, so the
 // table copies those before it changes them. The zero value is an empty table.
 type table[R row, V comparable] struct {
-	epoch   uint64
-	shared  bool // the pages slice is shared with an image
-	pages   []part[page[R, V]]
-	rows    int
-	bytes   int // the size of all leaves
-	changed int // the index in its page of the leaf that changed last, where a search looks first
+	epoch  uint64
+	shared bool // the pages slice is shared with an image
+	pages  []part[page[R, V]]
+	rows   int
+	bytes  int // the size of all leaves
 }
 
 type page[R row, V comparable] struct {
@@ -47,11 +46,6 @@ func partFor[T any](parts []part[T], k rowKey) (i int) {
 	return i
 }
 
-// belongsIn reports whether partFor would return i.
-func belongsIn[T any](parts []part[T], i int, k rowKey) bool {
-	return i < len(parts) && (i == 0 || !k.less(parts[i].from)) && (i+1 == len(parts) || k.less(parts[i+1].from))
-}
-
 // firstColumn yields the first field of each row, in order.
 func (t *table[R, V]) firstColumn(yield func(uint64) bool) {
 	var r R
@@ -76,11 +70,7 @@ func (t *table[R, V]) Len() int { return t.rows }
 // have a page.
 func (t *table[R, V]) locate(k rowKey) (p, l, i int, found bool) {
 	p = partFor(t.pages, k)
-	if leaves := t.pages[p].to.leaves; belongsIn(leaves, t.changed, k) {
-		l = t.changed
-	} else {
-		l = partFor(leaves, k)
-	}
+	l = partFor(t.pages[p].to.leaves, k)
 	i, found = t.leaf(p, l).search(k)
 	return p, l, i, found
 }
@@ -173,7 +163,6 @@ func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
 
 // own returns a leaf that may be changed. It first copies the leaf and its page if an image may share them.
 func (t *table[R, V]) own(p, l int) *leaf[R, V] {
-	t.changed = l
 	at := &t.ownPage(p).leaves[l]
 	if at.to.epoch != t.epoch {
 		t.bytes -= at.to.bytes()

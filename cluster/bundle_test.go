@@ -50,7 +50,6 @@ func TestABatchIsOneCommandInTheLog(t *testing.T) {
 			}
 			acks = append(acks, fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}})
 		}
-		n.Recycle(outs)
 		for i, o := range n.DoAll(within(t), append(acks, acks[0])) {
 			if want := []fsm.Code{fsm.CodeOK, fsm.CodeStaleToken}[i/100]; o.Err != nil || o.Result.Code != want || o.Result.ID != (fsm.MessageID{}) {
 				t.Fatalf("ack %d of %d through %s: %+v", i, len(acks), name(n), o)

@@ -52,12 +52,9 @@ func (n *Node) onLogWritten(took time.Duration) {
 
 // onResults settles the commands of an applied entry that wait at this node.
 func (n *Node) onResults(l *raft.Log, a *replica.Applied) {
-	proposedHere := n.batcher.OnApplied(l.Data, a)
+	n.batcher.OnApplied(l.Data, a)
 	n.forwarder.OnApplied(l.Extensions, a.Results)
 	n.noticed.OnEnded(l.Index)
-	for i := 0; !proposedHere && i < len(a.Results); i++ { // A follower never answers a receive from its own results.
-		a.Results[i].Recycle()
-	}
 }
 
 // onApplied updates the memory budget, the long polls and the metrics after a batch. It does not

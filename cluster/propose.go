@@ -40,10 +40,6 @@ func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return n.doAll(ctx, cs)
 }
 
-// Recycle takes back the outcomes of a call of DoAll, none of which was an error, and reuses their
-// memory. Calling it is optional.
-func (n *Node) Recycle(outs []fsm.Outcome) { propose.Recycle(outs) }
-
 func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()

@@ -117,7 +117,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 			break
 		}
 		if all == nil {
-			all = newDeliveries(min(count, q.deliverable(nowMs)))
+			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))
 		}
 		all = append(all, q.lease(number, x, nowMs, untilMs, forever))
 		q.rateMicros = nextMicros

@@ -108,9 +108,6 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 				record(item, &fsm.Outcome{Result: o.Result.Item(n), Err: o.Err})
 			}
 		}
-		if broker, ok := c.s.broker.(recycler); ok && settled {
-			broker.Recycle(outcomes)
-		}
 	}
 	c.items = len(b.results)
 	for _, count := range b.counts {
@@ -124,12 +121,6 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 		b.recycle()
 	}
 }
-
-// spareBodies holds empty buffers for the responses of receives.
-var spareBodies = sync.Pool{New: func() any { return new([]byte) }}
-
-// maxSpareBodyBytes keeps a few large responses from holding memory that no request has reserved.
-const maxSpareBodyBytes = 1 << 20
 
 func (c *request) problemOfOutcome(o *fsm.Outcome) *problem {
 	if o.Err != nil {

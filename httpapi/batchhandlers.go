@@ -156,8 +156,7 @@ func receiveBatch(c *request) *problem {
 			c.linkTo(d.Trace)
 		}
 		// Base64 and ordinary escapes add less than half, and are not worth a wait.
-		spare := spareBodies.Get().(*[]byte)
-		body := encoding.EncodeDeliveries(*spare, deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
+		body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
 		if body == nil {
 			return c.rejectGranted()
 		}
@@ -170,9 +169,6 @@ func receiveBatch(c *request) *problem {
 		c.setRetryBackoff(r)
 		if err := c.respondBatch(encoding, body); err != nil {
 			return err
-		}
-		if *spare = body[:0]; cap(body) <= maxSpareBodyBytes {
-			spareBodies.Put(spare)
 		}
 		c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(len(deliveries)))
 		return c.flush()

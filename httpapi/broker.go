@@ -60,9 +60,6 @@ type DeliveryBroker interface {
 	Rules() fsm.Version
 }
 
-// recycler is an optional extension of [Broker] that takes back the outcomes of DoAll.
-type recycler interface{ Recycle([]fsm.Outcome) }
-
 func deliveryBrokerOf(b Broker) DeliveryBroker {
 	if d, ok := b.(DeliveryBroker); ok {
 		return d

@@ -295,9 +295,8 @@ func (b *Batcher) StampFrom(ms int64) {
 	b.lastMs = max(b.lastMs, ms)
 }
 
-// OnApplied ends an entry in flight after the state machine has applied it. It reports whether the
-// entry was in flight here, in which case its callers now have its results.
-func (b *Batcher) OnApplied(data []byte, a *replica.Applied) bool {
+// OnApplied ends an entry in flight after the state machine has applied it.
+func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
 	var found *proposal
 	b.mu.Lock()
 	for _, p := range b.inFlight {
@@ -312,7 +311,6 @@ func (b *Batcher) OnApplied(data []byte, a *replica.Applied) bool {
 	if found != nil {
 		b.end(found, a, nil)
 	}
-	return found != nil
 }
 
 // end settles the commands of an entry and proposes the next entry. Only the first call for an

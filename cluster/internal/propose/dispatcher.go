@@ -3,7 +3,6 @@ package propose
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -74,7 +73,7 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 	if out.Err == nil && out.Result.Code != fsm.CodeOK {
 		return nil, false
 	}
-	outs, err := slices.Grow(*spareOutcomes.Get().(*[]fsm.Outcome), len(cmds))[:len(cmds)], out.Err
+	outs, err := make([]fsm.Outcome, len(cmds)), out.Err
 	if err == nil && out.Result.Unbundle(outs) != nil {
 		err = Unknown("the results of a batch are malformed")
 	}
@@ -84,17 +83,6 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 		}
 	}
 	return outs, true
-}
-
-// spareOutcomes holds empty lists for the outcomes of bundles, which are often larger than their messages.
-var spareOutcomes = sync.Pool{New: func() any { return new([]fsm.Outcome) }}
-
-// Recycle lets a later call of DoAll reuse the outcomes of an earlier one.
-func Recycle(outs []fsm.Outcome) {
-	if len(outs) > 1 { // A single outcome is a part of its call.
-		clear(outs)
-		spareOutcomes.Put(new(outs[:0]))
-	}
 }
 
 // dispatch offers the commands of a call until each has an outcome.

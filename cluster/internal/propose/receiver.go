@@ -126,9 +126,6 @@ func (fw *forwarded) respond() {
 	splitResults(fw.outs, func(first int, part []fsm.Outcome, bytes int) {
 		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(make([]byte, 0, bytes), first, part))
 	})
-	for i := range fw.outs {
-		fw.outs[i].Result.Recycle()
-	}
 	clear(fw.batch.Commands)
 	clear(fw.outs)
 	spareBuffers.Put(fw.frameBuffers)

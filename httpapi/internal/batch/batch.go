@@ -34,9 +34,9 @@ type Encoding interface {
 	DecodeSends(body string) ([]Send, error)
 	DecodeSettlements(body string) ([]Settlement, error)
 	EncodeResults(results []Result) []byte
-	// EncodeDeliveries reuses the capacity of empty. It first calls reserve if the result can be much
-	// larger than the messages, and returns nil if reserve returns false.
-	EncodeDeliveries(empty []byte, deliveries []Delivery, reserve func(bytes int) bool) []byte
+	// EncodeDeliveries first calls reserve if the result can be much larger than the messages. It
+	// returns nil if reserve returns false.
+	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
 }
 
 // Send is one item of a send-batch. If Err is set, only Group has a meaning.

@@ -62,7 +62,7 @@ func TestGoldenBatches(t *testing.T) {
 		{Status: 503, Failure: &Failure{Message: "m.", RetryAfterSeconds: 300}},
 		{Status: 507, Failure: &Failure{Kind: "spool_full", Message: "m.", Details: map[string]any{"limit": "messages", "max": 7}}},
 	})))
-	line("deliveries", string(binaryEncoding{}.EncodeDeliveries(nil, []Delivery{
+	line("deliveries", string(binaryEncoding{}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1 << 40}, Retries: 3, LeaseExpiresAtMs: 1_767_323_045_678, Payload: "\x00payload"}, "AQEBAbf23vCbNWC1wBgDbQ"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
 	}, nil)))
@@ -71,7 +71,7 @@ func TestGoldenBatches(t *testing.T) {
 	if got := must(binaryEncoding{}.DecodeSends(batches["traced sends"]))[0]; got.Payload != "payload" || got.Trace.String() != trace {
 		t.Errorf("a traced item is %+v", got)
 	}
-	line("traced deliveries", string(binaryEncoding{traced: true}.EncodeDeliveries(nil, []Delivery{
+	line("traced deliveries", string(binaryEncoding{traced: true}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1}, Trace: fsm.ParseTraceContext(trace), Payload: "payload"}, "a"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
 	}, nil)))

@@ -322,7 +322,7 @@ func (r *Result) appendBinary(b []byte) []byte {
 	return b
 }
 
-func (e binaryEncoding) EncodeDeliveries(empty []byte, deliveries []Delivery, _ func(int) bool) []byte {
+func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool) []byte {
 	size, kind := 16, byte(kindDeliveries)
 	if e.metadata {
 		kind = kindMetadata
@@ -332,7 +332,7 @@ func (e binaryEncoding) EncodeDeliveries(empty []byte, deliveries []Delivery, _ 
 	for i := range deliveries {
 		size += 96 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
 	}
-	b := appendBatchHead(slices.Grow(empty, size), kind, len(deliveries))
+	b := appendBatchHead(make([]byte, 0, size), kind, len(deliveries))
 	var head []byte
 	for i := range deliveries {
 		d := &deliveries[i]

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -260,7 +259,7 @@ func (f *Failure) appendJSON(b []byte) []byte {
 	return b
 }
 
-func (jsonEncoding) EncodeDeliveries(empty []byte, deliveries []Delivery, reserve func(bytes int) bool) []byte {
+func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte {
 	size := 64
 	for i := range deliveries {
 		size += deliveries[i].estimateJSON()
@@ -268,7 +267,7 @@ func (jsonEncoding) EncodeDeliveries(empty []byte, deliveries []Delivery, reserv
 	if !reserve(size) {
 		return nil
 	}
-	b := append(slices.Grow(empty, size), `{"items":[`...)
+	b := append(make([]byte, 0, size), `{"items":[`...)
 	for i := range deliveries {
 		if i > 0 {
 			b = append(b, ',')

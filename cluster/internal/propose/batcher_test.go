@@ -120,6 +120,25 @@ func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	}
 }
 
+// The sends of a rejected bundle are proposed one by one, and must find their keys as the bundle did.
+func TestARejectedBundleLeavesAWithdrawnKeyFree(t *testing.T) {
+	b, o := testBatcher(), new(outcomes)
+	withdrawn := o.item(0, keyed("q", "free", ""))
+	b.Submit(withdrawn, o.item(1, keyed("q", "busy", "")))
+	withdrawn.withdraw()
+	sends := []fsm.Command{keyed("q", "free", ""), keyed("q", "busy", "")}
+	bundle, _ := fsm.Bundled(sends, MaxBatchBytes)
+	b.Submit(o.item(2, bundle))
+	if got := o.got[2]; got.Result.Code != fsm.CodeDedupInFlight {
+		t.Fatalf("a bundle with a key in flight got %+v", got)
+	}
+	retry := o.item(3, sends[0])
+	b.Submit(retry)
+	if !slices.Contains(b.queue.take().items, retry) {
+		t.Errorf("the retry of a withdrawn send got %+v", o.got[3].Result.Code)
+	}
+}
+
 func TestBatcherRefuses(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.SetOpen(false)

@@ -87,18 +87,24 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var inherited []flightKey // The item takes these over only if all of its keys can enter.
 	for n, k := range keys {
 		f, taken := s.keys[k]
-		// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
-		if !taken || f.first.state.Load() == itemWithdrawn {
+		switch {
+		case !taken:
 			f.first = i
-		}
-		if !always && f.first != i && (i.call == callID{} || i.call != f.first.call) {
+		case f.first.state.Load() == itemWithdrawn:
+			// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
+			inherited = append(inherited, k)
+		case !always && f.first != i && (i.call == callID{} || i.call != f.first.call):
 			s.remove(keys[:n])
 			return false
 		}
 		f.items++
 		s.keys[k] = f
+	}
+	for _, k := range inherited {
+		s.keys[k] = flight{first: i, items: s.keys[k].items}
 	}
 	i.held.set, i.held.keys = s, keys
 	return true

@@ -11,7 +11,7 @@ type commandQueue struct {
 	items     []*Item
 	bytes     int
 	copyBytes int // the part of bytes that stands for the copies of publishes
-	small     int // the number of items of at most smallCommandBytes
+	small     int // the number of small items
 }
 
 // fits reports whether the queue can take an item. An empty queue takes any item.
@@ -33,10 +33,9 @@ func (q *commandQueue) push(i *Item) {
 }
 
 func (q *commandQueue) count(i *Item, sign int) {
-	size := i.bytes()
-	q.bytes += sign * size
+	q.bytes += sign * i.bytes()
 	q.copyBytes += sign * i.copyBytes
-	if size <= smallCommandBytes {
+	if i.small() {
 		q.small += sign
 	}
 }
@@ -101,7 +100,7 @@ func (q *commandQueue) takeSmall() (b batch) {
 		switch {
 		case full || i.call != (callID{}) && passed[i.call]:
 			return false
-		case i.bytes() > smallCommandBytes:
+		case !i.small():
 			passed[i.call] = true
 			return false
 		}

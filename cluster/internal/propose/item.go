@@ -71,6 +71,9 @@ func (i *Item) settle(r fsm.Result, err error) {
 // which bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
+// small reports whether the item may overtake larger ones. A bundle counts by the average size of its commands.
+func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
+
 // encodedBytes estimates the length of the item's encoding.
 func (i *Item) encodedBytes() int {
 	return itemOverheadBytes*(i.cmd.Len()+len(i.cmd.Sends())) + i.cmd.DataBytes() + len(i.cmd.Reason)

@@ -149,3 +149,27 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 		t.Errorf("the empty queue counts %d bytes and %d small commands", q.bytes, q.small)
 	}
 }
+
+// A batch of small messages must not wait longer because it became one command.
+func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
+	var q commandQueue
+	o := new(outcomes)
+	push := func(c fsm.Command, count int) *Item {
+		bundle, ok := fsm.Bundled(slices.Repeat([]fsm.Command{c}, count), MaxBatchBytes)
+		if !ok {
+			t.Fatal("the commands form no bundle")
+		}
+		i := o.item(len(q.items), bundle)
+		q.push(i)
+		return i
+	}
+	push(keyed("q", "large", strings.Repeat("x", smallCommandBytes)), 2)
+	acks := push(fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool}, fsm.MaxBundled)
+	sends := push(keyed("q", "small", strings.Repeat("x", 100)), fsm.MaxBundled)
+	if got := q.takeSmall().items; !slices.Equal(got, []*Item{acks, sends}) {
+		t.Errorf("%d bundles overtake, want the two of small commands", len(got))
+	}
+	if q.small != 0 || !q.hasLarge() {
+		t.Errorf("%d of the %d remaining bundles count as small", q.small, len(q.items))
+	}
+}

@@ -23,6 +23,9 @@ func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	if g := n.snapshots.Measure(); g.Bytes > sent/10 || !g.Any {
 		t.Errorf("with all payloads in memory, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
 	}
+	if g := schedulerWithoutMinimum(n).Measure(); g.Limit < sent {
+		t.Errorf("a snapshot that writes %d bytes is due when it frees %d", sent, g.Limit)
+	}
 	mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
 	if g := n.snapshots.Measure(); g.Bytes < sent {
 		t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)

@@ -10,6 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
+// schedulerWithoutMinimum returns a scheduler whose limit depends only on the size of snapshots.
+func schedulerWithoutMinimum(n *Node) *snapshotter.Scheduler {
+	return snapshotter.New(snapshotter.Config{
+		Store: n.store, Replica: n.replica, Compactor: backlog.NewCompactor(n.replica.Payloads()), Disk: n.disk, Raft: n.raft, Mesh: n.mesh,
+	})
+}
+
 // TestSingleSendsCostNoMoreSnapshotsThanBatches counts the sends until a snapshot is due.
 func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
 	t.Parallel()
@@ -20,10 +27,7 @@ func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
 		}).leader()
 		makeQueue(t, n, "q")
 		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strings.Repeat(".", snapshotBytes)})
-		// Without a minimum, this scheduler's limit is the size of its last snapshot.
-		s := snapshotter.New(snapshotter.Config{
-			Store: n.store, Replica: n.replica, Compactor: backlog.NewCompactor(n.replica.Payloads()), Disk: n.disk, Raft: n.raft, Mesh: n.mesh,
-		})
+		s := schedulerWithoutMinimum(n)
 		if err := s.Compact(); err != nil {
 			t.Fatal(err)
 		}

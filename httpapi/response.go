@@ -8,10 +8,9 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 

@@ -185,7 +185,8 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 //
 // A snapshot is due when the log has grown by the size of the last snapshot, or when the payload files
 // have that many unused bytes. Unless disk space is short, the unused bytes must also be a quarter of
-// the backlog. That gives files time to become entirely unused, which saves copying.
+// the backlog. That gives files time to become entirely unused, which saves copying. A snapshot must
+// also free as much as the new payloads in memory that it would write again.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +202,8 @@ func (s *Scheduler) Measure() Growth {
 	if time.Now().After(s.nextTry) {
 		waste += s.waste.Sparse
 	}
-	g := Growth{Bytes: grown - s.cfg.Replica.PayloadMark().RewrittenSince(s.last.payloads), Limit: s.limit(), Any: grown+waste > 0}
+	rewritten := s.cfg.Replica.PayloadMark().RewrittenSince(s.last.payloads)
+	g := Growth{Bytes: grown - rewritten, Limit: max(s.limit(), rewritten), Any: grown+waste > 0}
 	if s.cfg.Disk.Tight() || waste >= placed/4 {
 		g.Bytes = max(g.Bytes, waste)
 	}

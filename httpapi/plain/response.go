@@ -69,6 +69,9 @@ func appendFields(b []byte, header http.Header) []byte {
 // Write implements [http.ResponseWriter].
 func (a *response) Write(p []byte) (int, error) { return a.out.Write(p) }
 
+// WriteString implements [io.StringWriter].
+func (a *response) WriteString(s string) (int, error) { return a.out.WriteString(s) }
+
 // FlushError is called through an [http.ResponseController].
 func (a *response) FlushError() error {
 	if a.out == nil {

@@ -9,6 +9,7 @@ const smallCommandBytes = 8 << 10
 // synchronize access.
 type commandQueue struct {
 	items     []*Item
+	commands  int // counts each command in a bundle
 	bytes     int
 	copyBytes int // the part of bytes that stands for the copies of publishes
 	small     int // the number of small items
@@ -22,7 +23,7 @@ func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
 		return false
 	}
-	return len(q.items) == 0 || len(q.items) < maxQueueCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
+	return len(q.items) == 0 || q.commands+i.cmd.Len() <= maxQueueCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
 }
 
 func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
@@ -33,6 +34,7 @@ func (q *commandQueue) push(i *Item) {
 }
 
 func (q *commandQueue) count(i *Item, sign int) {
+	q.commands += sign * i.cmd.Len()
 	q.bytes += sign * i.bytes()
 	q.copyBytes += sign * i.copyBytes
 	if i.small() {

@@ -173,3 +173,18 @@ func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 		t.Errorf("%d of the %d remaining bundles count as small", q.small, len(q.items))
 	}
 }
+
+func TestBundledCommandsCountTowardTheQueuesLimit(t *testing.T) {
+	var q commandQueue
+	o := new(outcomes)
+	acks, _ := fsm.Bundled(slices.Repeat([]fsm.Command{{Op: fsm.OpAck, Spool: fsm.DefaultSpool}}, fsm.MaxBundled), MaxBatchBytes)
+	for range 2 { // Taking commands frees their places.
+		for i := o.item(0, acks); q.fits(i, maxQueueBytes); i = o.item(0, acks) {
+			q.push(i)
+		}
+		if want := maxQueueCommands / fsm.MaxBundled; len(q.items) != want {
+			t.Fatalf("the queue holds %d bundles, want %d", len(q.items), want)
+		}
+		q.take()
+	}
+}

@@ -129,13 +129,22 @@ func (l *Locator) index() {
 // accepted. It may also yield the texts of other commands.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {
+		yieldText := func(c *Command) bool {
+			text := c.storedText()
+			return text == "" || yield(text)
+		}
 		for i := range b.Commands {
-			commands := b.Commands[i].Sends()
-			if commands == nil {
-				commands = Batch{Commands: b.Commands[i : i+1]}.Unbundled().Commands
+			c := &b.Commands[i]
+			if !yieldText(c) {
+				return
 			}
-			for j := range commands {
-				if text := commands[j].storedText(); text != "" && !yield(text) {
+			for j := range c.Sends() {
+				if !yieldText(&c.Sends()[j]) {
+					return
+				}
+			}
+			for send := range c.Unbundle() {
+				if !yieldText(send) {
 					return
 				}
 			}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,13 +18,16 @@ func TestABatchIsOneCommandInTheLog(t *testing.T) {
 	leader := c.leader()
 	makeQueue(t, leader, "q")
 	c.settled()
-	lastOps := func() (ops []fsm.Op) {
-		b, err := fsm.DecodeBatch(leader.store.Cache.Held(leader.replica.AppliedIndex()).Data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, command := range b.Commands {
-			ops = append(ops, command.Op)
+	seen := leader.replica.AppliedIndex()
+	newOps := func() (ops []fsm.Op) { // The leader may add entries without commands at any time.
+		for ; seen < leader.replica.AppliedIndex(); seen++ {
+			b, err := fsm.DecodeBatch(leader.store.Cache.Held(seen + 1).Data)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, command := range b.Commands {
+				ops = append(ops, command.Op)
+			}
 		}
 		return ops
 	}
@@ -40,7 +44,7 @@ func TestABatchIsOneCommandInTheLog(t *testing.T) {
 			}
 		}
 		c.settled()
-		if ops := lastOps(); len(ops) != 1 || ops[0] != fsm.OpSendMany {
+		if ops := newOps(); !slices.Equal(ops, []fsm.Op{fsm.OpSendMany}) {
 			t.Errorf("the sends through %s are logged as %v", name(n), ops)
 		}
 		got := mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 200, MaxBytes: 1 << 20}).Deliveries
@@ -56,8 +60,8 @@ func TestABatchIsOneCommandInTheLog(t *testing.T) {
 			}
 		}
 		c.settled()
-		if ops := lastOps(); len(ops) != 1 || ops[0] != fsm.OpAckMany {
-			t.Errorf("the acks through %s are logged as %v", name(n), ops)
+		if ops := newOps(); !slices.Equal(ops, []fsm.Op{fsm.OpReceiveMany, fsm.OpAckMany}) {
+			t.Errorf("the receive and the acks through %s are logged as %v", name(n), ops)
 		}
 	}
 	if hits := testutil.ToFloat64(leader.metrics.dedupHits.WithLabelValues(fsm.DefaultSpool)); hits != 300 {

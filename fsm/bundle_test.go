@@ -15,7 +15,7 @@ import (
 func bundleCommands() []namedCommand {
 	plain := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "wide", Payload: "p"}
 	full := plain
-	full.Keyed, full.Key, full.DelaySeconds, full.Trace, full.Envelope = true, fsm.Fingerprint{3}, 5, aTrace(1), anAttribute()
+	full.Keyed, full.Key, full.DelaySeconds, full.Trace, full.Envelope = true, fsm.Fingerprint{3}, 5, aTrace(1), envelope("", map[string]string{"a": "b"})
 	ack := fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: goldenTopicNumber + 1, Message: 1, Moves: 1}}
 	repeatable := ack
 	repeatable.Token.Message, repeatable.Repeatable = 3, true
@@ -23,14 +23,6 @@ func bundleCommands() []namedCommand {
 		{"bundle of sends", throughTheLog(fsm.Batch{Commands: []fsm.Command{mustBundle(plain, full)}}, false).Commands[0]},
 		{"bundle of acks", throughTheLog(fsm.Batch{Commands: []fsm.Command{mustBundle(ack, repeatable)}}, false).Commands[0]},
 	}
-}
-
-func anAttribute() fsm.Envelope {
-	e, err := fsm.NewEnvelope("", map[string]string{"a": "b"})
-	if err != nil {
-		panic(err)
-	}
-	return e
 }
 
 func mustBundle(commands ...fsm.Command) fsm.Command {
@@ -138,7 +130,7 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 			case key < 53:
 				send.DelaySeconds = []uint32{1, fsm.MaxDelaySeconds, fsm.MaxDelaySeconds + 1}[key-50]
 			case key < 56:
-				send.Trace, send.Envelope = aTrace(1), anAttribute()
+				send.Trace, send.Envelope = aTrace(1), envelope("", map[string]string{"a": "b"})
 			}
 			commands = append(commands, send)
 		}
@@ -196,7 +188,7 @@ func TestWhatFormsNoBundle(t *testing.T) {
 	}
 }
 
-// Only the state machine decodes a bundle, so it must cope with any content.
+// Decoding an entry does not check the commands in a bundle, so the machine must cope with any content.
 func TestADamagedBundleHasAResultForEachCommand(t *testing.T) {
 	entry := fsm.AppendBatch(nil, fsm.Batch{NowMs: 2, Commands: []fsm.Command{mustBundle(keyed(1, "a"), keyed(2, "b"), keyed(3, "c"))}})
 	invalid := 0

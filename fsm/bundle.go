@@ -9,8 +9,8 @@ import (
 // MaxBundled is the number of commands that one [Bundle] can carry.
 const MaxBundled = 1_000
 
-// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. Once they are encoded, only the state
-// machine decodes them, a few at a time. The rest of a node handles one command instead of a thousand.
+// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. They stay encoded until they are needed, and
+// are then decoded a few at a time. Most of a node thus handles one command instead of a thousand.
 type Bundle struct {
 	count int
 	bytes int // the size of data, or an estimate of it
@@ -49,7 +49,8 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 }
 
 // bundlesWith reports whether a command may be in the bundle that begins with first. The bundle's
-// own fields and size must say which queue it changes, and how much memory it adds.
+// own fields and size must say which queue it changes, and how much memory it adds. [Command.Needs]
+// does not look inside a bundle, so an option of a version after [Bundles] must be excluded here.
 func (c *Command) bundlesWith(first *Command) bool {
 	switch {
 	case c.Op != first.Op || c.Spool != first.Spool:

@@ -85,7 +85,7 @@ func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most
 // continues. This happens if payloads arrive faster than the disk takes them, for example while
 // a node catches up.
 func (s *Store) Swamped(m Machine) bool {
-	return m.PayloadSizes().InMemory/2 > s.most && !s.failed.Load()
+	return m.PayloadSizes().InMemory/3*2 > s.most && !s.failed.Load()
 }
 
 // Relieve spills the oldest payloads to disk if the machine has too many in memory. It blocks

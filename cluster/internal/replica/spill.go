@@ -10,9 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Payloads may use 1/PayloadsPart of the node's memory before the oldest spill to disk. While a
+// Payloads may use at most 1/PayloadsPart of the node's memory before the oldest spill to disk. While a
 // snapshot is being written, its image can hold the same amount again.
 const PayloadsPart = 8
+
+// overheadBytes is what a busy node needs whatever its size: the runtime, the log's buffers, and a
+// large batch that is being read.
+const overheadBytes = 32 << 20
 
 const spillRetry = 10 * time.Second
 
@@ -82,7 +86,13 @@ func (r *Replica) spillOnce(m backlog.Machine) bool {
 
 // OpenPayloads opens the payload files in a data directory.
 func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error) {
-	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), memory.Limit()/PayloadsPart)
+	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), payloadsShare(memory.Limit()))
+}
+
+// payloadsShare returns how many bytes of payloads a node with the given budget keeps in memory. It
+// leaves out the overhead, or a small node would report itself as full while it writes a snapshot.
+func payloadsShare(limit int64) int64 {
+	return max(limit-overheadBytes, min(limit, overheadBytes)) / PayloadsPart
 }
 
 // Payloads returns the store of this node's payload files.

@@ -128,6 +128,7 @@ func (b *Batcher) Submit(items ...*Item) {
 		err    error
 	}
 	var refused []refusal
+	var overflowed callID // Once a command finds no room, the later ones of its call must not overtake it.
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -135,7 +136,8 @@ func (b *Batcher) Submit(items ...*Item) {
 			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})
 		case diskErr != nil:
 			refused = append(refused, refusal{item: i, err: diskErr})
-		case !b.queue.fits(i, b.maxQueuedBytes):
+		case !b.queue.fits(i, b.maxQueuedBytes), i.call == overflowed && i.call != (callID{}):
+			overflowed = i.call
 			refused = append(refused, refusal{item: i, err: ErrBusy})
 		case b.keys.enter(i, respondedAhead):
 			b.queue.push(i)

@@ -107,10 +107,20 @@ func (c *call) wait(ctx context.Context) {
 }
 
 // again returns the items that are safe to retry. It overwrites the given slice.
+//
+// A call can be larger than the leader's queue. If some of the offered items have a result and all later
+// ones found no room, those follow in the next round, which keeps their order.
 func (c *call) again(items []*Item) []*Item {
+	unqueued := len(c.items)
+	for unqueued > 0 && c.outs[unqueued-1].Err == ErrBusy {
+		unqueued--
+	}
+	if len(c.items)-unqueued >= len(items) || c.outs[unqueued-1].Err != nil {
+		unqueued = len(c.items)
+	}
 	open := items[:0]
 	for slot := range c.items {
-		if err := c.outs[slot].Err; err == fsm.ErrNoLeader || isUndecided(err) {
+		if err := c.outs[slot].Err; err == fsm.ErrNoLeader || isUndecided(err) || slot >= unqueued {
 			open = append(open, &c.items[slot])
 		}
 	}

@@ -3,6 +3,8 @@ package propose
 import (
 	"context"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +29,47 @@ func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {
 		cmd := keyed("q", "k", "")
 		if out := d.Do(t.Context(), &cmd, nil); offers != want || (out.Err == nil) != (want == 2) {
 			t.Errorf("after %q, the command was offered %d times and ended with %v", first, offers, out.Err)
+		}
+	}
+}
+
+// The leader's queue has room for three of the large sends at a time, and always for a small one.
+func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
+	n, b := parttest.New(t, nil), testBatcher()
+	b.maxQueuedBytes = MaxBatchBytes
+	var cmds []fsm.Command
+	var want, applied []int
+	for i := range 20 {
+		size := []int{MaxBatchBytes * 3 / 10, i}[i%2] + i
+		cmds, want = append(cmds, keyed("q", strconv.Itoa(i), strings.Repeat("x", size))), append(want, size)
+	}
+	d := NewDispatcher(DispatcherConfig{
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Offer: func(_ context.Context, items []*Item) {
+			b.Submit(items...)
+			clear(items) // Offer may overwrite the slice.
+			for _, i := range b.queue.take().items {
+				applied = append(applied, len(i.cmd.Payload))
+				i.leave()
+				i.settle(fsm.Result{}, nil)
+			}
+		},
+	})
+	for i, out := range d.DoAll(t.Context(), cmds) {
+		if out.Err != nil {
+			t.Errorf("send %d: %v", i, out.Err)
+		}
+	}
+	if !slices.Equal(applied, want) {
+		t.Errorf("the sends were applied with the sizes %v, want %v", applied, want)
+	}
+
+	// If other callers have filled the queue, the batch is rejected at once.
+	b.Submit(new(outcomes).item(0, keyed("q", "other", strings.Repeat("x", MaxBatchBytes))))
+	d.cfg.Offer = func(_ context.Context, items []*Item) { b.Submit(items...) }
+	for i, out := range d.DoAll(t.Context(), cmds) {
+		if out.Err != ErrBusy {
+			t.Errorf("send %d to a full queue: %v", i, out.Err)
 		}
 	}
 }

@@ -75,7 +75,6 @@ func drain(t *testing.T, c *testCluster, from, to int) {
 // A backlog on disk is delivered intact, also after a restart and by another leader. The disk
 // space is freed once the messages are gone.
 func TestTheBacklogIsOnTheDisk(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)
 		cfg.tuning.snapshotBytes = 64 << 10
@@ -115,7 +114,6 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 // A new node receives every payload, although the other nodes' snapshots only refer to their
 // files.
 func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)
 		cfg.tuning.Segment = 64 << 10

@@ -240,7 +240,6 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 // The records that make a request repeatable (receipts) may use the reserved memory. Workers therefore
 // keep their rate even if their work frees no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
-	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 	n := c.leader()

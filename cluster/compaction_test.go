@@ -26,7 +26,6 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 // The test varies the queue's share of the payload files. It also restarts the node before the files
 // have been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
-	t.Parallel()
 	for _, tc := range []struct {
 		kept, deleted int
 		restart       bool

@@ -209,7 +209,6 @@ func (e episode) checkRecovery(t *testing.T, root string) {
 // repairs damaged payloads, or receives a backlog from the others.
 func TestCrashPointsOfTheBacklog(t *testing.T) {
 	long(t)
-	t.Parallel()
 	d, episodes := backlogLife(t)
 	all, restarts := os.Getenv("CRASHPOINTS") == "all", 2
 	if all {

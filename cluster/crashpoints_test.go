@@ -270,7 +270,6 @@ func (d *recordedDisk) moments(t *testing.T, sample int) []crashPoint {
 // open, contain everything that the node acknowledged, and accept more writes.
 func TestCrashPoints(t *testing.T) {
 	long(t)
-	t.Parallel()
 	d, said := crashedLife(t)
 	root := filepath.Join(ramDir(t), "disk")
 	for _, c := range d.moments(t, 700) {
@@ -297,7 +296,6 @@ func TestCrashPoints(t *testing.T) {
 // to a file, and must accept more.
 func TestCrashPointsOfALoneNode(t *testing.T) {
 	long(t)
-	t.Parallel()
 	dir := t.TempDir()
 	d := mountRecorded(t, dir)
 	start := func(dir string, left any) *Node {
@@ -359,7 +357,6 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 // A restore that crashes leaves either a complete data directory or none.
 func TestCrashPointsOfARestore(t *testing.T) {
 	long(t)
-	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]
 	makeQueue(t, n, "q")
 	_, m := backedUp(t, n, nil)

@@ -97,7 +97,6 @@ func positions(data []byte, choice *rand.Rand) (at []int) {
 // The test changes single bytes in every file of a data directory. The storage must either
 // refuse to open and name the file, or return the same contents as before.
 func TestEveryCorruptedByteIsDetectedOrHarmless(t *testing.T) {
-	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	choice := rand.New(rand.NewPCG(seed, 0))

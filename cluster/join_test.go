@@ -178,7 +178,6 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 // A node loses its directory while clients send. It rejoins under the same name, no message is
 // lost, and its old instance is removed.
 func TestWipedNodeIsReplaced(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
 	victim := c.otherNames(name(c.leader()))[0]

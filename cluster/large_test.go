@@ -86,7 +86,6 @@ func (n *Node) pass(ctx context.Context, queue string) error {
 // node in the same state.
 func TestALargeQueueIsRemovedWhileOthersWork(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "other")
 	makeQueue(t, c.nodes["a"], "large")
@@ -113,7 +112,6 @@ func TestALargeQueueIsRemovedWhileOthersWork(t *testing.T) {
 // Many delayed messages become visible at the same moment, and every waiting receive is woken.
 func TestManyFallDueWhileOthersWork(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const due, waiting = 20_000, 300
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "other")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"runtime"
@@ -12,11 +13,17 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
+// parallelTests is the least number of tests that run at a time. It may exceed the number of cores, because
+// these tests mostly wait. A test that needs seconds of CPU time under the race detector must therefore not call
+// t.Parallel: it would starve the leaders of the others.
+const parallelTests = 4
+
 // TestMain fails if a test leaves a node's goroutine running.
 func TestMain(m *testing.M) {
 	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // The process may not be allowed to lock memory.
 		storage.BoltLocked = syscall.Munlock(some) == nil
 	}
+	_ = flag.Set("test.parallel", fmt.Sprint(max(parallelTests, runtime.GOMAXPROCS(0)))) // The command line overrides this.
 	code := m.Run()
 	if left := leftovers(); code == 0 && left != "" {
 		fmt.Fprintln(os.Stderr, "goroutines left behind:\n"+left)

@@ -17,7 +17,6 @@ import (
 // other key has any.
 func TestNothingLostNothingTwice(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 2 * time.Second })
 	makeQueue(t, c.nodes["a"], "q")
 	stop := make(chan struct{})

@@ -91,7 +91,6 @@ func unpacked(t *testing.T, release, sum string) string {
 
 // The test replays the logs of each release, and then runs a node on them.
 func TestReleasedDirectories(t *testing.T) {
-	t.Parallel()
 	for release, data := range releases {
 		for _, store := range []string{storage.WAL, storage.Bolt} {
 			t.Run(release+" "+store, func(t *testing.T) {
@@ -135,7 +134,6 @@ func TestReleasedDirectories(t *testing.T) {
 
 // The test restores the backup of each release.
 func TestReleasedBackups(t *testing.T) {
-	t.Parallel()
 	for release, data := range releases {
 		file, err := os.Open(filepath.Join(unpacked(t, release, data.sum), "cluster.backup"))
 		if err != nil {

@@ -51,7 +51,6 @@ func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sen
 // are gone from the logs of the others.
 func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 	long(t)
-	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
 		t.Run(store, func(t *testing.T) {
 			c := newCluster(t, 3, func(_ string, cfg *Config) {

@@ -39,8 +39,8 @@ LARGE_STAGES = test-race test-norace
 SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-compare
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
-# object files, all of these builds share one cache. Without debug information, they link faster.
-export GOFLAGS += -trimpath -ldflags=-w
+# object files, all of these builds share one cache. Without debug information, they compile and link faster.
+export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/spoolraft/spoolraft/...=-dwarf=false
 # A program with the race detector otherwise sleeps for a second before it exits.
 export GORACE += atexit_sleep_ms=0
 

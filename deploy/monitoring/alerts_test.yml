@@ -115,20 +115,6 @@ tests:
       - {expr: count by (spool) (ALERTS), eval_time: 110m, exp_samples: [{labels: '{spool="outage"}', value: 1}]}
       - {expr: count by (spool) (ALERTS), eval_time: 180m}
 
-  - name: an old or missing backup alerts, but a restart or a new cluster does not
-    interval: 5m
-    input_series:
-      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="stopped", instance="a"}', values: 1x320}
-      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="never", instance="a"}', values: 0x320}
-      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="new", instance="a"}', values: _x200 0x120}
-      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="restarted", instance="a"}', values: 0x100 30000x10 0x210}
-      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="restarted", instance="b"}', values: 0x320}
-    promql_expr_test:
-      - {expr: 'count by (job) (ALERTS{alertstate="firing"})', eval_time: 25h}
-      - expr: count by (job) (ALERTS{alertstate="firing"})
-        eval_time: 26h10m
-        exp_samples: [{labels: '{job="never"}', value: 1}, {labels: '{job="stopped"}', value: 1}]
-
   - name: a waiting Kafka partition alerts, unless the outage is short
     interval: 1m
     input_series:

@@ -37,7 +37,7 @@ rm -rf "$out"/{java,python,typescript,program}
 install mvn -B -ntp -q compile
 echo "clients: installing what the others need"
 install python3 -m venv "$out/venv"
-install "$out/venv/bin/pip" install -q --disable-pip-version-check -r requirements.txt
+install "$out/venv/bin/pip" install -q --disable-pip-version-check --no-compile -r requirements.txt
 mkdir -p "$out/program"
 cp package.json package-lock.json life.ts "$out/program"
 cp -r "$out/typescript" "$out/program/generated"

@@ -57,7 +57,7 @@ func TestEveryAlertFires(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Shorten each alert's waiting period. alerts_test.yml tests the real periods.
+	// Shorten each alert's waiting period. TestAlerts tests the real periods.
 	rules = bytes.Replace(rules, []byte("> 24 * 3600"), []byte("> 1"), 1) // the age of a backup
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(impatient, regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAll(rules, []byte("$1 1s")), 0o600); err != nil {

@@ -58,7 +58,7 @@ func parseMatrix(args []string, errOut io.Writer) (*matrix, error) {
 	f := flag.NewFlagSet("jepsen matrix", flag.ContinueOnError)
 	f.SetOutput(errOut)
 	workloads := f.String("workloads", strings.Join(workload.Names(), ","), "comma-separated workloads")
-	// The upgrade fault needs a second binary.
+	// Leave the upgrade fault out of the default list, because it needs a second binary.
 	usual := slices.DeleteFunc(nemesis.Names(), func(name string) bool { return name == "upgrade" })
 	faults := f.String("faults", strings.Join(usual, " "), "space-separated faults; faults joined by commas are injected in the same run")
 	f.StringVar(&m.out, "out", "", "directory for the table and each run's results (default: a new temporary directory)")

@@ -36,7 +36,7 @@ type finding struct {
 	by      *checker.Violation // the violation that an expected checker reported, or nil
 	after   time.Duration      // the time from the start of the workload to that violation
 	others  []string           // other checkers that also reported violations
-	problem error              // why the run could not be completed, if it could not
+	problem error              // why the run could not be completed, or nil
 }
 
 func parsePlanted(args []string, errOut io.Writer) (*planted, error) {

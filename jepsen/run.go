@@ -114,8 +114,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 	return o, nil
 }
 
-// maxDelay keeps a few round trips and fsyncs well within the time that the checkers allow a
-// healthy cluster to decide a request.
+// maxDelay is the upper limit of --link-delay and --fsync-delay. At this limit, a few round trips and
+// fsyncs still take far less time than the checkers allow a healthy cluster for a request.
 const maxDelay = 100 * time.Millisecond
 
 // lyingDisk is a bug that is planted in the simulated disk instead of the server: fsync
@@ -163,8 +163,8 @@ func (o *options) backlogBytes() int64 {
 	return o.backlogMiB << 20
 }
 
-// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. Beyond
-// the server's reserve, the disk has space for less than two copies of the backlog.
+// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. Apart from the
+// space that the server keeps free, the disk is too small to store the backlog twice.
 func (o *options) diskBytes() int64 {
 	if o.workload != workload.Backlog {
 		return 0
@@ -330,10 +330,10 @@ func (o *options) build(ctx context.Context) error {
 	return mutant.BuildServer(ctx, o.binary)
 }
 
-// environment returns the nodes' test variables. With the default sizes, a short run would
-// never take a snapshot or fill a log segment. It therefore lowers the snapshot threshold for
-// faults that involve snapshots, and the segment size for kill-full. On small disks, it scales
-// both to the backlog.
+// environment returns the test-only environment variables of the nodes. With the default sizes, a short
+// run would never take a snapshot or fill a log segment. The variables therefore lower the snapshot
+// threshold for faults that involve snapshots, and the segment size for the kill-full fault. For the
+// backlog workload, whose disks are small, both sizes are proportional to the size of the backlog.
 func (o *options) environment() []string {
 	bytes, segment := cmp.Or(int64(o.snapshotBytes), o.backlogBytes()/16), o.backlogBytes()/32
 	includes := func(fault string) bool { return strings.Contains(o.faults, fault) }

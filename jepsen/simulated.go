@@ -46,14 +46,14 @@ func (p *planted) simulate(ctx context.Context, m mutant.Mutant) (finding, error
 	return f, nil
 }
 
-// judgeSimulation reads the simulator's output, and reports whether a run has failed. The time of
-// the finding is the CPU time of all runs until then.
+// judgeSimulation reads the simulator's output, and reports whether a run has failed. It sets f.after to
+// the CPU time of all runs up to the failure.
 func (f *finding) judgeSimulation(out string, firstSeed uint64) bool {
 	match := simulatorFailure.FindStringSubmatch(out)
 	if match == nil {
 		return false
 	}
-	f.seed, _ = strconv.ParseUint(match[1], 10, 64) // The regular expression has matched both values.
+	f.seed, _ = strconv.ParseUint(match[1], 10, 64) // The regular expression has matched the seed and the CPU time, so parse errors are ignored.
 	f.after, _ = time.ParseDuration(match[3])
 	f.tries = int(f.seed-firstSeed) + 1
 	if rule := match[2]; slices.Contains(f.bug.Rules, rule) {

@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// wanderer sends a message to the queue "first", and then moves it in every possible way. After
-// each move it calls moved with the message's queue.
+// wanderer sends a message to the queue "first", and then moves the message between queues in every
+// possible way. After each move, it calls the callback moved with the name of the queue that now holds the
+// message.
 func wanderer(t testing.TB, rules fsm.Version, moved func(m *fsm.Machine, queue string)) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(rules, false))
@@ -39,8 +40,8 @@ func wanderer(t testing.TB, rules fsm.Version, moved func(m *fsm.Machine, queue 
 	return f.m
 }
 
-// birthMachine has a moved message that records where and when it was first stored (its birth). Format
-// version 5 added that record.
+// birthMachine returns a state machine with a moved message. The message records its birth: where and when
+// it was first stored. Format version 5 added the birth to message records.
 func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }

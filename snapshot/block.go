@@ -16,10 +16,13 @@ import (
 // lowest one that can hold the state.
 const Version = 5
 
-// versionOf returns the lowest version that can hold the state, so that earlier releases can
-// read it for as long as possible. Version 2 added documents, version 3 adopted rules, version
-// 4 the delivery options and the gaps that a restore leaves, and version 5 the fields of log
-// version 28.
+// versionOf returns the lowest format version that can hold the state, so that earlier releases can read
+// the snapshot for as long as possible.
+//
+//   - Version 2 added documents.
+//   - Version 3 added the log version that the cluster has adopted.
+//   - Version 4 added the delivery options, and the gaps in message ids that a restore leaves.
+//   - Version 5 added the fields of log version 28.
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
 	case h.Rules >= fsm.PayloadIdentity:
@@ -64,8 +67,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// blockSum continues the checksum of the previous block, so that a missing, repeated or
-// reordered block is detected.
+// blockSum returns the checksum of a block. It continues from the checksum of the previous block, so that
+// the reader detects a missing, repeated or reordered block.
 func blockSum(previous uint32, frame, payload []byte) uint32 {
 	sum := crc32.Update(previous, castagnoli, frame[:5])
 	return crc32.Update(sum, castagnoli, payload)
@@ -89,8 +92,8 @@ func newBlockWriter(w io.Writer, version uint32) *blockWriter {
 	return b
 }
 
-// room makes space for a record with a payload of n bytes. It first writes the current block if
-// the record would make that too large.
+// room grows the buffer for a record with a payload of n bytes. If the record could make the current block
+// too large, room writes that block first.
 func (b *blockWriter) room(n int) {
 	n += maxRecordBytes
 	if used := len(b.buf) - frameBytes; used > 0 && used+n > BlockBytes {
@@ -138,7 +141,8 @@ func (b *blockReader) damaged(format string, args ...any) error {
 	return &DamagedError{Offset: b.start, What: fmt.Sprintf(format, args...)}
 }
 
-// fill reads n bytes into buf. It grows buf only as the bytes arrive.
+// fill reads n bytes into b.buf. It grows the buffer only as the bytes arrive, so that a damaged length
+// cannot cause a large allocation.
 func (b *blockReader) fill(n int) error {
 	b.buf = b.buf[:0]
 	for len(b.buf) < n {

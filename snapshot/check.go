@@ -19,8 +19,8 @@ func summarize(version uint32, h fsm.HeaderRecord, n counts) Summary {
 	return Summary{version, h.Index, h.NowMs, h.ClusterID, n.spools, n.queues, n.messages, n.claims, n.channels}
 }
 
-// Check reads a whole snapshot and verifies that it is complete and unaltered. It holds one
-// block at a time and builds no state machine, so only [Read] proves that the state is valid.
+// Check reads a whole snapshot and verifies that it is complete and unaltered. It keeps only one block in
+// memory and builds no state machine. Unlike [Read], it therefore does not prove that the state is valid.
 // It returns the same errors as Read.
 func Check(r io.Reader) (s Summary, err error) {
 	return check(r, nil, func(*blockReader, []byte) error { return nil })

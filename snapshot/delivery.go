@@ -36,7 +36,7 @@ func (d *decoder) queueV4(q *fsm.QueueRecord) {
 	}
 }
 
-// The optional parts of a message. The numbers are part of the format.
+// These flags say which optional parts a message record has. Their values are part of the format.
 const (
 	partEnvelope = 1 << iota
 	partChange

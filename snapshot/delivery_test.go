@@ -78,7 +78,7 @@ func largestMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// TestRepeatsSurviveARestore: a client can repeat a request at a node that started from a snapshot.
+// A client can repeat a receive or an ack at a node that started from a snapshot.
 func TestRepeatsSurviveARestore(t *testing.T) {
 	original := deliveryMachine(t)
 	restored, err := snapshot.Read(bytes.NewReader(write(t, original)))

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// expiryMachine adds to birthMachine an expired message that has moved to the dead-letter queue,
-// and one that waits behind the head of its group.
+// expiryMachine extends birthMachine with two expired messages. One has moved to the dead-letter queue,
+// and the other waits behind the first message of its group.
 func expiryMachine(t testing.TB) *fsm.Machine {
 	m := birthMachine(t)
 	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}

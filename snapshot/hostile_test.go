@@ -92,7 +92,8 @@ func withMessage(spoil func(*fsm.MessageRecord)) func(*forge, counts) {
 	}
 }
 
-// withParts forges a message that announces optional parts and has none.
+// withParts forges a message record whose flags announce the given optional parts, although the record
+// does not contain them.
 func withParts(parts byte) func(*forge, counts) {
 	records := appendMessage(appendQueue(nil, queue, Version), fsm.MessageRecord{Number: 1, State: fsm.StateVisible}, nil, Version)
 	records[len(records)-2] = parts
@@ -172,7 +173,7 @@ func TestForgedSnapshots(t *testing.T) {
 		{"unknown part of a message", withParts(1 << 6), "a record is not"},
 		{"details of a missing origin", withParts(partOrigin), "a record is not"},
 		{"more gaps than bytes", func(f *forge, n counts) {
-			record := appendQueue(nil, queue, 4) // it ends with the number of gaps and the empty metadata
+			record := appendQueue(nil, queue, 4) // The record ends with the number of gaps and the empty metadata.
 			f.block(blockRecords, binary.AppendUvarint(record[:len(record)-3], 1<<60))
 		}, "a record is not"},
 		{"half a record", func(f *forge, n counts) { f.block(blockRecords, appendQueue(nil, queue, Version)[:9]) }, "a record is not"},
@@ -223,7 +224,7 @@ func TestUnknownVersion(t *testing.T) {
 	}
 }
 
-// TestExchangedBlocksAreRefused rearranges whole blocks.
+// A snapshot whose blocks are intact but rearranged must be rejected.
 func TestExchangedBlocksAreRefused(t *testing.T) {
 	f := newForge(Version)
 	at := []int{len(f.data)}
@@ -269,7 +270,7 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// TestHostileLengths declares large lengths and supplies few bytes.
+// TestHostileLengths reads input that declares large lengths but contains only a few bytes.
 func TestHostileLengths(t *testing.T) {
 	withLength := func(n uint32, follow int) []byte {
 		data := newForge(Version).data
@@ -305,7 +306,8 @@ func TestHostileLengths(t *testing.T) {
 	}
 }
 
-// TestWriteIsStreamed writes 20 MB and counts what is allocated for it.
+// TestWriteIsStreamed writes a snapshot of 20 MB, and checks that Write allocates only a small part of
+// that size.
 func TestWriteIsStreamed(t *testing.T) {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{Commands: []fsm.Command{
@@ -357,8 +359,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzRecords skips the checksums, which random bytes rarely pass. It checks that each decoded
-// record has only one encoding.
+// FuzzRecords decodes records directly, because random bytes would rarely pass a block's checksum. It
+// checks that each decoded record has only one encoding.
 func FuzzRecords(f *testing.F) {
 	message := fsm.MessageRecord{Number: 1, State: fsm.StatePending, DueMs: 5, Moves: 1, Retries: 2, LeaseMaxRetries: 3, Payload: "p"}
 	message.Origin = &fsm.Origin{Queue: "o", FailedAtMs: 300, Retries: 4, Failure: fsm.FailedByLease}

@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// Intact reports whether a snapshot is complete and all its blocks match their checksums. It
-// decodes no record, so it is as fast as r.
+// Intact reports whether a snapshot is complete and all its blocks match their checksums. It decodes no
+// records, so its speed is limited only by how fast r can be read.
 func Intact(r io.Reader) bool {
 	in := &blockReader{r: bufio.NewReader(r)}
 	if err := in.preamble(); err != nil && !errors.Is(err, errRefers) {

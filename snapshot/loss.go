@@ -14,7 +14,7 @@ type Loss struct {
 	File         string // the payload file, if there is one
 }
 
-// String names the messages.
+// String returns a description of the lost messages.
 func (l Loss) String() string {
 	ids := "message " + l.First.String()
 	if l.Count > 1 {
@@ -30,7 +30,8 @@ func (l Loss) id(i uint64) fsm.MessageID {
 // Losses lists the messages without a payload, in the order of their ids.
 type Losses []Loss
 
-// Add appends a message.
+// Add adds a message to the list. It extends the last range if the message directly follows that range and
+// has the same file.
 func (all *Losses) Add(spool, queue string, id fsm.MessageID, file string) {
 	if n := len(*all); n > 0 {
 		if last := &(*all)[n-1]; last.File == file && last.id(last.Count) == id {
@@ -41,7 +42,7 @@ func (all *Losses) Add(spool, queue string, id fsm.MessageID, file string) {
 	*all = append(*all, Loss{spool, queue, id, 1, file})
 }
 
-// Messages returns how many messages there are.
+// Messages returns the total number of messages in all ranges.
 func (all Losses) Messages() (n uint64) {
 	for _, l := range all {
 		n += l.Count
@@ -49,7 +50,8 @@ func (all Losses) Messages() (n uint64) {
 	return n
 }
 
-// Drop discards the messages from a state that a new cluster will start with.
+// Drop discards the listed messages from m. It may be used only on a state from which a new cluster
+// starts.
 func (all Losses) Drop(m *fsm.Machine) {
 	for _, l := range all {
 		for i := range l.Count {

@@ -28,15 +28,15 @@ const (
 	recordTopic     = 12 // from version 5 on
 )
 
-// Each of these format versions added the queue settings of one log version, which is the constant's
-// value. Whether a queue is paused is stored in its state, and not among its settings.
+// Each constant settingsVN is the log version whose queue settings were added in format version N. A
+// queue's paused flag is stored in the queue's state, and not among its settings.
 const (
 	settingsV1 fsm.Version = 0
 	settingsV4 fsm.Version = 27
 	settingsV5 fsm.Version = 28
 )
 
-// counts are the numbers of records, which the end block stores.
+// counts holds the number of records of each kind. The end block stores these numbers.
 type counts struct {
 	spools, queues, messages, claims   uint64
 	channels, channelClaims, documents uint64 // documents excludes channels and includes topics
@@ -101,10 +101,12 @@ func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
 	return appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
 }
 
-// withJobs is a flag in a queue's state: the queue's jobs follow. It needs version 3.
+// withJobs is a flag in a queue's state byte. If it is set, the record includes the queue's jobs. The flag
+// needs format version 3.
 const withJobs = 16
 
-// paused is a flag in a queue's state: the queue is paused. It needs version 3.
+// paused is a flag in a queue's state byte. It is set if the queue is paused. The flag needs format
+// version 3.
 const paused = 32
 
 func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
@@ -140,23 +142,23 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	return dst
 }
 
-// keptFrom is a flag in a message's state: the record has the start of its retention. It needs
-// version 3.
+// keptFrom is a flag in a message's state byte. If it is set, the record includes the time at which the
+// message's retention started. The flag needs format version 3.
 const keptFrom = 16
 
-// elsewhere is a flag in a message's state: the payload is in another file.
+// elsewhere is a flag in a message's state byte. It is set if the payload is in another file.
 const elsewhere = 32
 
-// traced is a flag in a message's state: the payload begins with a trace context. It needs
-// version 3.
+// traced is a flag in a message's state byte. It is set if the payload begins with a trace context. The
+// flag needs format version 3.
 const traced = 64
 
-// moved is a flag in a message's state: the message failed in another queue, and the record has
-// its origin. It needs version 3.
+// moved is a flag in a message's state byte. If it is set, the message failed in another queue, and the
+// record includes the message's origin. The flag needs format version 3.
 const moved = 128
 
-// born is a flag in a message's state. The record then says where and when the message was first
-// stored, which earlier id it kept, or which publish it is a copy of. It needs version 5.
+// born is a flag in a message's state byte. If it is set, the record includes the fields Birth, KeptID and
+// Publication of [fsm.MessageRecord], at least one of which is not empty. The flag needs format version 5.
 const born = 8
 
 func isBorn(m *fsm.MessageRecord) bool {

@@ -29,8 +29,9 @@ type numbered struct {
 	files   []fsm.Place
 }
 
-// append appends a payload's length and checksum and, unless n is nil, its location. The first
-// use of a file's number is followed by the file's name.
+// append appends a payload's length and checksum to dst. Unless n is nil, it also appends the payload's
+// offset and the number of its file. The first time that it writes a file's number, it also writes the
+// file's name.
 func (n *numbered) append(dst []byte, p *fsm.Placed) []byte {
 	dst = binary.LittleEndian.AppendUint32(appendUvarints(dst, uint64(p.Bytes)), p.Sum)
 	if n == nil {
@@ -51,7 +52,7 @@ func (n *numbered) append(dst []byte, p *fsm.Placed) []byte {
 // refers reports whether the snapshot refers to payload files.
 func (d *decoder) refers() bool { return d.files != nil && d.files.places != nil }
 
-// placed decodes what append wrote. The result is valid until the next call.
+// placed decodes what [numbered.append] wrote. The result is valid until the next call.
 func (d *decoder) placed() *fsm.Placed {
 	p := &d.lastPlaced
 	*p = fsm.Placed{In: fsm.Nowhere, Bytes: d.uint32()}
@@ -118,8 +119,8 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 	return header, err
 }
 
-// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files.
-// It calls the callback for each message. The callback may change the payload's location, and must do
+// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. It
+// calls the callback place for each message. The callback may change the payload's location, and must do
 // so if the location is [fsm.Nowhere]. If the cluster has adopted no log version, the copy stays
 // self-contained and the callback is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
@@ -156,7 +157,8 @@ func inline(w io.Writer, r io.Reader, places Places, read func(*fsm.Placed) (str
 	})
 }
 
-// rewriter copies the records of a snapshot, and lets change decide where each payload is.
+// rewriter copies the records of a snapshot. For each message, its callback change decides where the copy
+// stores the payload.
 type rewriter struct {
 	out    *blockWriter
 	files  *numbered // the files that the copy refers to, or nil
@@ -166,8 +168,8 @@ type rewriter struct {
 	message fsm.MessageRecord
 }
 
-// rewrite copies a snapshot. The original may refer to the files in from, and the copy refers
-// to those in to. Either may be nil.
+// rewrite copies a snapshot from r to w. The argument from resolves the payload files that the original
+// refers to, and the argument to names the files that the copy refers to. Either argument may be nil.
 func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm.MessageRecord) error) error {
 	in, header, err := begin(r, from)
 	if err != nil {

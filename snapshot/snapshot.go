@@ -16,14 +16,15 @@ func Write(w io.Writer, img *fsm.Image) error {
 	return write(w, img, nil, nil)
 }
 
-// Salvage is called for a payload that cannot be read from its file. It returns another copy,
-// or [ErrLeaveOut], or an error that ends the snapshot.
+// Salvage is a callback that handles a payload that cannot be read from its file. It returns another copy
+// of the payload, or [ErrLeaveOut]. Any other error aborts the snapshot.
 type Salvage func(s fsm.Stored, unread error) (string, error)
 
-// ErrLeaveOut makes [WriteSalvaging] write a message without its payload. That needs version 4.
+// ErrLeaveOut makes [WriteSalvaging] write a message without its payload. Such a message needs format
+// version 4.
 var ErrLeaveOut = errors.New("there is no good copy of the payload")
 
-// WriteSalvaging is [Write] for a state whose payload files may be damaged.
+// WriteSalvaging is like [Write], but calls salvage for each payload that cannot be read from its file.
 func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
 	return write(w, img, nil, salvage)
 }
@@ -160,8 +161,8 @@ func Read(r io.Reader) (*fsm.Machine, error) {
 	return ReadWithin(r, nil, func(*fsm.Machine) {})
 }
 
-// ReadWithin is like [Read], for a state that may not fit in memory. After each block it calls
-// relieve, which may spill payloads of the partial state to disk. The snapshot may refer to
+// ReadWithin is like [Read], for a state that may not fit in memory. After each block, it passes the
+// partial state to the callback relieve, which may spill payloads to disk. The snapshot may refer to
 // payload files only if places is not nil.
 func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Machine, error) {
 	m, _, err := Load(r, places, func(m *fsm.Machine) error {
@@ -171,7 +172,8 @@ func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Ma
 	return m, err
 }
 
-// Load is like [ReadWithin], but also returns the summary, and stops if relieve fails.
+// Load is like [ReadWithin], but also returns the summary. It stops if the callback relieve returns an
+// error.
 func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Machine, Summary, error) {
 	in, header, err := begin(r, places)
 	if err != nil {
@@ -286,11 +288,11 @@ func (r *restore) records(payload []byte) error {
 	return nil
 }
 
-// follows reports whether a record of the given kind may come after one of the kind last, which
-// is 0 before the first record.
+// follows reports whether a record of the given kind may come next. The argument last is the kind of the
+// previous record, or 0 if there is none.
 func follows(kind, last byte) bool {
 	if last == recordTopic {
-		last = recordClaim // The same records may follow both.
+		last = recordClaim // The records that may follow a claim may also follow a topic.
 	}
 	switch kind {
 	case recordSpool:

@@ -38,7 +38,7 @@ func newFeeder(t testing.TB) *feeder {
 	return f
 }
 
-// apply requires every command to change the state.
+// apply applies the commands as one batch, and fails the test unless each of them changes the state.
 func (f *feeder) apply(cs ...fsm.Command) []fsm.Result {
 	f.t.Helper()
 	f.index++
@@ -242,7 +242,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// golden returns the contents of a golden file, and requires data to equal them.
+// golden returns the contents of a golden file, and fails the test if data differs from them.
 func golden(t *testing.T, path string, data []byte) []byte {
 	t.Helper()
 	if *update && slices.Contains(unreleased, filepath.Base(path)) {
@@ -353,7 +353,8 @@ func TestTrailingBytesAreRefused(t *testing.T) {
 
 var errDisk = errors.New("disk gone")
 
-// brittleWriter fails after accepting that many bytes.
+// brittleWriter is a writer that accepts a limited number of bytes and then fails. Its value is that
+// number.
 type brittleWriter int
 
 func (w *brittleWriter) Write(b []byte) (int, error) {

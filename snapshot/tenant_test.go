@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// withTenants adds a queue with a tenant limit to a state machine on log version 28. The queue has
-// delivered once to a named tenant and once to the unnamed one, and it has a job for one of them.
+// withTenants adds a queue with a tenant limit to m, which must be on log version 28. The queue has
+// delivered one message of the tenant "acme" and one message without a tenant. It also has a job that
+// discards messages of "acme".
 func withTenants(t testing.TB, m *fsm.Machine) *fsm.Machine {
 	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}
 	s := fsm.DefaultSettings()

@@ -52,8 +52,8 @@ func (d *decoder) topic() fsm.TopicRecord {
 	return t
 }
 
-// appendPublication appends the topic and the publish id of a message that was copied from a topic.
-// For any other message, p is nil and it appends only an empty topic name.
+// appendPublication appends the topic and the publish id of a message that was published to a topic. If
+// the message was not published, p is nil, and the function appends only an empty topic name.
 func appendPublication(dst []byte, p *fsm.Publication) []byte {
 	if p == nil {
 		return appendString(dst, "")

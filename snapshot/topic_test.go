@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// topicMachine has a topic with subscriptions and keys, and copies in two queues.
+// topicMachine returns a state machine with a topic that has subscriptions and deduplication keys. Two
+// subscribed queues hold messages that were published to the topic.
 func topicMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(fsm.Topics, false))
@@ -32,7 +33,7 @@ func topicMachine(t testing.TB) *fsm.Machine {
 
 func TestGoldenTopics(t *testing.T) { checkGolden(t, "testdata/v5-topics.snapshot", topicMachine(t)) }
 
-// The largest topic is one record of many times the size of an ordinary block.
+// The largest possible topic is stored as one record, which is many times larger than an ordinary block.
 func TestTheLargestTopicIsRestored(t *testing.T) {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(fsm.Topics, false))

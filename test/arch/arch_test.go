@@ -54,10 +54,10 @@ func list(t *testing.T) []*pkg {
 	}
 }
 
-// mayImport lists the project's packages that each package may import, in addition to its own
-// subpackages. Imports go in one direction, so that each layer can be read, tested and replaced
-// without the layers above it. The fault harness imports no server code, because it could not
-// detect bugs in code that it shared.
+// mayImport lists the project's packages that each package may import, in addition to its own subpackages.
+// Imports go in one direction, so that each layer can be read, tested and replaced without the layers
+// above it. The fault harness imports no server code, because it could not detect a bug in code that it
+// shared with the server.
 var mayImport = map[string][]string{
 	"fsm":      nil,
 	"channel":  {"fsm"},
@@ -71,17 +71,18 @@ var mayImport = map[string][]string{
 	"client":   nil,
 	"console":  nil,
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
-	"jepsen":   {"test", "internal"}, // Its tests use test/await.
+	"jepsen":   {"test", "internal"}, // The harness's tests use test/await.
 	"test":     {"internal"},
-	"internal": nil, // These packages are test helpers, except for those in libraries.
+	"internal": nil, // These packages are test helpers, except for those listed in the variable libraries.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 }
 
-// testHelpers may also be imported by a package that helps the tests of another, such as redistest.
+// testHelpers lists the packages that a test support package may import in addition to those in mayImport.
+// A test support package is one whose name ends in "test", such as redistest.
 var testHelpers = []string{"test/parts", "internal/testtool"}
 
-// libraries may be imported by any package except the fault harness. TestMachineIsPure also keeps
-// them out of the state machine.
+// libraries lists the packages that every package may import, except for the fault harness.
+// TestMachineIsPure also forbids the state machine to import them.
 var libraries = []string{"internal/filter", "internal/jsonscan", "internal/sleep"}
 
 func TestImportDirections(t *testing.T) {
@@ -114,8 +115,8 @@ func TestImportDirections(t *testing.T) {
 	}
 }
 
-// nodeParts lists the packages under cluster/internal that make up a node. Each may import only
-// those before it, so that it can be read and tested without the later ones.
+// nodeParts lists the packages under cluster/internal that make up a node. Each package may import only
+// the packages before it in the list, so that it can be read and tested without the later ones.
 var nodeParts = []string{
 	"seam", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
 	"capacity", "admission", "snapshotter", "repair", "leadership", "membership",

@@ -36,9 +36,9 @@ func TestFilesAreShort(t *testing.T) {
 // durations lists the names from package time that the state machine may use.
 var durations = []string{"Duration", "Microsecond", "Millisecond", "Second", "Minute", "Hour"}
 
-// TestMachineSource checks the sources of nondeterminism that imports do not reveal. With a
-// goroutine or a select, replicated state would depend on the scheduler. With a clock, it would
-// depend on the node.
+// TestMachineSource checks the state machine for sources of nondeterminism that its imports do not reveal.
+// A goroutine or a select would make the replicated state depend on the scheduler. Reading a clock would
+// make the state depend on the node.
 func TestMachineSource(t *testing.T) {
 	for _, p := range list(t) {
 		if p.name() != "fsm" {

@@ -30,8 +30,8 @@ type sample struct {
 	load.Result // PerSecond counts messages, and the other fields count operations
 	cost        cost
 	gap         time.Duration // the only result of a failover
-	// In the mixed workload, Result describes the small sends, and these two fields describe
-	// the large sends.
+	// In the mixed workload, Result describes the small sends, and these two fields describe the large sends:
+	// first one at a time, and then from all clients at once.
 	alone, saturating load.Result
 }
 
@@ -65,8 +65,9 @@ func (s sample) String() string {
 
 func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// measureAll runs one cluster at a time, because even an idle one takes CPU time from the other.
-// The systems take turns at going first, so that a machine's drift affects them equally.
+// measureAll measures every trial on every system. It runs one cluster at a time, because even an idle
+// cluster would take CPU time from the one being measured. The systems take turns at going first, so that
+// gradual changes in the machine's speed affect them equally.
 func (o *options) measureAll(ctx context.Context, r *report) error {
 	for round := range o.rounds {
 		for _, group := range byCluster(o.trials) {
@@ -129,7 +130,8 @@ type measurement struct {
 	queues  []system.Queue
 }
 
-// run measures the trial. first is the result of its prerequisite, if it has one.
+// run measures the trial. If the trial has a prerequisite, the argument first is the prerequisite's
+// result.
 func (m *measurement) run(ctx context.Context, first sample) (s sample, err error) {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
@@ -146,7 +148,8 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	return s, errors.Join(err, ctx.Err())
 }
 
-// runSingle measures operations on single messages, and then deletes its queues.
+// runSingle measures operations on single messages, and then deletes the measurement's queues. The
+// halfLoad workload runs at half the rate of the sample full.
 func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {
@@ -245,8 +248,8 @@ func (m *measurement) connect(ctx context.Context, q system.Queue, count int, no
 	return clients, nil
 }
 
-// runMixed first measures large messages, one at a time. It then measures small sends to another
-// queue, while all clients of the large messages send at once.
+// runMixed first measures large sends, one at a time. It then measures small sends to another queue, while
+// all the clients in large send concurrently.
 func (m *measurement) runMixed(ctx context.Context, large []load.Client) (s sample, err error) {
 	small, err := m.newQueue(ctx, openLoopClients)
 	if err != nil {
@@ -254,7 +257,7 @@ func (m *measurement) runMixed(ctx context.Context, large []load.Client) (s samp
 	}
 	alone, saturating := m.plan, m.plan
 	alone.Duration /= 2
-	saturating.Duration *= 2 // a p99 needs several hundred samples
+	saturating.Duration *= 2 // A p99 needs several hundred samples.
 	trickle := saturating
 	trickle.Size, trickle.Rate = smallPayload, smallRate
 

@@ -29,7 +29,7 @@ func (r *report) add(samples []map[trial]sample) {
 	}
 }
 
-// names returns the systems that run a workload.
+// names returns the names of the systems that run the given workload.
 func (r *report) names(of workload) (names []string) {
 	for _, s := range r.systems {
 		if of.runsOn(s) {
@@ -39,7 +39,8 @@ func (r *report) names(of workload) (names []string) {
 	return names
 }
 
-// each returns a figure of one system for every round.
+// each returns one value per round, which it computes by applying the function figure to the given
+// system's sample of trial t.
 func (r *report) each(t trial, system int, figure func(sample) float64) (values []float64) {
 	for _, round := range r.rounds[t] {
 		values = append(values, figure(round[system]))
@@ -54,7 +55,7 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// ratio returns the median and the range of the ratios within each round.
+// ratio computes a[i] / b[i] for each round i, and formats the median and the range of these ratios.
 func ratio(a, b []float64) string {
 	ratios := make([]float64, len(a))
 	for i := range a {
@@ -123,7 +124,7 @@ func (r *report) gaps(w io.Writer, title string, of workload) {
 	})
 }
 
-// rateColumns names the cells that throughput returns.
+// rateColumns returns the column headings for the cells that [report.throughput] returns.
 func (r *report) rateColumns(of workload) []string {
 	header := r.names(of)
 	for i, name := range r.names(of) {
@@ -147,7 +148,7 @@ type figure struct {
 	of     func(sample) float64
 }
 
-// columns names the cells that medians returns.
+// columns returns the column headings for the cells that [report.medians] returns.
 func (r *report) columns(of workload, names ...string) (header []string) {
 	for _, system := range r.names(of) {
 		for _, name := range names {

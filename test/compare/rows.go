@@ -21,12 +21,12 @@ const (
 	fill     workload = "fill"    // like send, with batches
 	drain    workload = "drain"   // batches of receives and acks, which empty the queue after fill
 	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
-	freeze   workload = "freeze"  // the same with SIGSTOP
+	freeze   workload = "freeze"  // like kill, but the leader gets SIGSTOP
 )
 
 var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, kill, freeze}
 
-// prerequisites names the workload that must be measured first on the same cluster.
+// prerequisites maps a workload to the workload that must be measured before it on the same cluster.
 var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain: fill}
 
 func (w workload) batched() bool { return w == fill || w == drain }
@@ -134,8 +134,9 @@ func complete(selected []trial) (all []trial) {
 	return all
 }
 
-// shares reports whether two trials can use the same cluster. Large payloads and batches leave
-// snapshots and compaction behind that would slow another trial, and a failover leaves two nodes.
+// shares reports whether two trials can use the same cluster. Trials with large payloads or batches leave
+// behind snapshot and compaction work, which would slow down an unrelated trial. A failover trial leaves
+// only two nodes running.
 func (t trial) shares(other trial) bool {
 	switch {
 	case t.workload.batched() || other.workload.batched():

@@ -57,7 +57,7 @@ func (p *project) call(service, method, path string, body []byte, headers ...str
 	return response{status: res.StatusCode, header: res.Header, body: data}, err
 }
 
-// settled sends a POST request to each service in turn, starting at the nth, until a response
+// settled sends a POST request to each service in turn, starting with service number n, until a response
 // has a definite outcome.
 func (p *project) settled(n int, path string, body []byte, headers ...string) (a response) {
 	p.t.Helper()

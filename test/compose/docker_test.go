@@ -99,7 +99,8 @@ func (p *project) run(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// try is like run, but does not stop the test on an error, which could hide an earlier failure.
+// try is like [project.run], but returns an error as text instead of stopping the test. Stopping the test
+// could hide an earlier failure.
 func (p *project) try(args ...string) string {
 	out, err := p.command(args...).CombinedOutput()
 	if err != nil {

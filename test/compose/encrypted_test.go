@@ -59,7 +59,7 @@ func (p *project) encrypt() {
 			return err == nil, string(out)
 		})
 	}
-	p.run("stop") // Files cannot be copied while they grow.
+	p.run("stop") // Stop the nodes, because a file cannot be copied while it grows.
 	for _, service := range services {
 		own, err := os.ReadFile(filepath.Join(certs, service, "tls.key"))
 		if err != nil {

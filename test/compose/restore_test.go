@@ -43,7 +43,7 @@ func TestRestoreInImage(t *testing.T) {
 	}
 	old := p.serveOn(source)
 	p.cli(old, nil, "queue", "create", "q")
-	for some := range slices.Chunk(lines, 256) { // The command shares the node's memory.
+	for some := range slices.Chunk(lines, 256) { // Send in small chunks, because the command shares the node's memory limit.
 		p.cli(old, io.MultiReader(some...), "send", "q", "--lines")
 	}
 	p.log("%s", p.cli(old, nil, "backup", "/data/backup"))

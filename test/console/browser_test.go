@@ -33,15 +33,16 @@ func openBrowser(t *testing.T, console string) *browser {
 	ctx, end := chromedp.NewContext(chromium(t), chromedp.WithNewBrowserContext())
 	t.Cleanup(end)
 	b := &browser{t: t, ctx: ctx, console: console}
-	// The tab lives as long as the context of the first action.
+	// Run the first action with ctx itself, because chromedp closes the tab when the context of the first
+	// action ends.
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(sizes[0].width, sizes[0].height)); err != nil {
 		t.Fatal(err)
 	}
 	told := chromedp.Console(ctx)
 	go func() {
 		for m, err := range told {
-			// Network messages only report error responses from the server. Any other error or
-			// warning is a bug in the page.
+			// Ignore messages whose source is "network", because they only report error responses from the server. Any
+			// other error or warning is a bug in the page.
 			if err == nil && m.Source != "network" && (m.IsException() || m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleWarning) {
 				t.Errorf("the browser complains: %s", m.Text)
 			}
@@ -73,13 +74,14 @@ func (b *browser) see(text string) {
 	b.await(text, `document.body.innerText.includes(`+strconv.Quote(text)+`)`)
 }
 
-// count waits until the tab of a message state shows a number.
+// count waits until the tab for the given message state shows the count n.
 func (b *browser) count(state, n string) {
 	b.t.Helper()
 	b.await(state+" "+n, `[...document.querySelectorAll('.states a')].some(tab => tab.textContent === '`+state+" "+n+`')`)
 }
 
-// shows waits until the element with a selector has text that matches a regular expression.
+// shows waits until the element that selector selects has text that matches the regular expression
+// pattern.
 func (b *browser) shows(selector, pattern string) {
 	b.t.Helper()
 	b.await(pattern+" in "+selector, fmt.Sprintf(`[...document.querySelectorAll(%q)].some(one => new RegExp(%q).test(one.innerText))`, selector, pattern))
@@ -177,7 +179,8 @@ var sizes = []size{{"wide", 1280, 1000, 24}, {"narrow", 360, 1400, 44}}
 const small = `[...document.querySelectorAll('button, .button, select, textarea, input, nav a')].map(one => /checkbox|radio/.test(one.type) ? one.closest('label') : one)
 	.filter(one => one.checkVisibility() && one.getBoundingClientRect().height < %d).map(one => one.outerHTML.slice(0, 200)).join('\n')`
 
-// protruding is a script that finds the elements that end where the page does.
+// protruding is a script that finds the elements that reach the right edge of the page. If the page is too
+// wide, these elements are the likely cause.
 const protruding = `[...document.querySelectorAll('body *')].filter(one => Math.abs(one.getBoundingClientRect().right - document.documentElement.scrollWidth) < 1)
 	.map(one => one.outerHTML.slice(0, 200)).join('\n')`
 

@@ -16,7 +16,7 @@ func TestConsole(t *testing.T) {
 	}
 	nodes := parts.StartClusterOf(t, binary(t), 3)
 	clientOf := func(spool string) *client.Client {
-		// The client avoids the node that serves the console.
+		// The client uses only the nodes that do not serve the console in this test.
 		c, err := client.New(client.Config{Nodes: parts.URLs(nodes[1:]), Key: "dev", Spool: spool})
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestConsole(t *testing.T) {
 	b.open("#/spools/default/queues", "10,004 queues")
 	b.await("a few points of a line", `document.querySelector('.chart .stroke').getAttribute('d')?.split('L').length > 2`)
 	b.see("orders")
-	b.shows(".legend", `Duplicates [1-9]`) // The duplicates were sent to other nodes.
+	b.shows(".legend", `Duplicates [1-9]`) // The chart must include duplicates that were sent to other nodes.
 	b.screenshot("queues")
 	b.press("Next page")
 	b.see("tenant-00046")
@@ -99,7 +99,7 @@ func TestConsole(t *testing.T) {
 	}
 
 	b.press("All ")
-	b.press("Inspect") // The dialog must close on navigation, or it would block Send.
+	b.press("Inspect") // Navigating must close this dialog, or it would block the Send button.
 	b.open("#/send", "Send a message")
 	b.write("queue", "orders")
 	b.write("key", "order-1")

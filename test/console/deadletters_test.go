@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// selectedDeadLetters follows dead letters from the first page to their most common reason, and
-// redrives only the messages with that reason.
+// selectedDeadLetters navigates from the console's front page to the most common failure reason in a
+// dead-letter queue. It then redrives only the messages with that reason.
 func selectedDeadLetters(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "mail-dead", 0)
 	_, err := c.CreateQueue(t.Context(), "mail:fifo", client.Settings{DeadLetterQueue: new("mail-dead"), DedupWindowSeconds: new(600)})

@@ -66,7 +66,7 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	b.shows(".overview", `Waiting consumers\s+1\s+Last receive\s+(just now|.* ago)`)
 	b.shows(".reasons li", `1\s+`+reason)
 	b.shows("tbody tr", `group customer-7[^]*failed by the consumer[^]*`+reason)
-	b.shows(".legend", `Wait 0s`) // neither the failed message nor the blocked one is waiting for a consumer
+	b.shows(".legend", `Wait 0s`) // Neither the failed message nor the blocked one is waiting for a consumer.
 	b.screenshot("blocked-group")
 
 	do(b, "use a phone", chromedp.EmulateViewport(390, 844))
@@ -96,7 +96,7 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 // a limited rate.
 func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "bills", 3)
-	fill(t, c, "bills-dead", 1) // this message has no origin
+	fill(t, c, "bills-dead", 1) // This message is sent directly, so it has no origin queue.
 	b.open("#/queues/bills", "No backoff")
 	b.press("Settings")
 	b.write("retryBackoff", "2s to 1m 30s")

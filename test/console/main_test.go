@@ -13,10 +13,12 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// sharedBinary outlives the test that builds it, because linking takes longer than most tests.
+// sharedBinary is the path of the server binary. All tests share the binary, because linking it takes
+// longer than most tests do.
 var sharedBinary string
 
-// sharedChromium is the context of the browser's process, which is also slow to start.
+// sharedChromium is the context of the browser's process. All tests share the browser, because it is slow
+// to start.
 var sharedChromium context.Context
 
 func TestMain(m *testing.M) {
@@ -41,7 +43,8 @@ func binary(t *testing.T) string {
 	return sharedBinary
 }
 
-// chromium returns the browser, and starts it on first use. It can reach only loopback.
+// chromium returns the browser, and starts it on first use. The browser can reach only the loopback
+// address.
 func chromium(t *testing.T) context.Context {
 	t.Helper()
 	if sharedChromium == nil {

@@ -40,7 +40,7 @@ func TestSignOutClearsUserData(t *testing.T) {
 	b.see("1 of 1 voter is healthy")
 	b.press("Send")
 	b.see("Send a message")
-	// The next user may list the spool payments, but must not find it selected.
+	// The next user is allowed to list the spool "payments", but the form must not have that spool selected.
 	b.await("nothing of anna", `document.querySelector('[name=spool]').value === 'default' && !/two lamps|order-1042|orders|payments/.test(`+
 		`document.querySelector('main').textContent + [...document.querySelectorAll('input, textarea')].map(field => field.value))`)
 	b.press("Sign out")

@@ -22,8 +22,8 @@ func TestTopicsAndTenants(t *testing.T) {
 	}
 }
 
-// skippedSubscription checks that a topic's page shows its filters as text, and names a queue
-// that misses publishes.
+// skippedSubscription checks that a topic's page does not render filters as markup. The page must also
+// name a subscription that publishes skip because its queue was deleted.
 func skippedSubscription(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
 	must(t, err)
@@ -48,8 +48,8 @@ func skippedSubscription(t *testing.T, b *browser, c *client.Client) {
 	b.shows("dialog dl", `Topic\s+orders\s+Publish ID\s+`+sent.ID)
 }
 
-// noisyTenant checks that a queue's page shows who fills the queue and who waits, and that it
-// does not render a tenant's name as markup.
+// noisyTenant checks that a queue's page shows which tenant fills the queue and which tenant waits. The
+// page must not render a tenant's name as markup.
 func noisyTenant(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "exports", 0)
 	_, err := c.SendBatch(t.Context(), "exports", slices.Repeat([]client.Message{{Tenant: "<img/src=x>"}}, 19))

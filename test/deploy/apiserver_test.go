@@ -64,7 +64,7 @@ func (c controlPlane) restrict(t *testing.T, namespace string) {
 	c.kubectl(t, "", "label namespace "+namespace+" pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
 }
 
-// awaitPods waits until the pods' containers have these arguments.
+// awaitPods waits until the first arguments of the pods' containers, joined by spaces, equal want.
 func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
 	t.Helper()
 	await.UntilState(t, "pods that run "+want, func() (bool, string) {
@@ -73,7 +73,8 @@ func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
 	})
 }
 
-// standIn defines a resource of the Prometheus Operator, without its schema.
+// standIn is the template of a CustomResourceDefinition for a Prometheus Operator resource. It omits the
+// resource's schema.
 const standIn = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "%[2]s.monitoring.coreos.com"},
 	"spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": %[1]q, "plural": %[2]q}, "versions": [{"name": "v1",
 	"served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`

@@ -36,7 +36,7 @@ var variants = map[string][]string{
 	},
 }
 
-// setFlags returns Helm's flags for an image and further values.
+// setFlags returns the Helm flags that set a test image and the given chart values.
 func setFlags(values ...string) []string {
 	return []string{"--set", strings.Join(append([]string{"image=registry.example.com/spoolraft:2"}, values...), ",")}
 }

@@ -38,7 +38,7 @@ func (k *kubelet) address(number int) string { return fmt.Sprint(k.network, numb
 
 func (p pod) path(in string) string { return filepath.Join(p.dir, p.name, in) }
 
-// expand resolves the only variable that the chart refers to.
+// expand substitutes $(SPOOLRAFT_NODE_ID) in text, which is the only variable that the chart refers to.
 func (p pod) expand(text string) string {
 	return strings.ReplaceAll(text, "$(SPOOLRAFT_NODE_ID)", p.name)
 }
@@ -98,8 +98,8 @@ func (k *kubelet) secret(name, key string) string {
 	return content
 }
 
-// command returns the process of a container. Arguments replace those of the container, as in
-// kubectl exec.
+// command returns the command that runs container c as a local process. If args are given, they replace
+// the container's own arguments, as in kubectl exec.
 func (p pod) command(program string, c corev1.Container, args ...string) *exec.Cmd {
 	// These replacements stand in for the cluster's DNS.
 	names := []string{"//spoolraft:", "//" + p.address(0) + ":"}
@@ -140,7 +140,7 @@ func (p pod) command(program string, c corev1.Container, args ...string) *exec.C
 	return cmd
 }
 
-// url returns the address of a path at a named port.
+// url returns the URL of a path at the pod's port with the given name.
 func (p pod) url(scheme corev1.URIScheme, port, path string) string {
 	for _, candidate := range p.spec.Containers[0].Ports {
 		if candidate.Name == port {

@@ -29,7 +29,8 @@ type installation struct {
 	kill []func()
 }
 
-// spoolraft returns an operator's command, which uses the prepared context.
+// spoolraft returns a CLI command as an operator would run it. The command uses the CLI context that is
+// stored in in.dir.
 func (in *installation) spoolraft(args ...string) *exec.Cmd {
 	cmd := exec.Command(binary(in.t), args...)
 	cmd.Dir, cmd.Env = in.dir, []string{"XDG_CONFIG_HOME=" + in.dir}
@@ -41,7 +42,7 @@ func (in *installation) run(line string) string {
 	return output(in.t, in.spoolraft(strings.Fields(line)...))
 }
 
-// loadSecrets fills the secrets from the prepared directory, as the manual does.
+// loadSecrets fills the Kubernetes secrets from the files under prod/nodes, as the manual describes.
 func (in *installation) loadSecrets() {
 	load := func(node string, names ...string) map[string]string {
 		files := map[string]string{}
@@ -60,7 +61,7 @@ func (in *installation) loadSecrets() {
 	in.secrets["spoolraft-backup"] = map[string]string{"SPOOLER_KEY": strings.TrimSpace(key)}
 }
 
-// replacePods deletes all pods, and starts those of the chart with these values.
+// replacePods kills all pods, renders the chart with the given values, and starts the resulting pods.
 func (in *installation) replacePods(values ...string) {
 	for _, kill := range in.kill {
 		kill()
@@ -190,7 +191,7 @@ func checkRenewal(t *testing.T, in *installation) {
 
 const unconfirmed = "\nspoolraft_backup_confirmed_timestamp_seconds 0\n"
 
-// checkCronJob runs the containers of the chart's backup job, which reaches the first pod.
+// checkCronJob runs the containers of the chart's backup job. The job's requests go to the first pod.
 func checkCronJob(t *testing.T, in *installation, store s3) {
 	maps.Copy(in.secrets["spoolraft-backup"], store.remote)
 	spec := decode(t, render(t, "backup.to=s3:backups/job")).backup.Spec.JobTemplate.Spec.Template.Spec

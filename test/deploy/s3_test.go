@@ -13,10 +13,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// s3 is a SeaweedFS server with the bucket backups.
+// s3 is a SeaweedFS server that has a bucket named "backups".
 type s3 struct {
 	t      *testing.T
-	remote map[string]string // the variables that define the rclone remote s3
+	remote map[string]string // the environment variables that define the rclone remote "s3"
 }
 
 func freePort(t *testing.T) string {

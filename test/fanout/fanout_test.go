@@ -26,9 +26,9 @@ const (
 	dropRate   = 0.2
 )
 
-// filters holds the filter of each subscribed queue. Only one queue has a filter, and it matches
-// every message. Its purpose is to make the nodes evaluate a filter while their state lags and
-// their leader changes.
+// filters maps each subscribed queue to its filter. Only one queue has a filter, and that filter matches
+// every message. The filter exists so that the nodes have to evaluate one while their state lags and their
+// leader changes.
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {
@@ -78,8 +78,8 @@ func TestEachQueueGetsEachPublishOnce(t *testing.T) {
 	}
 }
 
-// publishAll publishes the numbers from 0 and returns the result of each. It kills the leader at
-// even intervals, while every publisher has a publish in progress.
+// publishAll publishes consecutive numbers, starting at 0, and returns the result of each publish. It
+// kills the leader at even intervals, while every publisher has a publish in progress.
 func publishAll(t *testing.T, nodes []*parts.Node, admin *client.Client) []client.Sent {
 	sent := make([]client.Sent, *publishes)
 	var wg sync.WaitGroup
@@ -140,8 +140,8 @@ func dropResponses(t *testing.T, n *parts.Node) {
 	})
 }
 
-// receiveAll returns the numbers in a queue, in order. Each copy must have the publish id that
-// its publisher received.
+// receiveAll receives all messages of a queue, and returns their numbers in order. Each message must have
+// the publish id that its publisher received.
 func receiveAll(t *testing.T, c *client.Client, queue string, sent []client.Sent) (numbers []int) {
 	t.Helper()
 	for {

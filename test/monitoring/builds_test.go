@@ -59,9 +59,10 @@ func buildWithBug(t *testing.T) string {
 	return parts.Build(t, "-overlay", overlay)
 }
 
-// runOnOneNode creates a queue and restarts one of two nodes with a different binary, which replays
-// the creation differently. It uses two nodes because in a cluster of three, the diverged node
-// would exit, sometimes before another node had seen its state.
+// runOnOneNode creates a queue, and then restarts one of two nodes with the given binary. That binary
+// replays the queue's creation differently, so the node's state diverges. The cluster has two nodes
+// because in a cluster of three, the diverged node would exit, sometimes before another node had seen its
+// state.
 func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
 		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})

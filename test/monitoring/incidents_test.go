@@ -33,7 +33,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// transientAlerts fire only for part of an incident, so the incident itself waits for them.
+// transientAlerts lists the alerts that fire only during part of an incident. The function that causes the
+// incident therefore waits for these alerts itself.
 var transientAlerts = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
 
 // incident is a failure that a group of alerts must detect.
@@ -41,11 +42,11 @@ type incident struct {
 	job    string
 	nodes  []*parts.Node
 	begin  func(*testing.T, []*parts.Node, server)
-	alerts []string // excludes the transient alerts, which begin waits for itself
+	alerts []string // excludes transientAlerts, because the begin function waits for those
 }
 
-// A real Prometheus fires each alert during a real incident. It fires none if only the scrape
-// of the leader fails.
+// A real Prometheus must fire each alert during a real incident. It must fire no alert if the only problem
+// is that it cannot scrape the leader.
 func TestEveryAlertFires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
@@ -137,7 +138,7 @@ func (s server) awaitFiring(t *testing.T, job, alert string) {
 	s.awaitData(t, "an alert", fmt.Sprintf(`ALERTS{alertname=%q, alertstate="firing", job=%q}`, alert, job))
 }
 
-// stopBackingUp confirms one backup, and no more after it.
+// stopBackingUp confirms a single backup, so that the latest backup then becomes too old.
 func stopBackingUp(t *testing.T, nodes []*parts.Node, _ server) {
 	must(t, clientOf(t, nodes...).ConfirmBackup(t.Context()))
 }
@@ -158,8 +159,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// loseNodes starts one node on a stale copy of its directory, which makes it exit, and kills
-// another under load.
+// loseNodes starts one node on a stale copy of its directory, which makes that node exit. It then kills
+// another node while the cluster is under load.
 func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
@@ -173,7 +174,7 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 		_, err = c.Send(t.Context(), "orders", client.Message{Payload: []byte("a lamp")})
 		must(t, err)
 	}
-	// The copy is old only once the restarted node has acknowledged later entries.
+	// Wait until the restarted node has acknowledged later entries, because only then is the saved copy stale.
 	sent, err := c.Cluster(t.Context())
 	must(t, err)
 	await.Until(t, "every node has applied the sends", func() bool {
@@ -236,7 +237,7 @@ func setClock(t *testing.T, n *parts.Node, offset string) {
 	n.Env = []string{"SPOOLRAFT_TEST_CLOCK_OFFSET_FILE=" + path}
 }
 
-// fillDisk gives a node a disk that is smaller than the node's reserve.
+// fillDisk gives a node a disk that has less free space than the node reserves.
 func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Kill()
 	mountSmallDisk(t, nodes[0])
@@ -300,7 +301,7 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 		return path, data, at
 	}
 	for _, n := range nodes {
-		find(n, 20) // The earlier files are complete by then.
+		find(n, 20) // Once payload 20 is on disk, the files with earlier payloads are complete.
 	}
 	flip := func(path string, data []byte, at int) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -311,7 +312,7 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 		_, err = f.WriteAt([]byte{^data[at+100]}, int64(at+100))
 		must(t, errors.Join(err, f.Close()))
 	}
-	for _, n := range nodes { // The first payload must not survive in the log.
+	for _, n := range nodes { // Damage the first payload in the log too, so that no intact copy remains.
 		segments, _ := filepath.Glob(filepath.Join(n.Data, "log", "*.wal"))
 		for _, path := range segments {
 			data, _ := os.ReadFile(path)
@@ -450,7 +451,7 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 func mixUpKeyFiles(t *testing.T, nodes []*parts.Node, _ server) {
 	for _, n := range nodes {
 		file := filepath.Join(t.TempDir(), "sqs.keys")
-		must(t, os.WriteFile(file, []byte(strings.Repeat(n.Name, 21)+"A="), 0o600)) // This is 32 bytes in base64.
+		must(t, os.WriteFile(file, []byte(strings.Repeat(n.Name, 21)+"A="), 0o600)) // The 44 characters are the base64 encoding of 32 bytes.
 		n.Flags = []string{"--sqs-keys", file}
 		n.Restart(t)
 		must(t, os.WriteFile(file, []byte("not a key"), 0o600))

@@ -69,7 +69,7 @@ func (s server) await(t *testing.T, what string, ask func(context.Context) error
 		if err == nil {
 			return
 		}
-		if last == nil || ctx.Err() == nil { // An attempt that the deadline cut short says nothing about the cause.
+		if last == nil || ctx.Err() == nil { // Keep the previous error if the deadline interrupted this attempt.
 			last = err
 		}
 		select {

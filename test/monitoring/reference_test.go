@@ -52,8 +52,9 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 	return all, nil
 }
 
-// TestMetricsReference compares the names, types and labels in the reference with those of a
-// node that uses every feature, of one whose peer is stuck, and of one that a subscriber fills.
+// TestMetricsReference compares the metric names, types and labels in the reference with the metrics that
+// three nodes export. The first node uses every feature, the second has a stuck peer, and the third has a
+// disk that a subscriber's messages fill.
 func TestMetricsReference(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")

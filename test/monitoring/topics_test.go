@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// neglectSubscribers publishes to a topic in a spool of its own, until a subscriber without
-// consumers has nearly filled that spool. The queue of another subscriber was deleted.
+// neglectSubscribers creates a topic in a new spool, with two subscribed queues. It deletes one queue, and
+// never consumes from the other. It then publishes until the remaining queue has nearly filled the spool.
 func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev", Spool: "events"})
 	must(t, err)
@@ -33,8 +33,9 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	s.awaitData(t, "an alert names the deleted queue", `ALERTS{alertname="SpoolraftSubscriptionSkipped", topic="orders", queue="deleted"}`)
 }
 
-// fillDiskWithCopies gives a node a small disk, and publishes more than a tenth of its size to a
-// subscriber without consumers. The disk never has twice its reserve free.
+// fillDiskWithCopies gives a node a small disk, and publishes to a subscribed queue without consumers
+// until the queue takes more than a tenth of the disk. The alert also requires the free space to be below
+// twice the node's reserve, which is always true on this disk.
 func fillDiskWithCopies(t *testing.T, nodes []*parts.Node, s server) {
 	nodes[0].Kill()
 	mountSmallDisk(t, nodes[0])

@@ -11,8 +11,8 @@ import (
 
 const root = "../.."
 
-// notSource names the directories that hold build output, installed packages or
-// frozen copies of what an earlier release published.
+// notSource names the directories that hold build output, installed packages, or frozen copies of files
+// from an earlier release.
 var notSource = []string{"bin", "build", "dist", "out", "node_modules", "testdata", "venv", "__pycache__"}
 
 // sourceFiles lists the files under dir, relative to the root of the repository.

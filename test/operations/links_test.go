@@ -18,12 +18,13 @@ var (
 	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
-	// manualPath matches a page that is named from the root of the repository or by its public URL.
+	// manualPath matches a reference to a page of the manual, either by its path from the root of the
+	// repository or by its public URL.
 	manualPath = regexp.MustCompile(`(?:[^\w/]|\.\./|spoolraft/blob/main/)(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
 )
 
-// TestLinks checks the relative links of all Markdown files, and the pages of the
-// manual that code, alerts and deployment files name.
+// TestLinks checks the relative links of all Markdown files. It also checks the references to manual pages
+// in code, alerts and deployment files.
 func TestLinks(t *testing.T) {
 	for _, file := range sourceFiles(t, ".") {
 		for _, target := range brokenLinks(os.DirFS(root), file, read(t, file)) {
@@ -76,7 +77,8 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 	}
 }
 
-// brokenLinks returns the targets of a file that do not exist in files.
+// brokenLinks returns the link targets in text that do not exist in the file system files. The argument
+// file is the path that text was read from.
 func brokenLinks(files fs.FS, file, text string) []string {
 	return slices.DeleteFunc(targets(file, text), func(target string) bool {
 		name, anchor, hasAnchor := strings.Cut(target, "#")
@@ -89,7 +91,8 @@ func brokenLinks(files fs.FS, file, text string) []string {
 	})
 }
 
-// targets returns what a file refers to, as paths from the root with optional anchors.
+// targets returns the link targets in a file's text. Each target is a path from the root of the
+// repository, with an optional anchor.
 func targets(file, text string) []string {
 	if strings.ContainsRune(text, 0) { // Skip binary files.
 		return nil

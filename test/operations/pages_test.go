@@ -21,14 +21,16 @@ import (
 // pageTimeout bounds the examples of one page.
 const pageTimeout = 5 * time.Minute
 
-// pagePorts are the addresses that pages may use, each without its last digit.
+// pagePorts lists the addresses that the examples on a page may use. Each address lacks the last digit of
+// its port, so it stands for ten ports.
 var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
 
-// pageMachines is the network of the machines on which a page runs nodes with their default ports.
+// pageMachines is the address prefix that pages use for examples with several machines, on which the nodes
+// use their default ports.
 const pageMachines = "10.0.1."
 
-// TestPages runs every page under docs/ that has a console block, unless it names another
-// test that runs it.
+// TestPages runs every page under docs/ that has a console block. It skips a page whose "run by" comment
+// names another test.
 func TestPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -46,8 +48,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// Every command that a runbook mentions in its text must also appear in one of its examples. Only
-// the examples are run, so any other command could be wrong unnoticed.
+// Every command that a runbook mentions in its text must also appear in one of its examples. The tests run
+// only the examples, so they would not detect a mistake in any other command.
 func TestRunbooksRunTheirCommands(t *testing.T) {
 	named, run := regexp.MustCompile("`(spoolraft [^`]+)`"), regexp.MustCompile("(?s)```console\n.*?```")
 	for _, page := range []string{"backup-and-restore", "damaged-data", "membership", "quorum-loss", "stale-copies"} {
@@ -67,7 +69,7 @@ func runPage(t *testing.T, binary, page string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The Go environment file would otherwise move with XDG_CONFIG_HOME.
+	goEnv, err := exec.Command("go", "env", "GOENV").Output() // Pin GOENV, because the new XDG_CONFIG_HOME would change its default.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,9 +103,9 @@ func runPage(t *testing.T, binary, page string) {
 // reserved holds the first port of each range that a running page uses.
 var reserved sync.Map
 
-// reservePorts returns a loopback address without the last digit of its port. All ten
-// ports are free. They lie above those of parts.FreeAddress and below those that the
-// kernel assigns to outgoing connections, so nothing takes one before its node starts.
+// reservePorts reserves ten consecutive free ports, and returns their loopback address without the port's
+// last digit. The ports lie above the range of parts.FreeAddress and below the kernel's ephemeral range,
+// so nothing else takes a port before its node starts.
 func reservePorts(t *testing.T) string {
 	t.Helper()
 	for range 1000 {

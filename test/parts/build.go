@@ -21,8 +21,9 @@ func Build(t testing.TB, flags ...string) string {
 	return binary
 }
 
-// goBuild copies the server out of Go's build cache. Unlike go build, go run keeps the linked
-// program there, which saves every later test several seconds.
+// goBuild returns a command that builds the server and copies it from Go's build cache to the path binary.
+// The command uses go run because, unlike go build, go run caches the linked program. That saves every
+// later test several seconds.
 func goBuild(binary string, flags []string) *exec.Cmd {
 	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft", binary})...)
 }

@@ -10,7 +10,7 @@ import (
 
 func TestACommandDoesNotReadThePage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
-	// If the command does read a line, it prints the end mark too, so that the test fails
+	// If the page's first command does read a line, it also prints the end mark, so that the test fails
 	// instead of hanging.
 	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\"\n$ echo next\nnext\n```\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -18,12 +18,12 @@ type Signer struct {
 	key             []byte
 }
 
-// NewSigner returns a signer whose requests carry this time.
+// NewSigner returns a signer for SQS that dates its requests with the given time.
 func NewSigner(accessKeyID, secret string, at time.Time) *Signer {
 	return NewSignerFor("sqs", accessKeyID, secret, at)
 }
 
-// NewSignerFor is [NewSigner] for another service, such as sns.
+// NewSignerFor is like [NewSigner], but signs for the given service, such as "sns".
 func NewSignerFor(service, accessKeyID, secret string, at time.Time) *Signer {
 	s := &Signer{id: accessKeyID, time: at.UTC().Format("20060102T150405Z"), key: []byte("AWS4" + secret)}
 	s.scope = s.time[:8] + "/us-east-1/" + service + "/aws4_request"

@@ -50,7 +50,7 @@ func start(b *testing.B, smallDisks bool, flags ...string) *cluster {
 		b.Skip("run make measure-recovery")
 	}
 	if *binary == "" {
-		defer flag.Set("binary", "") // The build is removed with the benchmark.
+		defer flag.Set("binary", "") // Reset the flag, because the binary is removed when this benchmark ends.
 		*binary = parts.Build(b)
 	}
 	c := &cluster{b: b, nodes: parts.StartClusterOf(b, *binary, 3, append(flags, "--memory", "128MiB")...)}
@@ -139,7 +139,8 @@ func metric(n *parts.Node, name string) (sum float64) {
 	return sum
 }
 
-// payload returns a payload that can be found in a file and checked.
+// payload returns a payload that repeats the given number, so that a benchmark can find the payload in a
+// file and verify its content.
 func payload(number int64) []byte {
 	return bytes.Repeat(fmt.Appendf(nil, "<%014d>", number), *size/16)
 }
@@ -161,7 +162,8 @@ func (c *cluster) send(ctx context.Context, count int) (stored int, err error) {
 
 func batch() int { return min(max(mib/2 / *size, 1), 1000) }
 
-// fill stores about this many bytes, and stops early once sends have been rejected for 3 seconds.
+// fill stores about the given number of payload bytes. It stops early once the cluster has rejected all
+// sends for 3 seconds.
 func (c *cluster) fill(bytes int) {
 	for accepted := time.Now(); bytes > 0 && time.Since(accepted) < 3*time.Second; {
 		stored, err := c.send(c.b.Context(), batch())

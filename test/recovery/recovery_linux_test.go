@@ -18,8 +18,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// BenchmarkReplaceAtTheDiskLimit replaces a node of a cluster that is filled until it rejects
-// sends, while a client consumes and refills it.
+// BenchmarkReplaceAtTheDiskLimit fills a cluster until it rejects sends. It then replaces one node while a
+// client keeps consuming and sending messages.
 func BenchmarkReplaceAtTheDiskLimit(b *testing.B) {
 	c := start(b, true)
 	c.fill(math.MaxInt)
@@ -44,8 +44,8 @@ func BenchmarkReplaceAtTheDiskLimit(b *testing.B) {
 	b.ReportMetric(float64(failed), "other-errors")
 }
 
-// BenchmarkCatchUpAtTheDiskLimit restarts a follower whose disk is full. While it was down, the
-// other nodes consumed all of its messages and filled their disks with new ones.
+// BenchmarkCatchUpAtTheDiskLimit restarts a follower whose disk is full. While the follower was down, all
+// the messages on its disk were consumed, and new messages filled the disks of the other nodes.
 func BenchmarkCatchUpAtTheDiskLimit(b *testing.B) {
 	c := start(b, true)
 	c.fill(math.MaxInt)
@@ -94,17 +94,18 @@ func BenchmarkFillANewNode(b *testing.B) {
 	c := start(b, false)
 	c.fill(*diskMiB * mib)
 	c.wipe(c.nodes[2])
-	time.Sleep(6 * time.Second) // The old member must have been unreachable for five seconds.
+	time.Sleep(6 * time.Second) // A member can be replaced only after it has been unreachable for five seconds.
 	c.recover(c.nodes[2])
 }
 
-// BenchmarkRepair damages 100 different payloads on each node. A client leases the first half at
-// once, and the scrubbers have to find the rest. Then the remaining messages are consumed.
+// BenchmarkRepair damages 100 different payloads on each node. A client immediately leases the first half
+// of the damaged messages, and the nodes' scrubbers have to find the other half. The benchmark then
+// consumes the remaining messages.
 func BenchmarkRepair(b *testing.B) {
 	c := start(b, true, "--scrub-rate", "64MiB")
 	c.fill(*diskMiB * mib / 5) // This is small enough that no send is rejected.
 	total := c.sent.Load()
-	step := total * 2 / 3 / 300 // The newest payloads are in memory.
+	step := total * 2 / 3 / 300 // Damage only the oldest two thirds, because the newest payloads are in memory.
 	for i, n := range c.nodes {
 		var damaged [][]byte
 		for k := range int64(100) {
@@ -158,9 +159,9 @@ func (c *cluster) damage(n *parts.Node, prefixes [][]byte) {
 	}
 }
 
-// BenchmarkScrubbing compares two clusters with the same backlog, only one of which scrubs, at
-// the default rate. It reports the share of the machine's CPU time that scrubbing takes, and
-// the median ratio of the send rates. Each cluster is suspended while the other is measured.
+// BenchmarkScrubbing compares two clusters with the same backlog. One cluster scrubs at the default rate,
+// and the other does not scrub. The benchmark reports the share of the machine's CPU time that scrubbing
+// takes, and the median ratio of the send rates. Each cluster is suspended while the other is measured.
 func BenchmarkScrubbing(b *testing.B) {
 	clusters := []*cluster{start(b, false), start(b, false, "--scrub-rate", "0")}
 	for _, c := range clusters {

@@ -62,7 +62,8 @@ func (q *queue) tags() map[string]string {
 	return do(q, q.ListQueueTags, &sqs.ListQueueTagsInput{QueueUrl: q.url}).Tags
 }
 
-// exchangeMessages leaves the message "three" with its receives used up.
+// exchangeMessages sends three messages, receives each twice, and deletes the first two. The message
+// "three" remains, and has reached the queue's maximum receive count.
 func exchangeMessages(q *queue) {
 	q.send("one")
 	equal(q, "sent", len(do(q, q.SendMessageBatch, q.entries("two", "three")).Successful), 2)
@@ -90,7 +91,7 @@ func redrive(q, dead *queue) {
 	q.receive(10, "three")
 }
 
-// awaitTask waits until the newest move task from this queue has a status.
+// awaitTask waits until the newest move task from this queue has the given status.
 func (q *queue) awaitTask(status string) (task types.ListMessageMoveTasksResultEntry) {
 	q.Helper()
 	in := &sqs.ListMessageMoveTasksInput{SourceArn: q.arn()}
@@ -276,7 +277,7 @@ func TestAMessageOutlivesItsDeadLetterQueue(t *testing.T) {
 func TestWithoutARedrivePolicyAMessageIsRetriedForever(t *testing.T) {
 	q := connect(t).standard()
 	q.send("again")
-	q.exhaust("again", 12) // The native API would stop retrying earlier by default.
+	q.exhaust("again", 12) // This exceeds the default retry limit of the native API.
 	equal(t, "receive count", q.next("again").Attributes["ApproximateReceiveCount"], "13")
 }
 

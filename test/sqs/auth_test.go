@@ -99,7 +99,8 @@ func TestAChangedRequestIsRejected(t *testing.T) {
 	}
 	equal(t, "stored", q.stats().AddedTotal, 0)
 
-	// In the JSON protocol, only a header says what to do with the queue.
+	// In the JSON protocol, only the X-Amz-Target header names the action. A request must be rejected if that
+	// header is changed or added after signing.
 	for _, signed := range []string{"AmazonSQS.ListQueueTags", ""} {
 		r, body := jsonRequest(t, s.node.sqs, "", object{"QueueUrl": q.url})
 		r.Header.Del("X-Amz-Target")
@@ -185,7 +186,7 @@ func TestPresignedURLs(t *testing.T) {
 func TestEachActionNeedsItsScope(t *testing.T) {
 	s := connect(t)
 	q := s.standard()
-	// These parameters make a complete request for every action.
+	// These parameters include everything that any action requires.
 	parameters := batch("a")
 	for name, value := range (object{"QueueUrl": q.url, "QueueName": q.name, "MessageBody": "b", "ReceiptHandle": "made-up", "VisibilityTimeout": 1,
 		"Attributes": object{"DelaySeconds": "0"}, "Tags": object{"a": "b"}, "TagKeys": list{"a"}, "SourceArn": q.arn(), "TaskHandle": "made-up"}) {
@@ -239,7 +240,7 @@ func TestAKeyReachesOnlyItsSpools(t *testing.T) {
 	}
 	refused(t, invalidHandle, a.DeleteMessage, mine.deleteInput(held))
 
-	// An ARN cannot name a queue in another spool.
+	// A client must not be able to use the ARN of a queue in another spool.
 	dead := b.create("dead")
 	theirs.set("RedrivePolicy", dead.policy(1))
 	refused(t, accessDenied, a.StartMessageMoveTask, &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn()})

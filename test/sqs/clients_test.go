@@ -33,9 +33,9 @@ type client struct {
 	install func(t *testing.T) []string
 	inCI    bool
 
-	fifo, moves bool // The library supports FIFO queues, and move tasks.
-	worker      bool // The program has the command work.
-	sdk         bool // The library is a current SDK, and the program has the command send.
+	fifo, moves bool // whether the library supports FIFO queues, and whether it supports move tasks
+	worker      bool // whether the program has the "work" command
+	sdk         bool // whether the library is a current SDK and the program has the "send" command
 }
 
 var clients = []client{
@@ -110,7 +110,7 @@ func (s *session) start(c client) *program {
 	check(s, err)
 	check(s, cmd.Start())
 	s.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // This also ends its workers. It fails if all have ended.
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // This also kills the client's workers. It fails only if all have exited.
 		_ = cmd.Wait()
 	})
 	p := &program{s.T, commands, make(chan string, 100)}
@@ -129,8 +129,8 @@ func (s *session) environment() []string {
 		"AWS_ACCESS_KEY_ID="+s.credentials.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+s.credentials.SecretAccessKey)
 }
 
-// isolated returns an environment in which a client finds no AWS account. Its proxy
-// catches any request that is not for the loopback interface, and fails the test.
+// isolated returns environment variables with which a client finds no AWS account. The variables also send
+// every request that is not for the loopback interface to a proxy, which fails the test.
 func isolated(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("the client tried to reach %s", r.Host)
@@ -166,7 +166,7 @@ func (p *program) expect(want string) {
 	p.t.Helper()
 	patience := 5 * time.Minute
 	if *allClients {
-		patience *= 4 // The AWS CLI starts a process for each of a tour's 30 requests.
+		patience *= 4 // The AWS CLI client starts a new process for each of the 30 requests of the "tour" command.
 	}
 	select {
 	case got, running := <-p.responses:
@@ -190,11 +190,11 @@ func outDir(t *testing.T, name string) string {
 	return dir
 }
 
-// installations maps a script with its arguments to a function that runs it once.
+// installations maps a script and its arguments to a function that runs the script only once.
 var installations sync.Map
 
-// installOnce runs a shell script at most once for all tests. It tries again after a
-// failure, because registries fail now and then.
+// installOnce runs an installation script on behalf of all tests, so that they do not each run it. It
+// retries the script after a failure, because package registries fail now and then.
 func installOnce(t *testing.T, script string, args ...string) {
 	t.Helper()
 	once, _ := installations.LoadOrStore(fmt.Sprint(script, args), sync.OnceValue(func() error {
@@ -213,7 +213,8 @@ func installOnce(t *testing.T, script string, args ...string) {
 	check(t, once.(func() error)())
 }
 
-// pinnedDir names a directory after the content of a lock file.
+// pinnedDir returns an installation directory whose name includes a hash of the lock file, so that a
+// changed lock file gets a new directory.
 func pinnedDir(t *testing.T, lockFile string) string {
 	text, err := os.ReadFile(lockFile)
 	check(t, err)
@@ -277,7 +278,8 @@ func rust(t *testing.T) []string {
 	return []string{filepath.Join(dir, "debug", "scenario")}
 }
 
-// debian runs a program with Debian's packages, whose clients speak the query protocol.
+// debian returns an install function for a program that uses Debian's client libraries, which speak the
+// query protocol. The function skips the test if the packages are not installed.
 func debian(packages string, command ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
 		if testtool.Command(t, testtool.Dpkg, append([]string{"--status"}, strings.Fields(packages)...)...).Run() != nil {

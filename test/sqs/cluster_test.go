@@ -30,9 +30,10 @@ const (
 )
 
 var (
-	spoolraft string // This is the path of the binary.
+	spoolraft string // the path of the binary
 
-	// shared is the cluster of every test that leaves the nodes running and uses its own queues.
+	// shared is the cluster that most tests share. A test may use it if the test stops no nodes and uses only
+	// its own queues.
 	shared struct {
 		sync.Once
 		*cluster
@@ -92,8 +93,8 @@ type cluster struct {
 
 type node struct {
 	name     string
-	api, sqs string // These are the URLs of the two listeners.
-	log      string // This is the path of the file with the node's standard error.
+	api, sqs string // the URLs of the two listeners
+	log      string // the path of the file with the node's standard error
 	args     []string
 	process  *exec.Cmd
 }
@@ -280,8 +281,8 @@ func roundTrip(r *http.Request) (response, error) {
 	return response{got.StatusCode, got.Header, string(body)}, err
 }
 
-// available repeats a request while it gets 503, which changes nothing. An overloaded
-// machine can cause an election at any time.
+// available repeats a request until the status is not 503. An overloaded machine can cause an election,
+// and thus a 503, at any time. Repeating is safe, because a request that gets 503 has no effect.
 func available(t testing.TB, request func() *http.Request) (got response) {
 	t.Helper()
 	await.UntilState(t, "a response other than 503", func() (bool, response) {

@@ -15,8 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// startInvocations makes the first attempt of each case in invocations. The returned function
-// makes the other attempts at a node, and checks what is stored.
+// startInvocations makes the first attempt of each test case in the variable invocations. The returned
+// function makes the remaining attempts at the given node, and checks which messages were stored.
 func (s *session) startInvocations() (finish func(*node)) {
 	otherKey := s.newKey("send")
 	calls := map[string]*invocation{}
@@ -43,12 +43,14 @@ func TestAttemptsAreRememberedAcrossAFailover(t *testing.T) {
 	finish := c.connect(t, c.nodes[0]).startInvocations()
 	leader, follower := c.roles(t)
 	leader.kill()
-	// This write waits for the new leader, so that no attempt has an unknown outcome.
+	// Creating a queue waits for the new leader, so that none of the remaining attempts has an unknown
+	// outcome.
 	c.connect(t, follower).standard()
 	finish(follower)
 }
 
-// A restore starts from a snapshot alone, and gives the cluster a new secret.
+// A restored cluster starts from a snapshot alone, and gets a new secret. It must still recognize the
+// earlier attempts and accept the earlier credentials.
 func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, 1)
@@ -69,8 +71,9 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	equal(t, "tags", q.tags(), pairs("a", "1"))
 }
 
-// The clients stay at a follower while the leader is killed. With -all-clients they have
-// their default number of attempts, which an overloaded machine can use up.
+// The clients stay connected to a follower while the leader is killed, and must see no error. Only with
+// -all-clients are they limited to their default number of attempts, because an overloaded machine can use
+// up those attempts.
 func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	t.Parallel()
 	sdks := slices.DeleteFunc(chosenClients(), func(c client) bool { return !c.sdk })
@@ -91,8 +94,8 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	}
 	const messages = 40
 	killed := make(chan struct{})
-	// A receive can lose its response with the leader. Its messages then return after the
-	// visibility timeout in a standard queue, and to the repeated attempt in a FIFO queue.
+	// The response to a receive can be lost when the leader dies. A standard queue then delivers the messages
+	// again after the visibility timeout. A FIFO queue returns them to the SDK's retry of the same receive.
 	flows := []*flow{{queue: s.standard("VisibilityTimeout", "3")}, {queue: s.fifo()}}
 	for _, f := range flows {
 		f.start(killed, messages)
@@ -120,7 +123,7 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 		q.receive(10, "before", "during")
 	}
 	idle.send("after")
-	if got := woken(); got == nil { // The poll's 20 seconds may have ended first.
+	if got := woken(); got == nil { // The long poll may have timed out before the send.
 		idle.next("after")
 	}
 	for _, f := range flows {
@@ -137,8 +140,8 @@ type flow struct {
 	received      []string
 }
 
-// start runs the producer and the consumer. After the signal, the producer sends a given number
-// of further messages and stops.
+// start runs the producer and the consumer. Once the channel signal is closed, the producer sends a final
+// series of messages and stops. The argument more is the length of that series.
 func (f *flow) start(signal <-chan struct{}, more int) {
 	ctx, cancel := context.WithCancel(f.Context())
 	f.stopConsumer = cancel

@@ -74,7 +74,7 @@ func (q *queue) sendKeyed(body, group, id string) *sqs.SendMessageOutput {
 func TestFIFODeduplication(t *testing.T) {
 	q := connect(t).fifo()
 	first := q.sendKeyed("first", "a", "id")
-	// The SDK fails the call unless the MD5 is that of its own request.
+	// The response to a duplicate must contain the MD5 of the duplicate's own body, or the SDK fails the call.
 	equal(t, "ID of a repeat in another group", q.sendKeyed("second", "b", "id").MessageId, first.MessageId)
 	q.sendKeyed("first", "a", "another-id")
 	byContent := q.sendTo(new("a"), "content")

@@ -38,7 +38,7 @@ func TestOnlyRequestedAttributesAreReturned(t *testing.T) {
 	do(t, q.SendMessage, &sqs.SendMessageInput{QueueUrl: q.url, MessageBody: new("body"), MessageAttributes: all})
 	for requested, want := range map[string]string{
 		"": "", "unknown": "", "All": "a.x a.y ab größe", "*": "a.x a.y ab größe", ".*": "a.x a.y ab größe", "ab größe": "ab größe",
-		"a.*": "a.x a.y ab", // As at AWS, the dot is not part of the prefix.
+		"a.*": "a.x a.y ab", // As on AWS, "a.*" matches the prefix "a", without the dot.
 	} {
 		m := do(t, q.ReceiveMessage, &sqs.ReceiveMessageInput{QueueUrl: q.url, MessageAttributeNames: strings.Fields(requested), WaitTimeSeconds: 20}).Messages[0]
 		equal(t, "attributes for "+requested, strings.Join(keys(m.MessageAttributes), " "), want)
@@ -115,13 +115,13 @@ func TestTheLargestMessages(t *testing.T) {
 	q := connect(t).standard()
 	const limit = 1 << 20
 	for name, p := range protocols {
-		// Both protocols need several times as many bytes for these characters.
+		// Both protocols escape "<", so the request is several times as large as the message.
 		body := strings.Repeat("<", limit)
 		q.call(p, "SendMessage", object{"QueueUrl": q.url, "MessageBody": body}).ok(t)
 		q.delete(q.receive(1, body)...)
 		q.call(p, "SendMessage", object{"QueueUrl": q.url, "MessageBody": strings.Repeat("é", limit/2) + "x"}).failed(t, name, invalidValue)
 	}
-	// An attribute counts with its name, its type and its decoded value.
+	// An attribute's name, type and decoded value all count toward the size limit.
 	attributes := messageAttributes{"b": binaryAttribute("Binary", make([]byte, limit-len("b"+"Binary"+"x"))...)}
 	do(t, q.SendMessage, &sqs.SendMessageInput{QueueUrl: q.url, MessageBody: new("x"), MessageAttributes: attributes})
 	equal(t, "MD5", q.receive(1, "x")[0].MD5OfMessageAttributes, new(attributesMD5(attributes)))

@@ -48,7 +48,7 @@ func TestQueryProtocolMessages(t *testing.T) {
 	equal(t, "binary attribute", m.text("Message", "MessageAttribute", "Value", "BinaryValue"), "AP8=")
 	q.query("DeleteMessage", object{"QueueUrl": q.url, "ReceiptHandle": m.text("Message", "ReceiptHandle")})
 
-	// Entry 10 sorts before entry 2 as text.
+	// Use ten entries to check that they are ordered by number. As text, entry 10 would sort before entry 2.
 	ten := []string{"1", "2", "3", "4", "5", "6", "7", "8", "9", "10"}
 	var entries list
 	for _, id := range ten {

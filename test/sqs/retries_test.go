@@ -21,10 +21,10 @@ func newInvocationID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// attempt is one request of an SDK call that sends the body "same". The field differs overrides
-// parameters of the request.
+// attempt is one request of an SDK call that sends the body "same". The parameters in attempt.differs
+// override the request's default parameters.
 type attempt struct {
-	header   string // This is the value of amz-sdk-request.
+	header   string // the value of the amz-sdk-request header
 	differs  object
 	otherKey bool
 }
@@ -40,7 +40,8 @@ func retryWith(differs object) []attempt {
 	return append(numbers(1), attempt{header: "attempt=2; max=3", differs: differs})
 }
 
-// invocations says how many messages the attempts with one invocation ID store.
+// invocations lists test cases. Each case has a series of attempts that share one invocation ID, and the
+// number of messages that the server must store for them.
 var invocations = map[string]struct {
 	attempts []attempt
 	stored   int
@@ -57,13 +58,13 @@ var invocations = map[string]struct {
 	"another API key":        {append(numbers(1), attempt{header: "attempt=2", otherKey: true}), 2},
 	"attempts 1, 1":          {numbers(1, 1), 2},
 	"attempts 1, 2, 2":       {numbers(1, 2, 2), 2},
-	"attempts 1, 1, 2":       {numbers(1, 1, 2), 3}, // After a collision, the server stores every attempt.
+	"attempts 1, 1, 2":       {numbers(1, 1, 2), 3}, // Once an attempt number repeats, the server stores every attempt.
 	"attempts 1, 17":         {numbers(1, 17), 2},
 	"attempts 0, 1":          {numbers(0, 1), 2},
 	"without attempt number": {[]attempt{{}, {}}, 2},
 }
 
-// invocation is a call whose attempts a test makes one by one.
+// invocation is one SDK call. A test sends the attempts of the call one by one.
 type invocation struct {
 	*queue
 	id, otherKey string
@@ -74,7 +75,7 @@ func (q *queue) invoke(otherKey string) *invocation {
 	return &invocation{q, newInvocationID(), otherKey, map[any]bool{}}
 }
 
-// try makes attempts at a node.
+// try sends the given attempts to node n.
 func (c *invocation) try(n *node, attempts ...attempt) {
 	c.Helper()
 	for _, a := range attempts {
@@ -153,7 +154,8 @@ func (s *session) metric(series string) int {
 	return value
 }
 
-// tenEqualBodies sends one attempt of a batch and returns the number of successful entries.
+// tenEqualBodies sends a batch of ten messages with equal bodies, under the given attempt number. It
+// returns the number of successful entries.
 func (c *invocation) tenEqualBodies(n *node, attempt int) int {
 	c.Helper()
 	parameters := batch(keys(numbered(10, 0))...)
@@ -166,7 +168,7 @@ func (c *invocation) tenEqualBodies(n *node, attempt int) int {
 	return len(got.Successful)
 }
 
-// partlyCommitted sends a batch of ten messages, of which a quota lets the server store only four.
+// partlyCommitted sends a batch of ten messages. Because of a quota, the server stores only four of them.
 func (s *session) partlyCommitted() *invocation {
 	s.Helper()
 	s, _ = s.inNewSpool(`{"maxMessages": 4}`)
@@ -217,7 +219,8 @@ func TestTheGoSDKStoresOneMessageAfterADroppedResponse(t *testing.T) {
 	})
 }
 
-// dropResponses loses the first response to a send and to a batch, which the client must retry.
+// dropResponses injects faults that lose the first response to a single send and to a batch. The client
+// must retry both, and each message must be stored once.
 func (s *session) dropResponses(send func(q *queue, bodies ...string)) {
 	s.Helper()
 	q := s.standard()

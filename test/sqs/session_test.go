@@ -28,7 +28,7 @@ import (
 
 const (
 	region = "us-east-1"
-	// maxAttempts outlasts an election on an overloaded machine.
+	// maxAttempts is high enough that an SDK's retries outlast an election on an overloaded machine.
 	maxAttempts = 10
 )
 
@@ -58,7 +58,7 @@ func (c *cluster) connect(t *testing.T, n *node) *session {
 	return s.as(s.pair(adminKey))
 }
 
-// as returns the session with other credentials.
+// as returns a copy of the session that uses the given credentials.
 func (s session) as(credentials aws.Credentials) *session {
 	s.credentials = credentials
 	s.Client = sqs.New(sqs.Options{
@@ -73,7 +73,7 @@ func (s session) as(credentials aws.Credentials) *session {
 	return &s
 }
 
-// at returns the session at another node.
+// at returns a copy of the session that is connected to node n.
 func (s session) at(n *node) *session {
 	s.node = n
 	return s.as(s.credentials)
@@ -184,15 +184,15 @@ func pairs(values ...string) map[string]string {
 	return all
 }
 
-// queue is a queue as one session sees it.
+// queue is a queue together with the session that accesses it.
 type queue struct {
 	*session
 	name string
 	url  *string
 }
 
-// standard creates a queue with the given attribute names and values. By default, no
-// visibility timeout ends during a test.
+// standard creates a standard queue with the given attribute names and values. The default visibility
+// timeout is long enough that it does not expire during a test.
 func (s *session) standard(attributes ...string) *queue {
 	s.Helper()
 	return s.create(unique("queue"), attributes...)
@@ -210,10 +210,10 @@ func (s *session) create(name string, attributes ...string) *queue {
 	return &queue{s, name, do(s, s.CreateQueue, &sqs.CreateQueueInput{QueueName: &name, Attributes: all}).QueueUrl}
 }
 
-// queueKinds creates a queue of each type.
+// queueKinds maps each queue type to the function that creates a queue of that type.
 var queueKinds = map[string]func(*session, ...string) *queue{"standard": (*session).standard, "fifo": (*session).fifo}
 
-// through returns the queue as another session sees it.
+// through returns a copy of q that accesses the same queue through session s.
 func (q queue) through(s *session) *queue {
 	q.session = s
 	return &q
@@ -284,8 +284,8 @@ func (q *queue) next(want string) (m types.Message) {
 	return m
 }
 
-// poll starts one long poll and returns once it waits at the leader. The returned function
-// returns the bodies that it receives.
+// poll starts one long poll, and returns once the poll is waiting at the leader. The returned function
+// waits for the poll to end, and returns the received bodies.
 func (q *queue) poll(max int32) func() []string {
 	q.Helper()
 	var out *sqs.ReceiveMessageOutput
@@ -372,7 +372,7 @@ func (q *queue) stats() nativeStats {
 	return got.Stats
 }
 
-// elapse returns once the cluster's clock has advanced by at least this much.
+// elapse returns once the cluster's clock has advanced by at least d.
 func (s *session) elapse(d time.Duration) {
 	s.Helper()
 	timer := s.standard("DelaySeconds", fmt.Sprint(int(d.Seconds())))
@@ -380,14 +380,14 @@ func (s *session) elapse(d time.Duration) {
 	timer.next("tick")
 }
 
-// inject adds a fault rule for the next request that names this queue. The returned function
-// requires that the fault has occurred.
+// inject adds a fault rule for the next request that names this queue. The returned function fails the
+// test unless the fault has occurred.
 func (q *queue) inject(fault string) (occurred func()) {
 	q.Helper()
 	return q.injectRule(object{"fault": fault, "spool": q.spool, "queue": q.nativeName()})
 }
 
-// injectRule is [queue.inject] for a rule with any fields.
+// injectRule is like [queue.inject], but the caller supplies the fields of the rule.
 func (s *session) injectRule(fields object) (occurred func()) {
 	s.Helper()
 	fields["count"] = 1

@@ -39,7 +39,8 @@ func TestCeleryBroadcastsToEveryWorker(t *testing.T) {
 	s.start(client{install: pythonScript("topics.py")}).ask("broadcast news", "news news")
 }
 
-// The frameworks themselves do not run here. boto3 makes the requests that they would make.
+// This test does not run the frameworks themselves. Instead, boto3 makes the requests that each framework
+// would make.
 func TestRequestsOfOtherFrameworks(t *testing.T) {
 	s, _ := connect(t).inNewSpool("")
 	p := s.start(client{install: pythonScript("frameworks.py")})
@@ -61,8 +62,8 @@ func TestTenantsShareTenConsumers(t *testing.T) {
 	p.ask("share "+*busy.url, "a held at most five leases")
 }
 
-// fill sends messages for a tenant, whose name is also their body. It rounds count up to a
-// multiple of 100.
+// fill sends count messages for a tenant, after rounding count up to a multiple of 100. The body of each
+// message is the tenant's name.
 func (q *queue) fill(tenant string, count int) {
 	q.Helper()
 	const senders, batchSize = 10, 10
@@ -94,7 +95,8 @@ func (q *queue) fill(tenant string, count int) {
 	}
 }
 
-// testOpenTofu applies, checks and destroys clients/opentofu, whose provider has no settings.
+// testOpenTofu applies, checks and destroys the OpenTofu configuration in clients/opentofu. That
+// configuration uses the AWS provider without any settings.
 func testOpenTofu(t *testing.T) {
 	s, _ := connect(t).inNewSpool("")
 	const packages = "opentofu=1.11.5 terraform-provider-aws=6.46.0"
@@ -113,7 +115,7 @@ touch "$2/installed"`, testtool.Need(t, testtool.Micromamba), dir, packages)
 	}
 	tofu("init", "-plugin-dir="+filepath.Join(dir, "plugins"))
 	tofu("apply", "-auto-approve")
-	tofu("plan", "-detailed-exitcode") // It fails if anything reads back differently.
+	tofu("plan", "-detailed-exitcode") // The plan fails if any resource differs from the configuration.
 	orders, billing := s.createTopic("orders"), &queue{s, "billing", new("billing")}
 	orders.publish(`{"type": "sent"}`)
 	orders.publish(`{"type": "paid"}`)

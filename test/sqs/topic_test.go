@@ -24,7 +24,7 @@ func (s *session) sns() *sns.Client {
 	return sns.New(sns.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, HTTPClient: direct, Credentials: o.Credentials, Retryer: o.Retryer})
 }
 
-// topic is a topic as one session sees it.
+// topic is a topic together with the session that accesses it.
 type topic struct {
 	*session
 	name string
@@ -54,7 +54,7 @@ func (t *topic) subscribeInput(q *queue, attributes ...string) *sns.SubscribeInp
 	return &sns.SubscribeInput{TopicArn: t.arn, Protocol: new("sqs"), Endpoint: q.arn(), Attributes: pairs(attributes...)}
 }
 
-// subscribe returns the ARN of the subscription.
+// subscribe subscribes q to the topic, and returns the ARN of the subscription.
 func (t *topic) subscribe(q *queue, attributes ...string) *string {
 	t.Helper()
 	return do(t, t.sns().Subscribe, t.subscribeInput(q, attributes...)).SubscriptionArn
@@ -68,7 +68,8 @@ func (t *topic) rawSubscriber(attributes ...string) *queue {
 	return q
 }
 
-// message takes the name, the type and the value of each attribute.
+// message returns the input for publishing body to the topic. Each attribute takes three arguments: its
+// name, its type and its value.
 func (t *topic) message(body string, attributes ...string) *sns.PublishInput {
 	in := &sns.PublishInput{TopicArn: t.arn, Message: &body, MessageAttributes: map[string]types.MessageAttributeValue{}}
 	for a := attributes; len(a) > 0; a = a[3:] {
@@ -105,8 +106,8 @@ func (q *queue) notification() (m sqstypes.Message, body object) {
 	return got[0], body
 }
 
-// dropPublishResponses loses the first response to a publish and to a batch, which the client must
-// retry. Each subscriber must get each message once.
+// dropPublishResponses injects faults that lose the first response to a single publish and to a batch. The
+// client must retry both, and each subscriber must get each message once.
 func (s *session) dropPublishResponses(publish func(t *topic, bodies ...string)) {
 	s.Helper()
 	t := s.standardTopic()

@@ -13,8 +13,8 @@ type invalidRequest struct {
 	want       apiError
 }
 
-// rejects requires that each request fails in both protocols. A request without a QueueUrl gets
-// this queue's.
+// rejects checks that each request fails in both protocols. If a request has no QueueUrl, rejects adds the
+// URL of q.
 func (q *queue) rejects(requests ...invalidRequest) {
 	for _, r := range requests {
 		parameters := object{"QueueUrl": q.url}

@@ -15,7 +15,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// This file makes the requests that an SDK cannot: in the query protocol, with invalid
+// This file makes the requests that an SDK cannot make: requests in the query protocol, with invalid
 // parameters, or with chosen headers.
 
 const (
@@ -24,7 +24,8 @@ const (
 	namespace = "http://queue.amazonaws.com/doc/2012-11-05/"
 )
 
-// apiError is an error's shape in the JSON protocol, its code in the query protocol and its status.
+// apiError describes an expected error. The JSON protocol identifies the error by its shape name, and the
+// query protocol by its code. Both use the same HTTP status.
 type apiError struct {
 	shape, code string
 	status      int
@@ -73,7 +74,7 @@ func post(t testing.TB, target, body string, headers ...string) *http.Request {
 	return r
 }
 
-// form writes the parameters of a JSON request as the query protocol names them.
+// form converts the parameters of a JSON request to the form fields of the query protocol.
 func form(action string, parameters object) url.Values {
 	values := url.Values{"Action": {action}, "Version": {"2012-11-05"}}
 	var add func(prefix string, members object)
@@ -125,7 +126,7 @@ func (s *session) signAt(r *http.Request, body string, at time.Time) *http.Reque
 	return r
 }
 
-// call makes a signed request with further headers.
+// call makes a signed request in protocol p, and adds the given headers to it.
 func (s *session) call(p protocol, action string, parameters object, headers ...string) response {
 	s.Helper()
 	return s.callAt(s.node.sqs+"/", p, action, parameters, headers...)
@@ -228,7 +229,7 @@ func (e element) all(path ...string) (found []element) {
 	return found
 }
 
-// text returns the texts at a path, separated by commas.
+// text returns the text of all descendants at a path of names, joined by commas.
 func (e element) text(path ...string) string {
 	var texts []string
 	for _, found := range e.all(path...) {

@@ -97,14 +97,15 @@ func (n node) callSQS(action, body string) ([]byte, error) {
 	return n.callAWS(n.signer, http.Header{"Content-Type": {"application/x-amz-json-1.0"}, "X-Amz-Target": {"AmazonSQS." + action}}, body)
 }
 
-// callSNS calls an action for the topic that has the queue's name.
+// callSNS calls an SNS action on the topic that has the same name as the queue.
 func (n node) callSNS(action, queue, parameters string) error {
 	body := "Action=" + action + "&Version=2010-03-31&TopicArn=arn%3Aaws%3Asns%3Aus-east-1%3A000000000000%3A" + queue + parameters
 	_, err := n.callAWS(n.snsSigner, http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, body)
 	return err
 }
 
-// callAWS adds the headers that an SDK sends, so that every send has a retry key.
+// callAWS sends a signed request. It adds the invocation id and attempt headers, as an SDK does, so that
+// the server derives a retry key for every send.
 func (n node) callAWS(signer *parts.Signer, header http.Header, body string) ([]byte, error) {
 	r, err := http.NewRequest(http.MethodPost, n.sqs+"/", strings.NewReader(body))
 	if err != nil {

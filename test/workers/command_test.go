@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// shellSite starts spoolraft work with any arguments.
+// shellSite is a site that can start "spoolraft work" with any arguments.
 type shellSite struct {
 	*site
 	binary    string
@@ -34,8 +34,9 @@ func (s shellSite) command(args ...string) *exec.Cmd {
 
 func (s shellSite) work(args ...string) *process { return s.run(s.command(args...)) }
 
-// testCommand covers what only spoolraft work does. Every test also proves that no child is left
-// behind, because stop and wait return only when nothing holds the worker's output open.
+// testCommand tests the behavior that only "spoolraft work" has. Every subtest also proves that no child
+// process is left behind, because [process.stop] and [process.wait] return only when no process holds the
+// worker's output open.
 func testCommand(t *testing.T, binary string) {
 	nodes := parts.StartClusterOf(t, binary, 1)
 	each := together{t: t}
@@ -100,8 +101,9 @@ func commandInput(t *testing.T, s shellSite) {
 	}
 }
 
-// commandReason checks that the end of a long standard error becomes the failure reason, even
-// if the log is slow. The next delivery gets the reason, even if it contains a NUL.
+// commandReason checks that the end of a command's long error output becomes the failure reason, even if
+// writes to the worker's log stall. The next delivery must get the reason, even if the reason contains a
+// NUL byte.
 func commandReason(t *testing.T, s shellSite) {
 	_, err := s.UpdateQueue(t.Context(), "q", client.Settings{MaxRetries: new(1)})
 	must(t, err)
@@ -123,8 +125,8 @@ func commandReason(t *testing.T, s shellSite) {
 	}
 }
 
-// commandChildren checks that a leftover sleep ends with its command, and that exiting with 0
-// after a timeout does not ack the message.
+// commandChildren checks that a background sleep process is stopped when its command ends. It also checks
+// that the message is not acked if the command exits with 0 after its timeout.
 func commandChildren(t *testing.T, s shellSite) {
 	s.send("quick", "slow")
 	worker := s.work("q", "--timeout", "5", "--concurrency", "2", "--", "sh", "-c", `(trap '' TERM; exec sleep 600) & trap 'exit 0' TERM; grep -q quick || wait`)
@@ -135,7 +137,7 @@ func commandChildren(t *testing.T, s shellSite) {
 	}
 }
 
-// commandUsesWorkersSpool checks that the CLI uses the worker's spool when the command runs it.
+// commandUsesWorkersSpool checks that a command that runs the spoolraft CLI uses the worker's spool.
 func commandUsesWorkersSpool(t *testing.T, s shellSite) {
 	_, err := s.CreateQueue(t.Context(), "bills", client.Settings{})
 	must(t, err)
@@ -202,8 +204,8 @@ func commandCannotStart(t *testing.T, s shellSite) {
 	}
 }
 
-// commandExitCodes checks that a worker with invalid arguments receives no message. Once a
-// worker has run commands, its exit code never claims that nothing changed.
+// commandExitCodes checks that a worker with invalid arguments exits without receiving a message. A worker
+// that has already run commands must not exit with a code that means that nothing changed.
 func commandExitCodes(t *testing.T, s shellSite) {
 	s.send("order")
 	for line, want := range map[string]int{

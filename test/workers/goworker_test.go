@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 		if err := runGoWorker(os.Args[2:]); err != nil {
 			log.Fatal(err)
 		}
-		syscall.Exit(0) // os.Exit would wait a second for the race detector.
+		syscall.Exit(0) // Under the race detector, os.Exit would wait for a second.
 	}
 	os.Exit(m.Run())
 }

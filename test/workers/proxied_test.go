@@ -15,8 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// proxy makes the site's workers use a proxy that passes each request to see, and each response
-// to the observers. It returns the count of their connections.
+// proxy puts a proxy between the site's workers and a node. The proxy passes each request to the callback
+// see, and each response to the observers. The returned counter holds the number of connections that the
+// workers have opened.
 func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
 	node, err := url.Parse(s.nodes[0])
 	must(s.t, err)
@@ -45,8 +46,8 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 	return connections
 }
 
-// invalidLease simulates a restored cluster, which rejects earlier leases with invalid_token.
-// The first such rejection must cancel the handler, which frees the only slot.
+// invalidLease simulates a restored cluster, which rejects earlier leases with invalid_token. The worker
+// must cancel the handler at the first such rejection, so that its only slot is free for the next message.
 func invalidLease(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
 	const foreign = "from-another-cluster"
@@ -55,7 +56,7 @@ func invalidLease(t *testing.T, k kind, on target) {
 		if strings.HasSuffix(r.URL.Path, "/renew") && len(s.out.lines("start ")) < 2 {
 			r.Header.Set("Spooler-Lease", foreign)
 		}
-	}, func(r *http.Response) { // A renewal that times out has no response, and was not rejected.
+	}, func(r *http.Response) { // Count responses, because a renewal that timed out was not rejected.
 		if r.Request.Header.Get("Spooler-Lease") == foreign {
 			rejections.Add(1)
 		}
@@ -69,8 +70,8 @@ func invalidLease(t *testing.T, k kind, on target) {
 	}
 }
 
-// idleSlots checks that the number of receives at a rate-limited queue depends on its messages,
-// not on the worker's slots.
+// idleSlots checks that the number of receive requests to a rate-limited queue depends on the number of
+// messages, and not on the number of the worker's slots.
 func idleSlots(t *testing.T, k kind, on target) {
 	const messages, slots = 30, 40
 	s := newSite(t, k, on.nodes, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})
@@ -90,8 +91,9 @@ func idleSlots(t *testing.T, k kind, on target) {
 	}
 }
 
-// connectionsAreReused checks that a worker reaches a state in which messages need no new connections.
-// It does not limit their total, because a request that times out on a busy machine costs a connection.
+// connectionsAreReused checks that a worker eventually processes messages without opening new connections.
+// The test does not limit the total number of connections, because each request that times out on a busy
+// machine costs a connection.
 func connectionsAreReused(t *testing.T, k kind, on target) {
 	const round, slots = 36, 12
 	s := newSite(t, k, on.nodes, client.Settings{})

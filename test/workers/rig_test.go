@@ -67,7 +67,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// together runs subtests at the same time. They mostly wait, so the limit of t.Parallel would only slow them down.
+// together runs subtests concurrently. It does not use t.Parallel, because the subtests mostly wait, and
+// the -parallel limit would only slow them down.
 type together struct {
 	t *testing.T
 	sync.WaitGroup
@@ -75,7 +76,8 @@ type together struct {
 
 func (g *together) run(name string, test func(*testing.T)) { g.Go(func() { g.t.Run(name, test) }) }
 
-// site is a scenario's own spool with the queue "q", and the working directory of its workers.
+// site is the environment of one scenario: its own spool with the queue "q", and the working directory of
+// its workers.
 type site struct {
 	*client.Client
 	t     *testing.T
@@ -131,7 +133,8 @@ func (s *site) stats() client.Counts {
 	return q.Stats
 }
 
-// pollEvery keeps the many waiting scenarios from loading the nodes.
+// pollEvery is the polling interval. It is long enough that the many waiting scenarios put little load on
+// the nodes.
 const pollEvery = 200 * time.Millisecond
 
 func (s *site) await(what string, done func(client.Counts) bool) (stats client.Counts) {
@@ -168,7 +171,8 @@ func (s *site) awaitLines(prefix string, n int) {
 	})
 }
 
-// wantOnce checks that the lines with a prefix name exactly these payloads.
+// wantOnce checks that the output lines with the given prefix name each of the payloads once, and nothing
+// else.
 func (s *site) wantOnce(prefix string, payloads ...string) {
 	s.t.Helper()
 	got, want := slices.Sorted(slices.Values(s.out.lines(prefix))), slices.Sorted(slices.Values(payloads))

@@ -54,7 +54,7 @@ func TestWorkers(t *testing.T) {
 				} {
 					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
-				if k.name != "go" { // A Go program handles signals itself.
+				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
 					each.run("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
 				}
 			}
@@ -77,9 +77,9 @@ func outage(t *testing.T, k kind, on target) {
 	worker := s.start("--concurrency", "8")
 	s.awaitLines("start ", 100)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
-	// Wait until the counts show retries, because on a slow machine three seconds may be too short
-	// for a worker without backoff to fail a message. On a legacy cluster, a message keeps its
-	// lease while it backs off, so it counts as pending.
+	// Wait until the queue's counts show that messages are backing off or have failed. On a slow machine,
+	// three seconds may be too short for a worker without backoff to fail a message. On a legacy cluster, a
+	// message keeps its lease while it backs off, so it counts as pending.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
@@ -91,8 +91,8 @@ func outage(t *testing.T, k kind, on target) {
 	s.wantOnce("done ", orders...)
 }
 
-// poison checks that a message which crashes, hangs or permanently fails its handler affects no
-// other message, and gets its own failure reason.
+// poison checks a message whose handler crashes, hangs or fails permanently. Such a message must affect no
+// other message, and must get its own failure reason.
 func poison(t *testing.T, k kind, on target) {
 	s, orders := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(1)}), numbered(0, 7)
 	s.send("poison", "invalid", "stuck")
@@ -112,8 +112,9 @@ func poison(t *testing.T, k kind, on target) {
 	}
 }
 
-// lostResponses checks that each message is processed once although responses are lost. Only a
-// legacy cluster needs leases to expire for that.
+// lostResponses checks that each message is processed once although responses are lost. On a legacy
+// cluster, the messages of a lost response return only when their leases expire. A current cluster must
+// not depend on that.
 func lostResponses(t *testing.T, k kind, on target) {
 	settings := client.Settings{MaxRetries: new(0)}
 	operations := []string{"receives", "settlements"}
@@ -212,8 +213,8 @@ func secondSignal(t *testing.T, k kind, on target) {
 	}
 }
 
-// suspension checks that a worker survives a suspended spool and a rate limit, and then settles
-// the messages that it finished meanwhile.
+// suspension checks that a worker survives a suspended spool and a rate limit. After the suspension, the
+// worker must settle the messages that it finished while the spool was suspended.
 func suspension(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RecvRateLimit: &client.RateLimit{IntervalMicros: 200_000, Burst: 1}})
 	s.send("wait")
@@ -278,7 +279,8 @@ func finishLongJobs(t *testing.T, jobs []longJob) {
 			stats := job.awaitIdle()
 			job.worker.stop()
 			job.wantOnce("start ", append(numbered(0, 3), "wait", "invalid")...)
-			// After an upgrade, the reason shows that the worker has begun to use the new features.
+			// After an upgrade, the failure reason proves that the worker has begun to use the new features, because a
+			// legacy cluster stores no reasons.
 			if failed := job.messages("failed"); stats.AckedTotal != 4 || len(failed) != 1 || !strings.Contains(failed[0].Reason, "no such customer") {
 				t.Errorf("the queue is %+v, and the failed messages are %+v", stats.Stats, failed)
 			}
@@ -294,7 +296,7 @@ func rollingRestart(t *testing.T, kinds []kind, before, after string) {
 	for _, node := range nodes {
 		node.Binary = after
 		node.Restart(t)
-		// Workers that start now meet a half-upgraded cluster.
+		// During an upgrade, the workers that start here connect to a partly upgraded cluster.
 		for _, k := range kinds {
 			s := newSite(t, k, []*parts.Node{node}, client.Settings{MaxRetries: new(0)})
 			s.send("invalid", "order")
@@ -309,8 +311,8 @@ func rollingRestart(t *testing.T, kinds []kind, before, after string) {
 	finishLongJobs(t, jobs)
 }
 
-// hungNode checks that workers renew and receive through other nodes when the leader, which
-// they use, stops responding.
+// hungNode connects workers to the leader, and then makes the leader stop responding. The workers must
+// renew leases and receive messages through the other nodes.
 func hungNode(t *testing.T, kinds []kind, binary string) {
 	nodes := parts.StartClusterOf(t, binary, 3)
 	cluster, err := connect(t, "", parts.URLs(nodes)...).Cluster(t.Context())

@@ -32,8 +32,9 @@ func unshared(test func(*testing.T, shellSite)) func(*testing.T, shellSite) {
 	}
 }
 
-// These are the ways in which a script leaves a process behind. Each runs the function step, and
-// passes the line that step prints to the worker's output.
+// These scripts show the ways in which a command can leave a process behind. Each script runs the shell
+// function "step" in such a process (see [shellSite.workLeftovers]), and passes the line that the function
+// prints to the worker's output.
 var (
 	backgroundJobs = []string{
 		`step &`,
@@ -50,9 +51,9 @@ var (
 	}
 )
 
-// workLeftovers sends each script as a message, and starts a worker that runs them. A script calls
-// the shell function step in a process that it leaves behind. That function waits until the script
-// has exited, and then until the file "go" exists.
+// workLeftovers sends each script as a message, and starts a worker that runs the scripts. Each script
+// calls the shell function "step" in a process that the script leaves behind. That function waits until
+// the script has exited, and then until the file "go" exists.
 func (s shellSite) workLeftovers(scripts []string, flags ...string) *process {
 	s.send(scripts...)
 	const script = `export script=$$
@@ -66,7 +67,8 @@ func (s shellSite) workLeftovers(scripts []string, flags ...string) *process {
 	return s.work(append(flags, "q", "--concurrency", fmt.Sprint(len(scripts)), "--", "bash", "-c", script)...)
 }
 
-// finishSteps requires that no message is acked before its step has finished.
+// finishSteps checks that no message is acked while its "step" function is still running. It then lets the
+// functions finish, and waits for the acks.
 func (s shellSite) finishSteps(count int) {
 	s.awaitLines("start ", count)
 	if stats := s.stats(); stats.Pending != int64(count) {
@@ -79,7 +81,8 @@ func (s shellSite) finishSteps(count int) {
 	}
 }
 
-// commandOutputIsComplete checks that the ack waits for output filters, even beyond --linger.
+// commandOutputIsComplete checks that the worker waits for the processes that filter a command's output
+// before it acks the message, even if they run longer than --linger.
 func commandOutputIsComplete(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(outputFilters, "--linger", "3")
 	worker.awaitLogs("still being processed", len(outputFilters))
@@ -87,7 +90,8 @@ func commandOutputIsComplete(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesJobs checks that the ack waits for background jobs, up to --linger.
+// commandLeavesJobs checks that the worker waits for a command's background jobs, for up to --linger,
+// before it acks the message.
 func commandLeavesJobs(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(backgroundJobs, "--linger", "600")
 	s.finishSteps(len(backgroundJobs))
@@ -132,7 +136,8 @@ func commandFailsAndLeavesHelper(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandWithHungFilter checks that a message is not acked if its output was cut off.
+// commandWithHungFilter checks that a message is not acked if the worker stops while a process is still
+// filtering the command's output.
 func commandWithHungFilter(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "600", "--drain-timeout", "0", "--", "bash", "-c", `exec > >(cat; echo start now; sleep 600; :)`)
@@ -148,8 +153,8 @@ func running(pid string) bool {
 	return err == nil && !strings.Contains(string(stat), ") Z ")
 }
 
-// commandDescendants checks that a cancellation ends descendants, no matter how they left the
-// command's process group.
+// commandDescendants checks that cancelling a command also ends its descendants, no matter how they left
+// the command's process group.
 func commandDescendants(t *testing.T, s shellSite) {
 	s.send("order")
 	must(t, os.WriteFile(filepath.Join(s.dir, "step"), []byte("trap '' TERM; echo start $$; exec sleep 600 > /dev/null 2>&1"), 0o600))
@@ -163,7 +168,7 @@ func commandDescendants(t *testing.T, s shellSite) {
 	worker.signal(syscall.SIGTERM)
 	s.await("the message returns", func(c client.Counts) bool { return c.Visible == 1 })
 	for _, pid := range s.out.lines("start ") {
-		if s.container == nil && running(pid) { // a namespace has its own pids
+		if s.container == nil && running(pid) { // Pids from another PID namespace cannot be checked here.
 			t.Errorf("process %s outlived the cancellation", pid)
 		}
 		worker.awaitLog("[" + pid + "]")
@@ -206,8 +211,9 @@ func commandPrompts(t *testing.T, s shellSite) {
 	}
 }
 
-// workerIsProcessOne checks that a worker with pid 1 reaps orphans and still sees exit codes
-// and stop signals. It must also find a leftover sleep without a /proc of its own.
+// workerIsProcessOne checks that a worker with pid 1 reaps orphans and still sees exit codes and stop
+// signals. The worker must also find a leftover sleep process, although its PID namespace has no /proc of
+// its own.
 func workerIsProcessOne(t *testing.T, s shellSite) {
 	s.send("0", "3")
 	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.

@@ -47,8 +47,8 @@ type Isolator interface {
 	Isolate(node string, isolated bool) error
 }
 
-// Networked is a cluster with a proxy on every link. In its mesh, all clients share the name
-// [Clients].
+// Networked is a cluster with a proxy on every link. The proxy mesh treats all API clients as one party,
+// which is named [Clients].
 type Networked interface {
 	Mesh() *proxy.Mesh
 }
@@ -85,8 +85,8 @@ type Clocked interface {
 // Stored is a cluster that can modify a node's data directory. Each method kills the node and
 // does not restart it.
 type Stored interface {
-	// FlipBit flips one bit in a file whose path matches, and returns a description of the
-	// location. The path is relative to the data directory.
+	// FlipBit flips one bit in a file and returns a description of the bit's location. It chooses a file whose
+	// name, relative to the data directory, matches the pattern path.
 	FlipBit(node string, path *regexp.Regexp, d dice.Dice) (where string, err error)
 	// Wipe empties the data directory.
 	Wipe(node string) error
@@ -98,9 +98,9 @@ type Stored interface {
 
 // Clonable is a cluster that can run a second instance of a node.
 type Clonable interface {
-	// Clone starts a second instance of the node on its saved copy, with the same name but
-	// different addresses. The function ready returns nil if the clone is ready, and end
-	// terminates it permanently.
+	// Clone starts a second instance of the node on the copy that [Stored.Save] made. The clone has the same
+	// name as the node, but different addresses. Clone returns two functions: ready returns nil if the clone
+	// is ready, and end terminates the clone permanently.
 	Clone(node string) (ready func(context.Context) error, end func() error, err error)
 }
 
@@ -115,10 +115,10 @@ type Movable interface {
 type Growable interface {
 	// Add creates a new node with an empty data directory, but does not start it.
 	Add() (node string, err error)
-	// Retire removes the node from the cluster, terminates it and empties its data directory. If
-	// permanent is true, the node can never be started again. The boolean result reports whether
-	// the node exited without being killed, as a removed node should. If the cluster refuses the
-	// removal, Retire returns ErrRefused and the node keeps running.
+	// Retire removes the node from the cluster, terminates it and empties its data directory. If permanent is
+	// true, the node can never be started again. The result byItself reports whether the node exited without
+	// being killed, as a removed node should. If the cluster refuses the removal, Retire returns ErrRefused
+	// and the node keeps running.
 	Retire(ctx context.Context, node string, permanent bool) (byItself bool, err error)
 	// Transfer asks the cluster to transfer leadership to the node, and returns the response
 	// status.

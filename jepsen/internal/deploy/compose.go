@@ -153,8 +153,8 @@ func (c *Compose) Running(node string) bool {
 	return n.running
 }
 
-// change calls run if needed reports that the container's state must change. If run succeeds,
-// it calls record to store the new state.
+// change changes the container's state while it holds n.mu. It does nothing if needed() returns false.
+// Otherwise it calls run() to make the change and, if that succeeds, record() to store the new state.
 func (n *container) change(needed func() bool, record func(), run func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -12,7 +12,7 @@ func TestOlderCopiesAndClones(t *testing.T) {
 	for name, disks := range map[string]bool{"directory": false, "disk": true} {
 		t.Run(name, func(t *testing.T) {
 			p := startStubs(t, disks)
-			must(t, p.Save("n1")) // The copy records one start.
+			must(t, p.Save("n1")) // At this point, the node has started once.
 			for range 2 {
 				must(t, p.Start("n1"))
 				awaitAll(t, p)

@@ -16,9 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 )
 
-// mountDisk mounts the disk on the node's data directory. No process may start during the
-// mount: go-fuse opens a file without O_CLOEXEC, so the child would inherit it and keep the
-// disk busy.
+// mountDisk mounts the disk on the node's data directory. No child process may start during the mount,
+// because go-fuse opens a file without O_CLOEXEC. A child would inherit that file and keep the disk busy.
 func (n *process) mountDisk() error {
 	return onStarterThread(func() (err error) {
 		if n.mount, err = n.disk.Mount(n.dataDir); err != nil {
@@ -71,7 +70,8 @@ func (p *Process) PowerLoss(nodes []string, keep float64, d dice.Dice) error {
 	}
 	for _, name := range nodes {
 		p.node(name).signalKill()
-		// A slow fsync must not complete while the loop below waits for another node to exit.
+		// Abandon the node's pending fsyncs now. Otherwise a slow fsync could complete while the next loop waits
+		// for another node to exit.
 		p.node(name).disk.AbandonSyncs()
 	}
 	for _, name := range nodes {

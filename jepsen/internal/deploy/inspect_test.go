@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// stubLog imitates the debug log command, and then exits. It prints the node's number of starts
-// in the format of a log. The exit code is 1 if the directory is damaged. If the file is
-// missing, the exit code is 2, like that of a server without the command.
+// stubLog imitates the "debug log" command, and then exits. Instead of a log, it prints the number of
+// starts that the file "flushed" records. The exit code is 1 if that file contains the damage marker "!".
+// If the file is missing, the exit code is 2, as if the server did not have the command.
 func stubLog(dir string) {
 	text, err := os.ReadFile(filepath.Join(dir, "flushed"))
 	if err != nil {

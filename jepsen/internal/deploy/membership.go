@@ -38,9 +38,9 @@ const (
 	retryInterval = 200 * time.Millisecond
 )
 
-// Retire implements Growable. The node cannot be started during the call. Retire needs a
-// definite outcome of the removal, because a member must keep its data directory and a removed
-// node must not restart on it.
+// Retire implements Growable. The node cannot be started during the call. Retire must know for certain
+// whether the removal succeeded: a node that is still a member must keep its data directory, whereas a
+// removed node must not restart with its old data.
 func (p *Process) Retire(ctx context.Context, node string, permanent bool) (byItself bool, err error) {
 	n := p.node(node)
 	n.upkeep.Lock()
@@ -113,9 +113,9 @@ func awaitRemovedExit(cmd *exec.Cmd, done <-chan struct{}) (byItself bool, err e
 	}
 }
 
-// remove sends the removal request to each node in turn, until the removal has definitely
-// succeeded or been refused. A refusal is not definite after a lost response, because that
-// earlier attempt may still take effect.
+// remove sends the removal request to each node in turn, until the removal has definitely succeeded or
+// been refused. After the response to an attempt is lost, remove no longer treats a refusal as definite,
+// because that attempt may still take effect.
 func (p *Process) remove(ctx context.Context, node string) error {
 	instance, lastResponse, uncertain := "", "no node responds", false
 	for {
@@ -150,9 +150,9 @@ func (p *Process) remove(ctx context.Context, node string) error {
 	}
 }
 
-// instanceOf returns the instance id of a member, as reported by the node at api. It returns ""
-// if the cluster is unhealthy or the member is still joining. It also returns "" if two members
-// have the name, because one is then about to replace the other.
+// instanceOf asks the node at the URL api for the instance id of the member named node. It returns "" if
+// the cluster is unhealthy or the member is still joining. It also returns "" if two members have that
+// name, because one of them is about to replace the other.
 func instanceOf(ctx context.Context, api, node string) string {
 	status, body, err := request(ctx, operator, http.MethodGet, api+"/v1/cluster")
 	var o struct {

@@ -63,7 +63,8 @@ func TestPausedRemovedNodeIsKilled(t *testing.T) {
 	awaitAll(t, p)
 }
 
-// instanceOf must return the running instance, so that the right one is removed.
+// instanceOf must return an instance id only if the id certainly belongs to the running node, so that
+// Retire removes the right instance.
 func TestInstanceOf(t *testing.T) {
 	var view string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, view) }))

@@ -22,8 +22,8 @@ const restartDelay = time.Second
 // exitTimeout is how long a killed process may take to exit.
 const exitTimeout = 20 * time.Second
 
-// clockVariable names the file with the offset of a node's clock, in
-// milliseconds.
+// clockVariable is the environment variable that gives a node the path of its clock file. The file
+// contains the offset of the node's clock, in milliseconds.
 const clockVariable = "SPOOLRAFT_TEST_CLOCK_OFFSET_FILE"
 
 // process is one node.
@@ -148,8 +148,9 @@ func (n *process) launch(shouldRun func() bool) error {
 	return nil
 }
 
-// watch waits for the process to exit, and restarts it if it should be running. That is the
-// case if the exit was unexpected, or if start was called while the process was shutting down.
+// watch waits for the process to exit, and restarts it if the node should be running. The node should be
+// running if the exit was unexpected, or if [process.start] was called while the process was shutting
+// down.
 func (n *process) watch(cmd *exec.Cmd, done chan struct{}) {
 	_ = cmd.Wait() // cmd.ProcessState has the exit status.
 	n.cluster.mu.Lock()

@@ -15,16 +15,16 @@ const (
 	lastPort  = 30_000
 )
 
-// reservations prevent this or another process from choosing the port of a node that is down.
-// Each reservation is an abstract Unix socket, with the same naming scheme as in package
-// test/parts.
+// reservations holds the ports that this process has reserved. A reservation prevents every test process,
+// including this one, from choosing the port of a node that is down. Each reservation is an abstract Unix
+// socket, with the same naming scheme as in package test/parts.
 var reservations struct {
 	sync.Mutex
 	held []net.Listener
 }
 
-// freeAddress reserves a loopback port that is free for TCP and UDP. The choice does not depend
-// on the seed, because several harnesses may be searching at the same time.
+// freeAddress reserves a loopback port that is free for TCP and UDP. It tries random ports that do not
+// depend on the run's seed, because several harnesses may be searching for ports at the same time.
 func freeAddress() (string, error) {
 	reservations.Lock()
 	defer reservations.Unlock()

@@ -139,8 +139,8 @@ func TestClientsReachNodesThroughTheProxy(t *testing.T) {
 	}
 }
 
-// reaches makes one node dial another's advertised address, and reports whether it got a
-// response. On a busy machine, this may take a few attempts.
+// reaches makes the node from dial the advertised address of the node to, and reports whether there was a
+// response. On a busy machine, a response may take a few attempts.
 func reaches(t *testing.T, p *Process, from, to string) bool {
 	t.Helper()
 	for range 5 {
@@ -210,8 +210,7 @@ func TestUnexpectedExitIsReportedAndRestarted(t *testing.T) {
 func TestDamagedAndWipedData(t *testing.T) {
 	for _, disks := range []bool{false, true} {
 		p := startStubs(t, disks)
-		// A random bit flip is unlikely to turn "x" into the damage marker "!", so write the
-		// marker directly.
+		// Write the damage marker "!" directly, because FlipBit is unlikely to turn the file's "x" into "!".
 		must(t, p.node("n1").whileDown(func() error { return p.node("n1").writeFile("flushed", []byte("!"), 0) }))
 		must(t, p.Start("n1"))
 		await.Until(t, "an exit is reported", func() bool { return len(p.Exits()) > 0 })

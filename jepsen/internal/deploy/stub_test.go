@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// stub is a minimal server that never returns. It responds to the harness's requests, and dials
-// peers on request. It counts its starts in two files, of which it fsyncs only one.
+// stub runs a minimal server and never returns. The server responds to the harness's requests, and dials
+// peers on request. It counts its starts in two files, and fsyncs only one of them.
 func stub(args []string) {
 	flags := map[string]string{}
 	for i := 0; i+1 < len(args); i++ {

@@ -18,7 +18,7 @@ type message struct {
 	expiresMs            int64 // when the lease expires
 }
 
-// claim is a remembered key.
+// claim records the message that a deduplication key belongs to, and when the key was claimed.
 type claim struct {
 	number int
 	atMs   int64
@@ -34,8 +34,8 @@ type queue struct {
 	keys                              map[string]claim
 	inFlight                          map[string]bool
 	stats                             history.Stats
-	fresh                             []*message // the messages that EarlyAnswer treats as not yet fsynced
-	acked                             []*message // the most recently acked messages, for AckedReturns
+	fresh                             []*message // the messages that the EarlyAnswer bug treats as not yet fsynced
+	acked                             []*message // the most recently acked messages, for the AckedReturns bug
 }
 
 // state is the state that all front ends share.
@@ -45,7 +45,7 @@ type state struct {
 	queues    map[string]*queue
 	lastQueue int
 	index     uint64
-	ghosts    map[string][]*message // the messages of deleted queues, for GhostOfOldQueue
+	ghosts    map[string][]*message // the messages of deleted queues, for the GhostOfOldQueue bug
 }
 
 func (s *state) has(b Bug) bool { return s.bug == b }
@@ -100,7 +100,8 @@ func (s *state) removeQueue(q *queue) {
 	delete(s.queues, q.name)
 }
 
-// duplicate returns the message number that holds the key.
+// duplicate returns the number of the message that claimed the key. It returns false if the key is unknown
+// or its deduplication window has ended.
 func (s *state) duplicate(q *queue, key string, nowMs int64) (int, bool) {
 	c, ok := q.keys[key]
 	windowMs := int64(q.windowS) * 1000
@@ -142,7 +143,7 @@ func (s *state) sweep(q *queue, nowMs int64) {
 			early = int64(q.leaseSeconds) * 500
 		}
 		if s.has(ExpiredAck) {
-			early = -500 // Only the sweep ends leases, so a late sweep lets expired leases be acked.
+			early = -500 // Ending leases 500 ms late lets clients ack expired leases.
 		}
 		if m.state == "pending" && m.expiresMs-early <= nowMs {
 			s.giveBack(q, m, nowMs)

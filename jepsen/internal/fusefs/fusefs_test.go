@@ -197,7 +197,8 @@ func TestAbandonedFsyncPersistsNothing(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- f.Sync() }()
 	r.disk.AbandonSyncs()
-	// The fsync either was blocked and then abandoned, or started later and succeeded.
+	// There are two valid outcomes. If the fsync was already blocked, AbandonSyncs made it fail. If it started
+	// after AbandonSyncs, it succeeded.
 	failed := <-done != nil
 	r.must(f.Close())
 	r.powerLoss(0)

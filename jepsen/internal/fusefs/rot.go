@@ -14,9 +14,9 @@ type Flip struct {
 	Bit    int
 }
 
-// Rot flips bits in a file that may be in use, and returns the number of bits flipped. The
-// function choose selects them from the file's current content, which it must not retain.
-// Unlike [Disk.WriteFile], Rot does not make other changes to the file durable.
+// Rot flips bits in a file that may be in use, and returns the number of bits flipped. The callback choose
+// receives the file's current content and selects the bits. It must not retain the content. Unlike
+// [Disk.WriteFile], Rot does not make the file's other pending changes durable.
 func (m *Mount) Rot(path string, choose func(content []byte) []Flip) (int, error) {
 	flips, err := m.root.disk.rot(path, choose)
 	if err != nil {
@@ -48,7 +48,7 @@ func (d *Disk) rot(path string, choose func(content []byte) []Flip) ([]Flip, err
 	flips := choose(d.scratch)
 	for _, f := range flips {
 		index := f.Offset / pageBytes
-		// A clean page is shared with the durable state, so this damages both.
+		// The live and durable states share a clean page, so flipping a bit in such a page damages both states.
 		if p := n.pages[index]; p != nil && p != zeroPage {
 			p[f.Offset%pageBytes] ^= 1 << f.Bit
 		}

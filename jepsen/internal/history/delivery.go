@@ -44,9 +44,10 @@ type Backoff struct {
 	MaxSeconds     int `json:"maxSeconds"`
 }
 
-// ExpectDelivery marks a long poll during which a message becomes deliverable, while no
-// fault is active and no other client receives.
+// ExpectDelivery is a value of [Op.Expect]. It marks a long poll that must return a message, because a
+// message becomes deliverable during the poll, no fault is active, and no other client is receiving.
 const ExpectDelivery = "delivery"
 
-// Forwarded is appended to the payload of a message that ack-and-send passes on.
+// Forwarded is the suffix that a client appends to a payload when it forwards the message with
+// ack-and-send.
 const Forwarded = "+"

@@ -29,8 +29,8 @@ type Header struct {
 	TimeMs      int64     `json:"timeMs"`
 	EveryMs     int64     `json:"everyMs"`
 	StartedAt   time.Time `json:"startedAt"`
-	// ClockToleranceMs is how far the run's faults may shift log time from real time. The
-	// checkers allow for this difference.
+	// ClockToleranceMs is how far the run's faults may shift the time in the cluster's log away from real
+	// time. The checkers allow for this difference.
 	ClockToleranceMs int64 `json:"clockToleranceMs"`
 	MaxMessages      int   `json:"maxMessages,omitempty"` // the cluster's message quota; 0 if unlimited
 
@@ -49,7 +49,7 @@ type Fault struct {
 	Target string `json:"target,omitempty"` // the affected nodes or link
 	Detail string `json:"detail,omitempty"`
 	Start  int64  `json:"start"`
-	Struck int64  `json:"struck,omitempty"` // the time at which the fault had taken effect
+	Struck int64  `json:"struck,omitempty"` // the time by which the fault had taken effect
 	End    int64  `json:"end"`
 	Error  string `json:"error,omitempty"`
 	Broken string `json:"broken,omitempty"` // a guarantee that the cluster violated during this fault, if any

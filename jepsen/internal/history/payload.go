@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A payload that ends with "~N" is padded with N filler bytes when it is sent. The history
-// stores the short form, which keeps it small.
+// A payload that ends with "~N" is padded with N filler bytes when it is sent. The history stores the
+// payload without the padding, so that the history stays small.
 const (
 	moreMark = "~"
 	filler   = "."

@@ -21,9 +21,9 @@ const (
 // rotChance is the share of a node's eligible payloads that one fault damages.
 const rotChance = 0.1
 
-// payloadRot damages payloads on all running nodes at once. Each payload may be damaged on only one
-// node, which is chosen by the payload's length. A good copy therefore remains even while another
-// node is being replaced.
+// payloadRot damages payloads on all running nodes at once. A payload's length selects the only node on
+// which that payload may be damaged. An intact copy therefore remains even while another node is being
+// replaced.
 func payloadRot(_ context.Context, e *env) (activeFault, error) {
 	if len(e.initialMembers) < 3 {
 		return activeFault{}, errNoTarget
@@ -53,8 +53,8 @@ func payloadRot(_ context.Context, e *env) (activeFault, error) {
 // replaceTimeout is how long a new node may take to copy the state.
 const replaceTimeout = 2 * time.Minute
 
-// replace gives a node an empty disk while all others are healthy. Half of the time, the
-// operator removes it from the cluster first.
+// replace gives a node an empty disk while all other nodes are healthy. Half of the time, it first removes
+// the node from the cluster, as an operator would.
 func replace(ctx context.Context, e *env) (activeFault, error) {
 	e.maintenance.Lock()
 	defer e.maintenance.Unlock()

@@ -29,9 +29,8 @@ func (e *env) saveCopy(ctx context.Context, runFor time.Duration) (node string, 
 	return node, err
 }
 
-// oldCopy restores an earlier copy of a node's data directory, as if from a disk backup. The
-// node thereby forgets votes that it cast and entries that it acknowledged, so the cluster must
-// not accept it.
+// oldCopy restores an earlier copy of a node's data directory, as if from a disk backup. The node thereby
+// forgets votes that it cast and entries that it acknowledged, so the cluster must not accept the node.
 func oldCopy(ctx context.Context, e *env) (activeFault, error) {
 	node, err := e.saveCopy(ctx, e.dice.Between(time.Second, 5*time.Second))
 	if err != nil {

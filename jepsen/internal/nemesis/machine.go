@@ -26,9 +26,9 @@ func clock(_ context.Context, e *env) (activeFault, error) {
 	return activeFault{target: node, detail: offset.String(), heal: func(context.Context) error { return c.SetClock(node, 0) }}, err
 }
 
-// clockBesideDead kills one node and shifts the clock of another, which is the leader at least half
-// of the time. In a cluster of three, the two remaining nodes then disagree about the time, and no
-// third clock can break the tie.
+// clockBesideDead kills one node and shifts the clock of a second node. The second node is the leader at
+// least half of the time. In a cluster of three, the two running nodes then disagree about the time, and
+// no third clock can break the tie.
 func clockBesideDead(ctx context.Context, e *env) (activeFault, error) {
 	wrong, err := e.leaderOrAny(ctx)
 	if err != nil {
@@ -75,12 +75,11 @@ var hungFsync = onDisk(func(d deploy.Disked, _ *env, node string) (string, func(
 })
 
 const (
-	// idleTime is how long the cluster needs without requests before it has nothing left to
-	// write. By then, all leases and delays have expired.
+	// idleTime is how long the cluster must receive no requests until it has nothing left to write. By then,
+	// all leases and delays have expired.
 	idleTime = 6 * time.Second
-	// stepDownTimeout is how long a node may remain the leader after its disk hangs. It is
-	// below the 15 seconds after which the process exits, so that an exit does not count as
-	// stepping down.
+	// stepDownTimeout is how long a node may remain the leader after its disk hangs. A node exits once its
+	// disk has hung for 15 seconds. This timeout is shorter, so that the exit does not count as stepping down.
 	stepDownTimeout = 13 * time.Second
 	pollInterval    = 100 * time.Millisecond
 )
@@ -118,8 +117,9 @@ const segmentList = "log/wal-meta.db"
 // fillTime is how long a log segment may take to fill up.
 const fillTime = 15 * time.Second
 
-// killFull kills every node after the last write to a log segment, but before the node has
-// recorded that the segment is full. All nodes fill their segments at the same entry.
+// killFull kills every node after its last write to a log segment, but before it has recorded that the
+// segment is full. One fault can catch all nodes in this state, because their segments fill up at the same
+// entry.
 func killFull(ctx context.Context, e *env) (activeFault, error) {
 	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
 	ctx, cancel := context.WithTimeout(ctx, fillTime)
@@ -172,16 +172,16 @@ func power(targets choose) func(context.Context, *env) (activeFault, error) {
 }
 
 const (
-	// hangTime is long enough for an entry to reach a healthy disk, and too short for a leader to step down.
+	// hangTime is how long powerHung waits after it blocks each disk. That is long enough for an entry to
+	// reach a healthy disk, and too short for a leader to step down.
 	hangTime = 200 * time.Millisecond
-	// headStart is the longest that a restarted majority runs without the other nodes.
+	// headStart is the maximum time for which the restarted quorum runs before the other nodes restart.
 	headStart = 10 * time.Second
 )
 
-// powerHung blocks fsync on a majority of the nodes, so that only a minority stores the last
-// entries. It then cuts the power of all nodes, and lets the majority elect a leader before the
-// minority restarts. If the cluster acknowledged any of those entries, the checkers report it as
-// lost.
+// powerHung blocks fsync on a quorum of the nodes, so that only a minority stores the last entries. It
+// then cuts the power of all nodes, and lets the quorum elect a leader before the minority restarts. If
+// the cluster acknowledged one of those last entries, the checkers report the entry as lost.
 func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {
@@ -215,8 +215,9 @@ var files = map[string]*regexp.Regexp{
 	"any":      regexp.MustCompile(``),
 }
 
-// destroyData destroys the data of one node while all others are healthy, and restarts the
-// node. Healing the fault calls bringBack. No other maintenance can start until then.
+// destroyData destroys the data of one node while all other nodes are healthy, and restarts the node. The
+// returned fault heals by calling bringBack. Until then, e.maintenance stays locked, so that no other
+// fault can destroy data or change the membership.
 func (e *env) destroyData(ctx context.Context, destroy func(s deploy.Stored, node string) (string, error), bringBack func(context.Context, string) error) (activeFault, error) {
 	e.maintenance.Lock()
 	node := e.some(1)[0]
@@ -238,12 +239,12 @@ func (e *env) destroyData(ctx context.Context, destroy func(s deploy.Stored, nod
 	return activeFault{target: node, detail: detail, heal: heal}, err
 }
 
-// refusalTimeout is how long repair waits for a node before it assumes that the node has
-// rejected its data.
+// refusalTimeout is how long [env.repair] waits for a node to become ready. After this time, it assumes
+// that the node has rejected its data directory.
 const refusalTimeout = 10 * time.Second
 
-// repair acts like an operator whose node rejects its data. If the node does not become ready,
-// repair wipes its data directory so that it copies the state from its peers.
+// repair does what an operator would do if a node rejected its data directory. If the node does not become
+// ready, repair wipes the directory, so that the node copies the state from its peers.
 func (e *env) repair(ctx context.Context, node string) error {
 	if e.awaitReady(ctx, refusalTimeout, node) == nil {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// Operations returns the names of the faults that are routine operator actions. They break
-// nothing, and requests in progress must survive them.
+// Operations returns the names of the faults that are routine operator actions. These faults break
+// nothing, so requests in progress must survive them.
 func Operations() []string { return []string{"join", "leave", "transfer", "rolling"} }
 
 // maxExtraNodes is the maximum number of nodes that the join fault adds.
@@ -52,8 +52,8 @@ func leave(ctx context.Context, e *env) (activeFault, error) {
 	return active, err
 }
 
-// retire removes a node from the cluster. A refusal is not an error, because the cluster must
-// refuse while other nodes are down.
+// retire removes a node from the cluster. It does not treat a refusal as an error, because the cluster
+// must refuse the removal while other nodes are down.
 func (e *env) retire(ctx context.Context, node string, permanent bool) (activeFault, error) {
 	byItself, err := e.cluster.(deploy.Growable).Retire(ctx, node, permanent)
 	active := activeFault{target: node, detail: "is removed and killed"}

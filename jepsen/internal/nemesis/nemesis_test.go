@@ -30,8 +30,8 @@ type recordingCluster struct {
 	affected map[string]bool // the disks, clocks and links that currently have a fault
 	log      []string
 
-	now      time.Time     // advanced by sleep and by Leader
-	response time.Duration // how long Leader takes
+	now      time.Time     // the simulated time, which the methods sleep and Leader advance
+	response time.Duration // the simulated duration of a call to Leader
 }
 
 func (b *recordingCluster) sleep(_ context.Context, d time.Duration) bool {
@@ -125,7 +125,8 @@ func (b *recordingCluster) LeaveFree(node string, n int64) error {
 	return b.set(b.affected, "full "+node, n >= 0, "free %s %d", node, n)
 }
 
-// RotPayloads offers a file with payloads of many lengths, and notes the length of each that is damaged.
+// RotPayloads passes choose a file with payloads of many lengths, and records the length of each payload
+// that choose damages.
 func (b *recordingCluster) RotPayloads(node string, choose func([]byte) []fusefs.Flip) (int, error) {
 	var file []byte
 	var lengths []int // the length of the payload at each offset
@@ -184,7 +185,7 @@ func injectOnce(t *testing.T, b *recordingCluster, name string, seed uint64) (in
 	p := &Plan{Faults: found, Every: time.Millisecond, Seed: seed, Cluster: b, Rec: rec, Log: func(string, ...any) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		injected = slices.Clone(b.log) // The plan logs between injecting and healing.
+		injected = slices.Clone(b.log) // The plan calls Log after it injects the fault and before it heals it.
 	}}
 	var maintenance sync.Mutex
 	p.once(context.Background(), found[0], &env{
@@ -265,8 +266,8 @@ func TestPowerHungRestartsTheHungMajorityFirst(t *testing.T) {
 	}
 }
 
-// The hung-idle fault must time the leader by the clock, not by counting its polls. Otherwise slow
-// responses could postpone the verdict until the run has ended.
+// The hung-idle fault must use the clock to measure how long the leader takes to step down. If it counted
+// its polls instead, slow responses could postpone the verdict until the run has ended.
 func TestHungIdleMeasuresElapsedTime(t *testing.T) {
 	b := newRecordingCluster(t)
 	b.response = time.Second

@@ -32,7 +32,7 @@ type Mesh struct {
 
 	mu        sync.Mutex
 	links     map[Link]Condition
-	delay     time.Duration // added to the latency of every link that does not involve exempt
+	delay     time.Duration // added to the latency of every link that does not involve the party in m.exempt
 	exempt    string
 	changed   chan struct{} // closed and replaced on every change
 	listeners map[string]*listener
@@ -133,8 +133,8 @@ func (m *Mesh) condition(l Link) (c Condition, changed <-chan struct{}, closed b
 	return c, m.changed, m.closed
 }
 
-// passable waits until none of the links is cut. It returns false if the mesh or the channel gone
-// is closed first.
+// passable waits until none of the links is cut. It returns false if the mesh is closed, or the channel
+// named gone is closed, before that happens.
 func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 	for {
 		open := true
@@ -192,7 +192,7 @@ func (in *listener) serve(client *net.TCPConn, n int) {
 	m := in.mesh
 	from := in.identify(client.RemoteAddr().(*net.TCPAddr), client.LocalAddr().(*net.TCPAddr))
 	there, back := Link{from, in.party}, Link{in.party, from}
-	// A TCP handshake needs both directions.
+	// Wait until neither direction is cut, because a TCP handshake needs both.
 	if !m.passable(nil, there, back) {
 		return
 	}

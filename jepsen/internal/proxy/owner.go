@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// ByOwner identifies a connection by the process that owns its other end. The function names
-// returns the candidate processes, as a map from process id to name.
+// ByOwner identifies a connection by the process that owns its other end. The callback names returns the
+// candidate processes, as a map from process id to name.
 func ByOwner(names func() map[int]string) Identify {
 	o := &owners{names: names}
 	return func(remote, local *net.TCPAddr) string {
@@ -28,8 +28,8 @@ func As(party string) Identify {
 	return func(_, _ *net.TCPAddr) string { return party }
 }
 
-// owners finds the processes that own sockets. Reading the kernel's tables takes milliseconds,
-// so one read serves all lookups that were waiting when it began.
+// owners finds the processes that own sockets. Reading the kernel's tables takes milliseconds, so each
+// read serves all the lookups that were waiting when the read began.
 type owners struct {
 	names func() map[int]string
 
@@ -90,8 +90,8 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 	defer f.Close()
 	for s := bufio.NewScanner(f); s.Scan(); {
-		// Avoid splitting every line, which is slow under the race detector. Dials would time out,
-		// and each new attempt would make the table longer.
+		// Split only the wanted lines into fields, because splitting every line is slow under the race detector.
+		// Slow lookups would make dials time out, and each repeated dial would add a line to the table.
 		_, line, _ := strings.Cut(s.Text(), ": ")
 		own, line, _ := strings.Cut(line, " ")
 		peer, line, _ := strings.Cut(line, " ")

@@ -70,8 +70,8 @@ func expectLine(t *testing.T, c net.Conn, want string) {
 	}
 }
 
-// expectSilence fails the test if any data arrives within a short time. A slow machine cannot
-// cause a false failure.
+// expectSilence fails the test if any data arrives within a short time. A slow machine can only delay
+// data, so it cannot cause a false failure.
 func expectSilence(t *testing.T, c net.Conn) {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -276,7 +276,7 @@ func TestDelayCombinesWithConditions(t *testing.T) {
 func TestLatencyDoesNotLimitBandwidth(t *testing.T) {
 	w, data := newWire(), make([]byte, chunkBytes)
 	const chunks = 4 * bufferBytes / chunkBytes
-	for range chunks { // This would block if the wire limited the bytes in transit.
+	for range chunks { // This loop would block if the wire limited the bytes in transit.
 		w.put(chunk{data, time.Now().Add(time.Hour)})
 	}
 	w.close()

@@ -80,8 +80,9 @@ func WritePage(w io.Writer, h *history.History, s *Summary) error {
 	return nil
 }
 
-// newTimeline packs the operations of a history. It samples a long history evenly, and prefers
-// to omit successful operations.
+// newTimeline packs the operations of a history. If the history is long, it keeps an evenly spaced sample,
+// plus all operations that are part of a violation. Unless the history is very long, it also keeps all
+// operations that did not succeed.
 func newTimeline(h *history.History, violations []checker.Violation) timeline {
 	t := timeline{Ops: [][6]int64{}, Faults: []mark{}, Phases: []mark{}, Marked: []int64{}}
 	for _, v := range violations {

@@ -14,8 +14,8 @@ import (
 const (
 	// digestEvery is the interval at which the runner reads the nodes' state digests.
 	digestEvery = 300 * time.Millisecond
-	// digestTries limits the attempts, at the end of a run, to get digests of the same log
-	// entry from all nodes.
+	// digestTries limits how often the runner tries, at the end of a run, to read digests that belong to the
+	// same log entry on all nodes.
 	digestTries = 10
 )
 

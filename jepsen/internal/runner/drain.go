@@ -13,7 +13,7 @@ import (
 const (
 	// drainers is the number of clients that drain each queue.
 	drainers = 4
-	// readTries limits the attempts to read all nodes' local states at the same log index.
+	// readTries limits how often the runner tries to read the local states of all nodes at the same log index.
 	readTries = 5
 )
 
@@ -41,7 +41,7 @@ func (r *run) readReplicas(ctx context.Context, queue string) bool {
 	for _, t := range r.targets {
 		o := r.api.Stats(ctx, t, Runner, queue, true)
 		if o.Outcome != history.OK {
-			return o.Status == 400 // The server does not support stale reads.
+			return o.Status == 400 // 400 means that the server does not support stale reads, so a retry is pointless.
 		}
 		if first == nil {
 			first = o

@@ -87,8 +87,8 @@ func (r *run) nodes() (targets []client.Target) {
 	return targets
 }
 
-// all executes the phases in order. If the cluster does not complete a phase, all returns nil,
-// and the checkers report that the next phase is missing from the history.
+// all executes the phases in order. If the cluster does not complete a phase, the method stops and returns
+// nil. The checkers then report that the next phase is missing from the history.
 func (r *run) all(ctx context.Context) error {
 	if err := r.setUp(ctx); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// These are the queues of the backlog workload. Their payloads are interleaved on disk, so a
-// deletion frees space only through compaction.
+// These are the queues of the backlog workload. Their payloads are interleaved on disk, so deleting one
+// queue frees space only after the node compacts its payload files.
 const (
 	keptQueue    = "backlog"
 	ballastQueue = "backlog-ballast"
@@ -28,8 +28,8 @@ type Prefilled interface {
 	Fill(ctx context.Context, s *Session, bytes int64)
 }
 
-// backlog keeps one queue at several times the memory of a node. A second queue fills the
-// rest of the disks, and is deleted when they are full.
+// backlog is the workload that keeps keptQueue several times larger than a node's memory. It fills the
+// rest of the disks with ballastQueue, and deletes that queue when the disks are full.
 type backlog struct {
 	targetBytes int64
 	keys        ledger
@@ -72,8 +72,8 @@ func (w *backlog) Unit(ctx context.Context, s *Session) {
 		}
 		return
 	}
-	// Consumers may shrink the backlog slightly below its target, so that they keep running
-	// while full disks block the producers.
+	// Consume until the backlog is up to a tenth below its target size. This margin keeps the consumers
+	// running while full disks block the producers.
 	o := s.API.Stats(requestContext(), s.Anywhere(), s.Client, keptQueue, false)
 	switch {
 	case o.Stats == nil:
@@ -91,7 +91,7 @@ func (w *backlog) send(ctx context.Context, s *Session, queue, key string) *keye
 	return k
 }
 
-// deleteBallast deletes the queue with its messages, and creates it again.
+// deleteBallast deletes ballastQueue with its messages, and creates the queue again.
 func (w *backlog) deleteBallast(ctx context.Context, session *Session) {
 	if !w.deleting.CompareAndSwap(false, true) {
 		return
@@ -111,8 +111,8 @@ func (w *backlog) deleteBallast(ctx context.Context, session *Session) {
 	}
 }
 
-// Finish implements Workload. After the ballast is deleted, sends must resume without any
-// other write.
+// Finish implements Workload. It deletes ballastQueue, and then repeats a send until one is accepted. The
+// cluster must accept sends again without needing any other write first.
 func (w *backlog) Finish(ctx context.Context, s *Session) {
 	w.deleteBallast(ctx, s)
 	for i := 0; !w.send(ctx, s, keptQueue, fmt.Sprint("resumed-", i)).accepted(); i++ {

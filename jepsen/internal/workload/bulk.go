@@ -12,10 +12,10 @@ import (
 
 // bulk is the workload that sends, receives and settles messages in batches.
 type bulk struct {
-	queue, brief string // The queue brief is repeatedly drained and recreated.
+	queue, brief string // the main queue, and a queue that is repeatedly drained and recreated
 	kept         string // a queue with a retention of one minute
 	keys         ledger
-	turn         chan struct{} // held by a client while it changes a queue
+	turn         chan struct{} // a lock that a client holds while it changes a queue
 }
 
 func newBulk() *bulk {
@@ -134,19 +134,20 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 	if intervalMicros > 0 {
 		l.Burst = 2 * bulkItems
 	}
-	// This read shows the checkers that the update does not change the window.
+	// Read the queue first. The checkers compare the deduplication window in this response with the window in
+	// the update's response, and so know that the update did not change the window.
 	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
 	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }
 
-// drain deletes the queue brief in drain mode, and then recreates it.
+// drain deletes the queue w.brief in drain mode, and then recreates it.
 func (w *bulk) drain(ctx context.Context, s *Session) {
 	s.API.DeleteQueue(requestContext(), s.Anywhere(), s.Client, w.brief, "drain", "")
 	w.recreate(ctx, s)
 }
 
-// recreate consumes the messages of the queue brief while it drains, and creates the queue
-// again once it is gone.
+// recreate consumes the messages of w.brief while that queue drains, and creates the queue again once it
+// is gone.
 func (w *bulk) recreate(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
 		o := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.brief)

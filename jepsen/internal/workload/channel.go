@@ -12,8 +12,8 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout is the timeout for the steps of a delivery. If a node dies, its claim
-	// expires ten seconds after this timeout.
+	// channelTimeout is the timeout for the steps of a delivery. If a node dies during a delivery, its claim
+	// on the delivery's key expires ten seconds after this timeout.
 	channelTimeout = time.Second
 )
 

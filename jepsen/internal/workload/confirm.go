@@ -107,7 +107,8 @@ type ledger struct {
 // ledgerKeys limits the number of confirmed keys that are kept for resending.
 const ledgerKeys = 2000
 
-// add records a keyed send as open or as confirmed. It drops a send that was rejected.
+// add records a keyed send as open (without a definite response) or as confirmed. It does not record a
+// send that was rejected.
 func (l *ledger) add(s *Session, k *keyed, confirmed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +150,8 @@ func (l *ledger) take() []*keyed {
 // finishers is the number of clients that confirm open sends at the end of a run.
 const finishers = 4
 
-// settleAll confirms all open sends, and resends the given number of confirmed keys.
+// settleAll retries all open sends until they have a definite response. It also sends random confirmed
+// keys again; resend is the number of these keys.
 func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	work := make(chan *keyed)
 	var busy sync.WaitGroup

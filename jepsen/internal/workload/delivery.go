@@ -15,7 +15,7 @@ import (
 const (
 	blockingQueue = "blocking" // a failure stops its group until a job recovers the message
 	retriedQueue  = "retried"  // failed messages go to deadQueue
-	deadQueue     = "dead"     // consumed, and redriven by jobs
+	deadQueue     = "dead"     // clients consume its messages, and jobs redrive them
 	probeQueue    = "probe"    // used once, after the faults; failed messages go to probeDead
 	probeDead     = "probe-dead"
 )
@@ -82,8 +82,8 @@ func (s resolver) pause(queue string, paused bool) {
 	})
 }
 
-// produce sends a few messages of up to two groups. Some are invalid on purpose, so that the
-// rest of their group is refused.
+// produce sends a few messages of up to two groups. Some messages are invalid on purpose, so that the
+// server also refuses the rest of their group in the batch.
 func (w *retries) produce(s resolver, queue string) {
 	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups)) }
 	main := group()
@@ -156,8 +156,8 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	}
 }
 
-// Finish implements Workload. It acks all messages. It does not recover those that failed in
-// retriedQueue: the server must move them to the dead-letter queue.
+// Finish implements Workload. It acks all messages. It does not recover the messages that failed in
+// retriedQueue, because the server itself must move them to the dead-letter queue.
 func (w *retries) Finish(ctx context.Context, s *Session) {
 	probeWakeUps(ctx, s)
 	queues := []string{blockingQueue, retriedQueue, deadQueue}
@@ -180,9 +180,9 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	})
 }
 
-// probeWakeUps fails the first message of a group, which moves it to the dead-letter queue. One
-// long poll is waiting for the group's next message, and another for the dead letter. The move must
-// wake both.
+// probeWakeUps checks that dead-lettering a message wakes long polls. It starts one poll for the second
+// message of a group, and another on the dead-letter queue. It then fails the group's first message, which
+// the server moves to the dead-letter queue. The move must wake both polls.
 func probeWakeUps(ctx context.Context, session *Session) {
 	s := newResolver(session)
 	s.send(s.message(probeQueue, "g", "probe.1"), s.message(probeQueue, "g", "probe.2"))

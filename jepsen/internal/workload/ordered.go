@@ -11,7 +11,8 @@ import (
 const (
 	pipelineGroups = 100
 	pipelineBatch  = 4
-	// pipelineLeaseSeconds outlasts any fault, so a lease expires only if no client learns of it.
+	// pipelineLeaseSeconds is longer than any fault, so a lease expires only if no client received the
+	// response that granted it.
 	pipelineLeaseSeconds = 110
 )
 
@@ -98,7 +99,8 @@ func (w *orderedPipeline) produce(s resolver) {
 	}
 }
 
-// advance receives from a stage, and passes the messages on or, at the last stage, acks them.
+// advance receives messages from a stage's queue and forwards them to the next stage. At the last stage,
+// it acks them instead.
 func (w *orderedPipeline) advance(s resolver, stage int) {
 	_, got := w.keys.receive(s, client.KeyedRecvRequest{
 		Queue: pipelineStages[stage], Key: s.name("recv"), LeaseSeconds: pipelineLeaseSeconds, WaitSeconds: 1,

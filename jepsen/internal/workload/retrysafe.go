@@ -74,7 +74,8 @@ func (s resolver) ackAll(got *history.Op) {
 	}
 }
 
-// forward acks a delivery and sends its successor, with the same envelope, to a queue.
+// forward acks a delivery and sends a new message to the queue, in one ack-and-send request. The new
+// message has the delivery's envelope, and its payload with the suffix [history.Forwarded].
 func (s resolver) forward(got *history.Op, d history.Delivery, queue string, keyed bool) {
 	r := client.SendRequest{Queue: queue, Payload: d.Payload + history.Forwarded, Envelope: d.Envelope}
 	if keyed {
@@ -85,7 +86,7 @@ func (s resolver) forward(got *history.Op, d history.Delivery, queue string, key
 	})
 }
 
-// message returns a keyed send whose attributes and trace context are unique to it.
+// message returns a keyed send request with unique attributes and a unique trace context.
 func (s resolver) message(queue, group, payload string) client.SendRequest {
 	r := client.SendRequest{Queue: queue, Key: payload, Payload: payload, Envelope: history.Envelope{Group: group}}
 	if s.Dice.Chance(0.5) {
@@ -97,15 +98,16 @@ func (s resolver) message(queue, group, payload string) client.SendRequest {
 	return r
 }
 
-// receiveKeys holds the receives that came back empty. Their keys must be used again,
-// because an abandoned attempt can still be granted messages.
+// receiveKeys holds the keyed receives that returned no messages. Clients must use the keys of these
+// receives again, because the server can still grant messages to an earlier attempt that a client
+// abandoned.
 type receiveKeys struct {
 	mu     sync.Mutex
 	unused []client.KeyedRecvRequest
 }
 
-// receive repeats the oldest receive that came back empty from the same queue. If there is none, it
-// sends the new request r. It returns the request that it sent and the response.
+// receive repeats the oldest receive that returned no messages from r.Queue. If there is no such receive,
+// it sends the new request r. It returns the request that it sent and the response.
 func (k *receiveKeys) receive(s resolver, r client.KeyedRecvRequest) (client.KeyedRecvRequest, *history.Op) {
 	k.mu.Lock()
 	if i := slices.IndexFunc(k.unused, func(u client.KeyedRecvRequest) bool { return u.Queue == r.Queue }); i >= 0 {
@@ -144,7 +146,8 @@ func repeatUntil(ctx context.Context, s *Session, done func(resolver) bool, unit
 	busy.Wait()
 }
 
-// emptied returns a function that reports whether the queues have been empty since its last call.
+// emptied returns a function that reports whether the queues have stayed empty since the function was last
+// called.
 func emptied(queues []string) func(resolver) bool {
 	addedBefore := int64(-1)
 	return func(s resolver) bool {
@@ -156,8 +159,8 @@ func emptied(queues []string) func(resolver) bool {
 			}
 			left, added = left+o.Stats.Total, added+o.Stats.AddedTotal
 		}
-		// The reads can miss a message that moves between queues, but the move increases
-		// AddedTotal.
+		// Compare AddedTotal too. The queues are read one after another, so the reads can miss a message that
+		// moves between queues, but such a move increases AddedTotal.
 		quiet := left == 0 && added == addedBefore
 		if addedBefore = -1; left == 0 {
 			addedBefore = added

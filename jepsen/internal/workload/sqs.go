@@ -25,14 +25,14 @@ const (
 	// dead-lettering it.
 	SQSMaxReceives = 3
 
-	// constantInvocation is the invocation id of a client that never changes it.
+	// constantInvocation is the invocation id of a client that uses the same id for every SDK call.
 	constantInvocation = "00000000-0000-4000-8000-000000000001"
 	// longestRetryAfter is the maximum time that SDKs wait when a response asks for a delay.
 	longestRetryAfter = 5 * time.Second
 )
 
-// sqs is an application that uses an AWS SDK, behind a load balancer that sends each attempt
-// to another node.
+// sqs is the workload that imitates an application with an AWS SDK. The application is behind a load
+// balancer that sends each attempt to a different node.
 type sqs struct{ fifo bool }
 
 // Queues implements Workload.
@@ -62,8 +62,8 @@ func (s *Session) invoke(id string, attempt func(client.Attempt) []*history.Op) 
 	}
 }
 
-// sdkRetries reports whether an SDK repeats the request. It never repeats the failed entries
-// of a successful batch.
+// sdkRetries reports whether an SDK would repeat the request. An SDK never repeats the failed entries of a
+// successful batch.
 func sdkRetries(o *history.Op) bool {
 	broken := o.Outcome != history.OK && o.ErrorKind == ""
 	return broken || o.Status >= http.StatusInternalServerError || o.Status == http.StatusForbidden && o.ErrorKind == history.Throttled
@@ -96,7 +96,7 @@ func (w sqs) Unit(ctx context.Context, session *Session) {
 	}
 }
 
-// messages returns one message, or a batch.
+// messages returns one to four new messages for the queue.
 func (w sqs) messages(s resolver, queue string) []client.SendRequest {
 	list := make([]client.SendRequest, 1+s.Dice.Weighted(60, 15, 15, 10))
 	for i := range list {
@@ -151,8 +151,9 @@ func (w sqs) receive(s resolver, queue string, leaseSeconds int) *history.Op {
 	return got
 }
 
-// consume deletes most messages. It returns others, extends their visibility timeout, or lets
-// it expire, and it sometimes uses a receipt handle that is no longer valid.
+// consume receives messages and deletes most of them. It makes some messages visible again, extends the
+// visibility timeout of others, or lets the timeout expire. It sometimes uses a receipt handle that is no
+// longer valid.
 func (w sqs) consume(ctx context.Context, s resolver, queue string) {
 	got := w.receive(s, queue, dice.Pick(s.Dice, []int{1, 2, 4}))
 	if len(got.Deliveries) > 0 && got.LeaseSeconds == 1 && s.Dice.Chance(0.1) {

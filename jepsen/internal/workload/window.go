@@ -13,7 +13,7 @@ import (
 // while producers retry a small set of keys.
 type window struct {
 	queue string
-	turn  chan struct{} // held by a client while it changes the queue
+	turn  chan struct{} // a lock that a client holds while it changes the queue
 }
 
 func newWindow() *window { return &window{queue: "window", turn: make(chan struct{}, 1)} }
@@ -21,7 +21,8 @@ func newWindow() *window { return &window{queue: "window", turn: make(chan struc
 // windowKeys is the number of distinct keys that producers use.
 const windowKeys = 15
 
-// windows lists the deduplication windows that the queue uses, in seconds. Each outlasts a run.
+// windows lists the deduplication windows that the queue uses, in seconds. Each window is longer than a
+// run.
 var windows = []int{3600, 7200, 14400}
 
 // Queues implements Workload.

@@ -12,13 +12,13 @@ import (
 
 const (
 	sendInterval    = 10 * time.Millisecond
-	sendsAfterFault = 30 // per client, so that a few late responses of the old leader do not end the measurement
+	sendsAfterFault = 30 // per client; enough that a few late responses from the old leader do not end the measurement
 	recoveryTimeout = time.Minute
 )
 
-// LongestGap calls fault after the plan's warm-up, and returns the longest time from then on in
-// which no operation succeeded. Each client pauses briefly between operations, and repeats a
-// failed one with the same key. The measurement ends when all clients have recovered.
+// LongestGap calls the function fault after the plan's warm-up. It returns the longest period after that
+// call in which no operation succeeded. Each client pauses briefly between operations, and repeats a
+// failed operation with the same key. The measurement ends when all clients have recovered.
 func LongestGap(ctx context.Context, plan Plan, clients []Client, fault func() error) (longest time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, plan.Warmup+recoveryTimeout)
 	defer cancel()

@@ -22,9 +22,10 @@ type Plan struct {
 	Duration time.Duration
 	MaxBytes int64 // the measurement ends early once it has sent this much payload
 
-	// Rate selects an open loop with this many operations per second. Latency then counts from
-	// the time an operation was due, so a stall is charged to every operation that it delays.
-	// With 0, each client starts its next operation when the previous one ends.
+	// Rate is the number of operations per second in an open loop. In an open loop, latency is measured from
+	// the time at which an operation was due, so a stall adds to the latency of every operation that it
+	// delays. If Rate is 0, the loop is closed: each client starts its next operation when the previous one
+	// ends.
 	Rate float64
 }
 
@@ -40,7 +41,8 @@ func (p Plan) newPayload() []byte {
 	return payload
 }
 
-// Result covers the operations that succeeded, and counts the others.
+// Result holds the throughput and latency of the operations that succeeded, and the number of operations
+// that failed.
 type Result struct {
 	Succeeded int // includes the operations of the warm-up
 	PerSecond float64

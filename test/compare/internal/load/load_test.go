@@ -23,7 +23,8 @@ func TestClosedLoop(t *testing.T) {
 				const each = 10 * time.Millisecond
 				start := time.Now()
 				got := Run(t.Context(), Plan{Size: 10, Warmup: time.Second, Duration: 5 * time.Second, MaxBytes: maxBytes}, []Client{taking(each), taking(each)})
-				// Without the limit, each client also starts an operation at the last instant.
+				// Unless MaxBytes ends the run early, each of the two clients completes 600 operations, and starts one
+				// more at the last instant. That makes 1202.
 				if want := (Result{Succeeded: min(1202, int(maxBytes/10)), PerSecond: 200, P50: each, P99: each}); got != want {
 					t.Errorf("got %+v, want %+v", got, want)
 				}
@@ -60,7 +61,8 @@ func TestFailuresAreNotThroughput(t *testing.T) {
 	})
 }
 
-// The first send after the fault succeeds, as one that the old leader had already committed would.
+// In this test, the first send after the fault still succeeds. This imitates a send that the old leader
+// had already committed.
 func TestLongestGapRepeatsKeyUntilRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const outage = 3 * time.Second

@@ -57,7 +57,8 @@ type response struct {
 	flags uint32
 }
 
-// serve returns when the last thread with the filter has exited.
+// serve receives the intercepted system calls, and lets each continue after d.Delay. It returns when the
+// last thread with the seccomp filter has exited.
 func (d *Disk) serve(listener int) {
 	defer unix.Close(listener)
 	var held sync.WaitGroup
@@ -71,11 +72,11 @@ func (d *Disk) serve(listener int) {
 		}
 		var n notification
 		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
-			continue // the caller was interrupted
+			continue // The thread that made the system call was interrupted.
 		}
 		d.Delayed.Add(1)
 		held.Go(func() {
-			// Go's timers can be a millisecond late, which is half of a typical delay.
+			// Use nanosleep, because Go's timers can be a millisecond late, which is half of a typical delay.
 			left := unix.NsecToTimespec(int64(d.Delay))
 			for unix.Nanosleep(&left, &left) == unix.EINTR {
 			}

@@ -79,7 +79,8 @@ func appendItem(batch, head, rest []byte) []byte {
 	return append(append(binary.AppendUvarint(batch, uint64(len(head)+len(rest))), head...), rest...)
 }
 
-// decoder holds the unread part of a batch or an item. After its end, it returns empty values.
+// decoder holds the unread part of a batch or an item. Once the data is exhausted, its methods return
+// empty values.
 type decoder []byte
 
 func openBatch(batch []byte) (items decoder, count int) {

@@ -18,9 +18,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
 )
 
-// CachedKafka returns the directory into which package kafkatest has downloaded Kafka, if it has.
+// CachedKafka returns the directory into which package kafkatest has downloaded Kafka, or "" if there is
+// no such directory.
 func CachedKafka() string {
-	cache, _ := os.UserCacheDir() // Without a cache, nothing matches.
+	cache, _ := os.UserCacheDir() // If there is no cache directory, the pattern below matches nothing.
 	found, _ := filepath.Glob(filepath.Join(cache, "spoolraft-test", "kafka-*.*"))
 	if len(found) == 0 {
 		return ""
@@ -49,7 +50,7 @@ func Kafka(name, java, jars string) System {
 					errs[node] = fmt.Errorf("cannot format the storage: %w: %s", err, out)
 					return
 				}
-				// The heap is that of Kafka's own start script.
+				// Use the same heap size as Kafka's own start script.
 				errs[node] = s.start(node, java, "-Xms1g", "-Xmx1g", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classes, "kafka.Kafka", config)
 			})
 		}
@@ -58,7 +59,8 @@ func Kafka(name, java, jars string) System {
 	}}
 }
 
-// kafkaConfig gives the controller the port that spoolraft uses for gossip.
+// kafkaConfig returns the configuration file of a Kafka node. The controller listens on the port that the
+// site reserves for spoolraft's gossip.
 func kafkaConfig(s *Site, node int) string {
 	var voters []string
 	for id, a := range s.nodes {
@@ -92,14 +94,16 @@ func (c kafka) dial(ctx context.Context, node int) (*kgo.Client, error) {
 	return client, err
 }
 
-// Create makes a topic with one partition, because a queue has one order too.
+// Create makes a topic with one partition, so that the topic has a single order of messages, as a queue
+// does.
 func (c kafka) Create(ctx context.Context, q Queue) (leader int, err error) {
 	config := map[string]*string{"min.insync.replicas": new("2")}
 	if !c.site.Lazy {
 		config["flush.messages"] = new("1")
 	}
 	err = eventually(ctx, func() error {
-		// Each attempt has a new client, which has neither cached metadata nor a long backoff.
+		// Create a new client for each attempt, so that cached metadata and a long backoff do not carry over from
+		// earlier attempts.
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
 		client, err := c.dial(ctx, 0)
@@ -141,5 +145,6 @@ func (c kafka) Connect(ctx context.Context, q Queue, node int) (load.Client, err
 	}, nil
 }
 
-// Delete is never needed, because each fill has a cluster of its own.
+// Delete is not implemented, because each fill workload runs on a cluster of its own and never needs to
+// delete its topic.
 func (c kafka) Delete(context.Context, Queue) error { return errors.ErrUnsupported }

@@ -73,7 +73,8 @@ const (
 
 func (c jetStream) Usage() (Usage, error) { return c.site.usage() }
 
-// dial opens a connection that stays at its node and closes when ctx ends.
+// dial opens a connection to one node. The connection never moves to another node, and closes when ctx
+// ends.
 func (c jetStream) dial(ctx context.Context, node int) (jetstream.JetStream, error) {
 	options := []nats.Option{nats.NoReconnect(), nats.Timeout(requestTimeout)}
 	if c.site.TLS {
@@ -94,7 +95,8 @@ func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) 
 		config.Retention = jetstream.WorkQueuePolicy
 	}
 	err = eventually(ctx, func() error {
-		// A cluster without a leader does not respond at all. Creation is safe to repeat.
+		// Use a short timeout, because a cluster without a leader does not respond at all. Creating the stream is
+		// safe to repeat.
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond+20*(c.site.RoundTrip+c.site.Fsync))
 		defer cancel()
 		js, err := c.dial(ctx, 0)
@@ -145,7 +147,8 @@ func (c jetStream) Delete(ctx context.Context, q Queue) error {
 	return js.DeleteStream(ctx, q.Name)
 }
 
-// natsClient uses contexts without a parent, so that the clients do not contend for its lock.
+// natsClient is one client of the NATS cluster. It derives its contexts from context.Background, because
+// clients would contend for the lock of a shared parent context.
 type natsClient struct {
 	js       jetstream.JetStream
 	q        Queue
@@ -157,7 +160,8 @@ func (c natsClient) send(key string, payload []byte) error {
 	return err
 }
 
-// resend leaves retries to the caller, because the library would wait 250 ms before each.
+// resend publishes a message once. It disables the library's retries and leaves retrying to the caller,
+// because the library would wait 250 ms before each retry.
 func (c natsClient) resend(key string, payload []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), resendTimeout)
 	defer cancel()

@@ -48,8 +48,8 @@ func Spoolraft(name, binary string, flags []string) System {
 	}}
 }
 
-// spoolraft uses fasthttp, because the load generator shares the machine with the nodes and
-// net/http's client needs much more CPU time than the NATS client.
+// spoolraft is a running spoolraft cluster. Its clients use fasthttp, because net/http's client needs much
+// more CPU time than the NATS client, and the load generator shares the machine's CPUs with the nodes.
 type spoolraft struct {
 	site *Site
 	urls [Nodes]string
@@ -145,7 +145,8 @@ type session struct {
 
 func (c *spoolraft) session() *session { return &session{http: c.http} }
 
-// do makes a request. The header alternates between names and values.
+// do makes a request, and returns an error unless the response has the status want. The argument header
+// alternates between header names and values.
 func (s *session) do(method, url string, body []byte, want int, header ...string) error {
 	s.request.Reset()
 	s.request.Header.SetMethod(method)

@@ -15,7 +15,7 @@ import (
 const Nodes = 3
 
 const (
-	dedupWindow    = 2 * time.Minute // no key expires during a fill and its drain
+	dedupWindow    = 2 * time.Minute // long enough that no key expires during a fill and its drain
 	requestTimeout = 30 * time.Second
 	startTimeout   = time.Minute
 )
@@ -25,7 +25,7 @@ type Setting struct {
 	RoundTrip time.Duration // the latency that is added between nodes
 	Fsync     time.Duration // the delay that is added to each fsync
 	TLS       bool          // whether clients use TLS and nodes use mutual TLS
-	Lazy      bool          // NATS and Kafka acknowledge before they fsync, which is their default
+	Lazy      bool          // whether NATS and Kafka acknowledge before they fsync, as they do by default
 	Memory    string        // spoolraft's --memory, if not empty
 }
 
@@ -33,7 +33,7 @@ type Setting struct {
 type System struct {
 	Name     string
 	Start    func(context.Context, *Site) (Cluster, error)
-	FillOnly bool // its clients support no operation but Fill
+	FillOnly bool // whether the system's clients support only the Fill operation
 }
 
 // Operation is what a client does with its key and payload.
@@ -54,7 +54,8 @@ type Queue struct {
 	Batch     int // the number of messages in a Fill or Drain
 }
 
-// messages splits the key and payload of a Fill.
+// messages splits the payload of a Fill operation into q.Batch equal parts, and yields each part with its
+// own key.
 func (q Queue) messages(key string, payload []byte) iter.Seq2[string, []byte] {
 	size := len(payload) / q.Batch
 	return func(yield func(string, []byte) bool) {

@@ -21,7 +21,7 @@ func (s *Site) usage() (u Usage, err error) {
 	for _, p := range s.started {
 		const schedulerClock = 2
 		var cpu unix.Timespec
-		// This is the clock that clock_getcpuclockid(3) returns.
+		// Compute the id of the process's CPU-time clock in the same way as clock_getcpuclockid(3).
 		if err := unix.ClockGettime(int32(^p.Pid<<3|schedulerClock), &cpu); err != nil {
 			return u, fmt.Errorf("cannot read the CPU time of process %d: %w", p.Pid, err)
 		}

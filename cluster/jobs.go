@@ -11,9 +11,9 @@ import (
 // commands in the log do not wait long.
 const pieceMessages = 250
 
-// runJobs proposes jobs and dead-letter moves piece by piece while this node leads. Their
-// progress is replicated, so the next leader continues them. After each piece it pauses for
-// as long as the piece took, which leaves half of the cluster's capacity to clients.
+// runJobs proposes jobs and dead-letter moves piece by piece while this node leads. Their progress is
+// replicated, so the next leader continues them. After each piece, the loop pauses for as long as the
+// piece took, which leaves half of the cluster's capacity to clients.
 func (n *Node) runJobs(stop <-chan struct{}) {
 	last := uint64(0)
 	for pause := timeStep; ; {

@@ -38,14 +38,15 @@ func (c *joinCounter) Dial(ctx context.Context, address string) (net.Conn, error
 	return &joinCountingConn{conn, c, address}, nil
 }
 
-// attempts returns how often the node has tried to join. It asks each member at most once per attempt.
+// attempts returns how often the node has tried to join. The node asks each member at most once per
+// attempt, so this is the highest number of requests to any one member.
 func (c *joinCounter) attempts() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Max(append(slices.Collect(maps.Values(c.requests)), 0))
 }
 
-// awaitAttempts waits until the node has completed enough further attempts to span a period.
+// awaitAttempts waits until the node has kept trying to join for at least the given period.
 func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
 	t.Helper()
 	// Wait for a few extra attempts. One whole attempt must follow the period, and the last counted
@@ -60,7 +61,8 @@ type joinCountingConn struct {
 	address string
 }
 
-// Write relies on a request to join being the only frame of its connection.
+// Write counts the requests to join. It decodes only the first frame in data, because a request to join is
+// the only frame on its connection.
 func (c *joinCountingConn) Write(data []byte) (int, error) {
 	if f, err := peer.ReadFrame(bytes.NewReader(data)); err == nil && f.Type == peer.FrameJoin {
 		c.counter.mu.Lock()

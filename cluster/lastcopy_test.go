@@ -121,7 +121,7 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 			c.stop("a")
 			segments, _ := filepath.Glob(filepath.Join(n.store.Log.Path, "*.wal"))
 			if last, _ := marks(n.cfg.DataDir); last > n.store.Log.Snapshot().Index {
-				fromEnd = 2 // A timer has added an entry, so the start needs the last segment.
+				fromEnd = 2 // A timer has added an entry after the snapshot, so the node cannot start without the last segment.
 			}
 			if err := os.Remove(segments[len(segments)-fromEnd]); err != nil {
 				t.Fatal(err)
@@ -216,8 +216,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 			for _, n := range c.nodes {
 				awaitComplete(t, n)
 			}
-			// Bytes that match only in length and checksum may be used only for the payload that the
-			// other nodes lack.
+			// A guess (bytes that match only in length and checksum) may be used only for the payload that the other
+			// nodes lack. In the upgrade cases, the returning node must therefore fetch its other payloads.
 			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}

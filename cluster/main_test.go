@@ -13,14 +13,14 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// parallelTests is the least number of tests that run at a time. It may exceed the number of cores, because
-// these tests mostly wait. A test that needs seconds of CPU time under the race detector must therefore not call
-// t.Parallel: it would starve the leaders of the others.
+// parallelTests is the minimum number of tests that run at a time. It may exceed the number of cores,
+// because these tests mostly wait. A test that needs seconds of CPU time under the race detector must
+// therefore not call t.Parallel, because it would starve the leaders in the other tests.
 const parallelTests = 4
 
 // TestMain fails if a test leaves a node's goroutine running.
 func TestMain(m *testing.M) {
-	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // The process may not be allowed to lock memory.
+	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // Test whether this process is allowed to lock memory.
 		storage.BoltLocked = syscall.Munlock(some) == nil
 	}
 	_ = flag.Set("test.parallel", fmt.Sprint(max(parallelTests, runtime.GOMAXPROCS(0)))) // The command line overrides this.

@@ -7,7 +7,8 @@ import (
 	"net"
 )
 
-// These interfaces repeat those of package peer, because an alias would change the released API.
+// These interfaces duplicate the interfaces of package peer, because type aliases would change the
+// released API.
 
 // Network opens the peer port and connects to the ports of other nodes.
 type Network interface {
@@ -18,9 +19,10 @@ type Network interface {
 // Credentials supply the certificates for mutual TLS between nodes. They are read at every
 // handshake, so they can be rotated while the node runs.
 type Credentials interface {
-	// Certificate has this node's id as a DNS name, and is valid for servers and clients.
+	// Certificate returns a certificate that has this node's id as a DNS name, and is valid for both server
+	// and client authentication.
 	Certificate() *tls.Certificate
-	// Authorities are the CAs that sign node certificates, and no others.
+	// Authorities returns the CAs that sign node certificates. The pool must contain no other CAs.
 	Authorities() *x509.CertPool
 }
 
@@ -28,7 +30,7 @@ type Credentials interface {
 func loopbackAddress(address string) string {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return address // The listener reports the invalid address.
+		return address // Listening on the invalid address fails later and reports the error.
 	}
 	return net.JoinHostPort("127.0.0.1", port)
 }

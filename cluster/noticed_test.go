@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// pipelineCount counts a leader's open pipelines from its log.
+// pipelineCount counts a leader's open replication pipelines by scanning its log output.
 type pipelineCount struct{ atomic.Int64 }
 
 func (p *pipelineCount) Write(line []byte) (int, error) {
@@ -192,7 +192,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
 		c.logs[follower].full.Store(true)
 	}
-	c.logs["b"].pause.Lock() // The notice leaves before b rejects the entry.
+	c.logs["b"].pause.Lock() // Delay b's rejection of the entry until the leader has sent its commit notice.
 	index, outcome := c.sendAtB()
 	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
 	c.logs["b"].pause.Unlock()
@@ -206,7 +206,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	<-outcome
 }
 
-// Both pipelines are waiting for the leader's fsync when it fails.
+// The leader's fsync fails while the replication pipelines to both followers are waiting for it.
 func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)

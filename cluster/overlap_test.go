@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// overlapping makes a leader overlap entries as it would on a slow network. Only the test
-// advances its clock.
+// overlapping makes a leader keep several entries in flight at once, as it would on a slow network. The
+// batcher's clock advances only when the test advances it.
 type overlapping struct {
 	t       *testing.T
 	n       *Node
@@ -44,14 +44,14 @@ func (c *testCluster) overlapAt(t *testing.T, n *Node) *overlapping {
 	o := &overlapping{t: t, n: n}
 	o.now.Store(n.replica.NowMs())
 	c.slow.Store(name(n), o)
-	n.batcher.Advance() // The batcher reads the round-trip time when an entry ends.
+	n.batcher.Advance() // Propose an empty entry, because the batcher reads the new round-trip time only when an entry ends.
 	await.Until(t, "the empty entry has ended", n.batcher.Idle)
 	c.settled()
 	return o
 }
 
-// send advances the clock and starts the next keyed send. It waits until the batcher has the
-// given numbers of entries in flight and commands queued.
+// send advances the clock by afterMs and starts the next keyed send. It then waits until the batcher's
+// numbers of entries in flight and of waiting commands equal the last two arguments.
 func (o *overlapping) send(afterMs int64, inFlight, queued int) {
 	o.now.Add(afterMs)
 	cmd, result := keyed("q", key(len(o.results)), "x"), make(chan error, 1)
@@ -76,8 +76,8 @@ func stallFollowers(disks map[string]*gatedFS) (release func()) {
 	}
 }
 
-// TestKeysOfAllEntriesInFlightSurviveAnOutage commits three entries after their keys' window
-// has passed. Their senders could not retry earlier, so every key must still be known.
+// TestKeysOfAllEntriesInFlightSurviveAnOutage commits three entries after the deduplication window of
+// their keys has passed. The senders could not retry earlier, so every key must still be known.
 func TestKeysOfAllEntriesInFlightSurviveAnOutage(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -159,7 +159,7 @@ func TestAnEntryWaitsForTheFsyncOfTheOneBefore(t *testing.T) {
 	index, first := hold(t, c, disks["a"])
 	second := make(chan error, 1)
 	go func() {
-		_, err := a.batcher.CatchUp() // CatchUp does not wait for the batcher's entries.
+		_, err := a.batcher.CatchUp() // Use CatchUp, because it proposes its entry without waiting for the batcher's entries in flight.
 		second <- err
 	}()
 	await.Until(t, "both followers have the first entry", func() bool {

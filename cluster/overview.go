@@ -59,11 +59,11 @@ type Member struct {
 	StateHash     string // the state's digest, in hexadecimal
 	Diverged      bool   // its state differs from the reporting node's at the same index, which is a bug
 	DiskFull      bool
-	Outdated      bool // its version cannot read the log, so it receives no entries
+	Outdated      bool // how far the member's clock is ahead of the reporting node's clock
 
 	Full            string // the resource that it has exhausted: "memory", "disk" or ""
 	MemoryBytes     int64  // its memory limit, or 0 if that is unknown
-	MemoryUsedBytes int64  // its memory in use
+	MemoryUsedBytes int64  // the member's state differs from the reporting node's at the same index, which is a bug
 	DiskBytes       uint64 // the size of its data disk
 	DiskFreeBytes   uint64
 
@@ -91,8 +91,8 @@ func (n *Node) Overview(ctx context.Context) Overview {
 }
 
 // addProgress adds this node's own view of the members' progress to an overview, if the leader runs a
-// release that cannot detect a stuck member. That matters most during an upgrade, when the operator is
-// about to stop the next node.
+// release that cannot detect a stuck member. Detecting a stuck member matters most during an upgrade, when
+// the operator is about to stop the next node.
 func (n *Node) addProgress(ctx context.Context, o *Overview) {
 	if l := n.mesh.LeaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
 		return
@@ -109,7 +109,8 @@ func (n *Node) addProgress(ctx context.Context, o *Overview) {
 // reportsProgress is the log version of the first release whose overview has [Member.Behind].
 const reportsProgress fsm.Version = 28
 
-// countVoters derives the cluster's health from its members, and from whether a leader serves.
+// countVoters computes the overview's voter counts and health from its members. led says whether a leader
+// is serving.
 func (o *Overview) countVoters(led bool) {
 	o.Voters, o.Well, o.MayFail = 0, 0, 0
 	for _, m := range o.Members {

@@ -31,7 +31,7 @@ func (n *Node) peerStatus() mesh.Status {
 	if r := n.raft.Instance(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()
 	}
-	v.PayloadStatus = n.repair.Status() // Read this after Applied, so that Applied never describes a newer state.
+	v.PayloadStatus = n.repair.Status() // Read this after v.Applied, so that the payload status is at least as new as that index.
 	index, hash := n.replica.Hash()
 	v.Hashes = append(v.Hashes, replica.HashSample{Index: index, Hash: hash})
 	return v
@@ -68,7 +68,7 @@ func (s *server) ping(f peer.Frame) error {
 	case isMember && s.n.checker.IsAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.Tasks().Go(check) // The check may block, because it probes the previously accepted process.
+		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block while it probes the previously accepted process.
 	case !s.n.raft.Serving():
 		pong(stalecopy.Accept, false)
 	default:
@@ -113,8 +113,8 @@ func (n *Node) retireIfDiverged() {
 	}
 }
 
-// compareHashes compares a peer's state digests with this node's. States that differ at the
-// same index never converge, and any response may be wrong.
+// compareHashes compares a peer's state digests with this node's, and logs an error if they differ at the
+// same index. Such states never converge again, so any response from the two nodes may be wrong.
 func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (differ bool) {
 	index, hash := n.replica.Hash()
 	for _, s := range samples {
@@ -135,9 +135,9 @@ func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (diff
 	return false
 }
 
-// dueIndex returns the index that a healthy member must have applied by now. A node that has just
-// started has no earlier samples of the leader's progress. It uses the entries that were already in
-// its log at startup instead, because those cannot be recent.
+// dueIndex returns the index that a healthy member must have applied by now. A node that has just started
+// has no earlier samples of the leader's progress. Such a node uses the entries that were already in its
+// log at startup instead, because those entries cannot be recent.
 func (n *Node) dueIndex(now time.Time) uint64 {
 	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
 }
@@ -151,8 +151,8 @@ func (n *Node) trackProgress(stop <-chan struct{}) {
 	})
 }
 
-// ownObstacle returns a known reason why this node cannot keep up with the log. It matters only
-// if the node is behind.
+// ownObstacle returns a known reason why this node cannot keep up with the log. The reason matters only if
+// the node is actually behind.
 func (n *Node) ownObstacle() mesh.Obstacle {
 	if n.raft.Instance() == nil {
 		return mesh.Obstacle{}

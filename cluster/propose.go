@@ -50,8 +50,8 @@ func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outs
 }
 
-// offer submits commands once, to this node's batcher if it leads and to the forwarder
-// otherwise. It may reorder the slice. Only the first command is traced.
+// offer makes one attempt to submit commands. It passes them to the batcher if this node leads, and to the
+// forwarder otherwise. It may reorder items. Only the first command is traced.
 func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 	switch leader, stranded := n.raft.LeaderID(), n.repair.StrandedError(); {
 	case stranded != nil:
@@ -77,8 +77,9 @@ func (n *Node) withDeadline(ctx context.Context) (context.Context, context.Cance
 	return context.WithTimeout(ctx, n.cfg.tuning.callTimeout)
 }
 
-// explain returns the error of a request's last attempt. For fsm.ErrNoLeader it adds the actual cause,
-// because this node may well know a leader.
+// explain returns the error to report for a request whose last attempt failed with err. If err is
+// fsm.ErrNoLeader although this node knows a leader, explain adds why that leader could not serve the
+// request.
 func (n *Node) explain(err error) error {
 	leader := n.raft.LeaderID()
 	if err != fsm.ErrNoLeader || leader == "" {

@@ -14,7 +14,8 @@ func (n *Node) newRouter() *publish.Router {
 	}}
 }
 
-// route proposes commands of which some name a topic. All attempts share one deadline.
+// route proposes commands through the topic router, because at least one of them names a topic. All
+// attempts share one deadline.
 func (n *Node) route(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()

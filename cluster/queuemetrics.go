@@ -217,7 +217,7 @@ func (q *queueSample) report(nowMs int64, ch series) {
 	}
 }
 
-// secondsSince returns the age of a time, or 0 if the time is 0.
+// secondsSince returns the seconds from the timestamp ms to nowMs, or 0 if ms is 0.
 func secondsSince(ms, nowMs int64) float64 {
 	if ms <= 0 {
 		return 0
@@ -237,8 +237,8 @@ func perExpiry(t *fsm.Totals, yield func(outcome string, messages uint64)) {
 	yield("dead_lettered", t.FailedByExpiry)
 }
 
-// selectQueues returns at most n queues: a third each of those with the most failed messages,
-// the most messages and the oldest messages.
+// selectQueues returns at most n queues. If there are more, it picks a third by the number of failed
+// messages, a third by the total number of messages, and a third by the age of the oldest message.
 func selectQueues(queues []*queueSample, n int) []*queueSample {
 	if len(queues) <= n {
 		return queues
@@ -246,7 +246,7 @@ func selectQueues(queues []*queueSample, n int) []*queueSample {
 	for i, rank := range []func(s *fsm.Stats) uint64{
 		func(s *fsm.Stats) uint64 { return s.Failed },
 		func(s *fsm.Stats) uint64 { return s.Total },
-		func(s *fsm.Stats) uint64 { return -uint64(s.OldestMs) }, // An empty queue has 0, and ranks last.
+		func(s *fsm.Stats) uint64 { return -uint64(s.OldestMs) }, // Negating ranks the oldest first. An empty queue has OldestMs 0, and ranks last.
 	} {
 		slices.SortFunc(queues[i*n/3:], func(a, b *queueSample) int {
 			return cmp.Or(cmp.Compare(rank(&b.stats), rank(&a.stats)), cmp.Compare(a.number, b.number))

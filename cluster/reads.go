@@ -139,7 +139,8 @@ func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	return a, nil
 }
 
-// readState runs a query on this node's state and adds the long polls, which only a leader has.
+// readState runs a query on this node's state, and adds the numbers of waiting long polls to the
+// statistics. Only a leader knows these numbers.
 func (n *Node) readState(q fsm.Query) fsm.Answer {
 	a := n.replica.Read(q)
 	for i := range a.Queues {

@@ -12,9 +12,8 @@ import (
 )
 
 // Receive leases the message that has been visible longest in a queue. The result's code is
-// [fsm.CodeEmpty] if there is none. If ctx has ended when the lease is granted, Receive
-// releases it. The error is [fsm.ErrUnknown] only if the request reached the leader and got no
-// response.
+// [fsm.CodeEmpty] if no message is visible. If ctx has ended when the lease is granted, Receive releases
+// the lease. The error is [fsm.ErrUnknown] only if the request reached the leader and got no response.
 func (n *Node) Receive(ctx context.Context, spool, queue string) (fsm.Result, error) {
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceive, Spool: spool, Queue: queue})
 }
@@ -25,9 +24,9 @@ func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxB
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
 
-// ReceiveWith is [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany]. If the command has a
-// receive key, ReceiveWith does not release the messages when the caller has gone. A retry with the
-// same key may already have received them.
+// ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
+// command has a receive key, ReceiveWith does not release the messages when ctx ends, because a retry with
+// the same key may already have received them.
 func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)
@@ -72,12 +71,12 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 	})
 }
 
-// Await calls wake when a Receive on the queue may find a message. The leader wakes one waiter
-// per message, in order of arrival, and a leader change wakes all of them. wake must not block,
+// Await calls wake when a Receive on the queue may find a message. The leader wakes one waiter per
+// message, in order of arrival, and a leader change wakes all waiters. The function wake must not block,
 // and may be called more than once.
 //
-// leave ends the wait. A woken caller keeps its turn until then, so it should call leave after
-// its Receive.
+// The returned function, leave, ends the wait. A woken caller keeps its turn until it calls leave, so it
+// should do so after its Receive.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	drop := n.raft.OnChange(wake)
 	select {

@@ -252,7 +252,7 @@ func TestADisconnectedReceiverKeepsNoLease(t *testing.T) {
 		<-ch
 		waiting(t, fixed(leader), "q", 0)
 	}
-	// Leases now never expire.
+	// Disable the lease timeout, so that only a release can make the message visible again.
 	mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout}})
 	mustDo(t, leader, keyed("q", "k", "x"))
 	for _, n := range c.others() {
@@ -286,7 +286,7 @@ func TestReceiveMany(t *testing.T) {
 			mustDo(t, leader, keyed("q", name(n)+key(i), payload))
 		}
 		var got []string
-		for _, want := range []int{2, 2} { // The second large message does not fit.
+		for _, want := range []int{2, 2} { // The first receive ends before the second large message, which exceeds the size limit.
 			r, err := n.ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, peer.ChunkBytes+100)
 			if err != nil || r.Code != fsm.CodeOK || len(r.Deliveries) != want {
 				t.Fatalf("%s: %d deliveries, code %d, %v", name(n), len(r.Deliveries), r.Code, err)

@@ -27,7 +27,7 @@ type recordedDisk struct {
 
 // diskFile is a file or a directory.
 type diskFile struct {
-	names map[string]int // a directory's entries
+	names map[string]int // a directory's entries, as file numbers by name
 	data  []byte
 }
 
@@ -45,9 +45,9 @@ const (
 	opWrite opKind = iota
 	opResize
 	opFlush
-	opLink   // gives the file the first name
-	opUnlink // removes the first name
-	opRename // renames the first name to the second
+	opLink   // links the file under names[0]
+	opUnlink // removes names[0]
+	opRename // renames names[0] to names[1]
 )
 
 type diskName struct {

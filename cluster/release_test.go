@@ -19,10 +19,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// releases lists the data that each release wrote, by commit. Each has a backup, and a single
-// node's data directory for both log stores. The node used every command of its version, and
-// the state's digest is recorded after each entry. A checksum ensures that this data never
-// changes. Each new release adds an entry.
+// releases lists the test data that each release wrote, by commit. The data consists of a backup, and of a
+// single node's data directory for each of the two log stores. The node used every command of its version,
+// and the state's digest is recorded after each log entry. A checksum ensures that this data never
+// changes. Add an element for each new release.
 var releases = map[string]releasedData{
 	"72eb2f2": {
 		sum:       "a6b8415a8f59dc5969749b7d7072b56e5a62a83c55a2035b80b301fda783412a",
@@ -43,11 +43,12 @@ type releasedData struct {
 	writtenAt time.Time
 	lenient   bool // the release accepted settings that later ones reject
 
-	leaseSeconds, retries uint32 // the defaults of its queues
+	leaseSeconds, retries uint32 // the release's default queue settings
 	backlog               int    // messages from stockBacklog, most of them in payload files
 }
 
-// start runs a node on dir. Its clock starts when the data was written, so nothing has expired.
+// start runs a node on dir. The node's clock is set back to the time at which the data was written, so
+// that nothing has expired.
 func (d releasedData) start(t *testing.T, dir, store string) *testCluster {
 	ago := time.Since(d.writtenAt)
 	return newCluster(t, 1, func(_ string, cfg *Config) {

@@ -255,7 +255,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 		t.Errorf("the change ended with %v", err)
 	}
 	c.leader(name(cut), "d")
-	if n.joiner.RecordMembership() || !n.identity.Joining() { // The node makes this check before each retry.
+	if n.joiner.RecordMembership() || !n.identity.Joining() { // The joining node calls RecordMembership before each retry.
 		t.Error("the new node takes itself for a member")
 	}
 	c.fabric.heal()

@@ -90,7 +90,8 @@ func receiveOne(t *testing.T, n *Node) fsm.Result {
 	return r
 }
 
-// receiveNext waits for a message. A receive may be empty while it steps over unreadable ones.
+// receiveNext waits for a message. It retries, because a receive may return nothing while it skips
+// messages with unreadable payloads.
 func receiveNext(t *testing.T, n *Node) (r fsm.Result) {
 	t.Helper()
 	await.Until(t, "a message is delivered", func() bool {
@@ -121,7 +122,7 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 	drain(t, c, 0, 1000)
 }
 
-// A directory in place of a payload file can be neither read nor written, even by root.
+// The test replaces a payload file with a directory, which even root can neither read nor write as a file.
 func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -144,7 +145,8 @@ func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
 		})
 	}
 
-	// The rename of a symbolic link replaces the file in one step, so it never seems to be missing.
+	// Rename a symbolic link to a directory over the file. This replaces the file in one step, so the node
+	// never sees the file as missing.
 	link := filepath.Join(follower.cfg.DataDir, "link")
 	if err := errors.Join(os.Symlink(t.TempDir(), link), os.Rename(link, path)); err != nil {
 		t.Fatal(err)
@@ -201,8 +203,8 @@ func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 	awaitComplete(t, c.start(name(n)))
 }
 
-// A payload that only an unreachable member may have is not declared lost. It uses up no retry,
-// blocks no other message, and prevents that member's removal.
+// A payload that only an unreachable member may have is not declared lost. Its message uses up no retry
+// and blocks no other message. The unreachable member cannot be removed in the meantime.
 func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -353,8 +355,8 @@ func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 	})
 }
 
-// An interrupted transfer leaves nothing on disk. A full snapshot, as older nodes send it,
-// writes each payload only once.
+// An interrupted transfer leaves nothing on disk. When a node receives a snapshot that includes all
+// payloads, as older nodes send it, the node writes each payload only once.
 func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	t.Parallel()
 	from, to := newCluster(t, 1, smallMemory), newCluster(t, 1, smallMemory).leader()

@@ -52,7 +52,7 @@ func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 		for then, later := range map[string][]string{"idle": nil, "busy": {"after the new snapshot"}} {
 			t.Run(name+"/"+then, func(t *testing.T) {
 				t.Parallel()
-				byItself := name == "the log is deleted" // The other cases do not wait for the next pass.
+				byItself := name == "the log is deleted" // This case waits for the background scrubber. The other cases call Scrub directly.
 				c := newCluster(t, 1, func(_ string, cfg *Config) {
 					cfg.LogStore, cfg.tuning.Segment, cfg.ScrubRate = damage.store, segmentBytes, -1
 					if byItself {

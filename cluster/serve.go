@@ -27,7 +27,7 @@ type server struct {
 	waits     map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
 	proposals *propose.Receiver
 	open      atomic.Int64  // admin requests that have no response yet
-	knows     atomic.Uint32 // the last log version of the peer's process, from its pings on this link
+	knows     atomic.Uint32 // the highest log version that the peer's process knows, from its pings on this link
 }
 
 // serveLink handles a peer's requests in the background until its link ends.
@@ -72,10 +72,10 @@ func (set *serverSet) close() {
 	}
 }
 
-// handle responds to one request, now or later. An error ends the link. It blocks only on the
-// state machine's lock and, if it proposes an entry, on Raft's main goroutine. If that
-// goroutine stalls, pings are delayed too, and the follower closes the link as it would with
-// any hung leader.
+// handle responds to one request, now or later. If it returns an error, the link is closed. handle blocks
+// only on the state machine's lock and, if it proposes an entry, on Raft's main goroutine. If that
+// goroutine stalls, the responses to pings are delayed too, and the follower closes the link as it would
+// with any hung leader.
 func (s *server) handle(f peer.Frame) error {
 	switch f.Type {
 	case peer.FramePropose, peer.FrameTracedPropose:
@@ -145,7 +145,7 @@ func (s *server) query(f peer.Frame) error {
 		go func() {
 			s.n.heavyReads <- struct{}{}
 			defer func() { <-s.n.heavyReads }()
-			// The caller has given up after this timeout.
+			// Limit the query to callTimeout, because the peer stops waiting for the response after that time.
 			ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.tuning.callTimeout)
 			defer cancel()
 			answer(ctx)
@@ -199,9 +199,9 @@ func (s *server) forget(id uint64) {
 	}
 }
 
-// readRequest decodes a peer's request. It reports known as false if the request has an unknown
-// field, which means that the peer runs a later version. Such a field may restrict the request,
-// so it must not be ignored.
+// readRequest decodes a peer's request. The result known is false if the request has an unknown field,
+// which means that the peer runs a later version. The caller must not ignore such a field, because it may
+// restrict the request.
 func readRequest(data []byte, to any) (known bool, err error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()

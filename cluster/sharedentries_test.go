@@ -52,7 +52,8 @@ func TestPayloadsAreRarelyCopied(t *testing.T) {
 		limit = 6.5 // Under the race detector, sync.Pool drops a quarter of its buffers.
 	}
 	send("warm", step)
-	// A garbage collection empties the pools of buffers, so the best of a few rounds counts.
+	// Measure up to three rounds and accept the best, because a garbage collection during a round empties the
+	// buffer pools and causes extra allocations.
 	var perByte float64
 	for round := range 3 {
 		queue := fmt.Sprint("q", round)

@@ -77,8 +77,9 @@ const (
 	lingerPoll        = 5 * time.Millisecond
 )
 
-// drainFollowers keeps responding to the followers until they probably know the next leader. A
-// command that a follower sends on a connection that then closes would have an unknown outcome.
+// drainFollowers keeps responding to the followers until they probably know the next leader. Otherwise a
+// follower could forward a command on a connection that then closes, and the command's outcome would be
+// unknown.
 func (n *Node) drainFollowers(ctx context.Context) {
 	known, cancel := context.WithTimeout(ctx, followerDrainTime)
 	defer cancel()
@@ -96,7 +97,7 @@ func (n *Node) drainFollowers(ctx context.Context) {
 	}
 }
 
-// awaitSuccessor waits until another node leads, as far as this one knows.
+// awaitSuccessor waits until this node knows of another leader.
 func (n *Node) awaitSuccessor(ctx context.Context) {
 	for {
 		changed := n.raft.Changed()

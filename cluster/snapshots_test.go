@@ -22,8 +22,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// leaveBehind stops a follower and sends until its entries are gone from the logs of
-// the others.
+// leaveBehind stops a follower, and sends messages until the other nodes have removed the log entries that
+// the follower needs.
 func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sent int) {
 	t.Helper()
 	makeQueue(t, c.nodes["a"], "q")
@@ -47,8 +47,8 @@ func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sen
 	return leader, behind, sent
 }
 
-// TestLaggingFollowerInstallsASnapshot leaves a node behind until its entries
-// are gone from the logs of the others.
+// TestLaggingFollowerInstallsASnapshot keeps a node stopped until the other nodes have removed the log
+// entries that it needs.
 func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 	long(t)
 	for _, store := range []string{storage.WAL, storage.Bolt} {
@@ -328,13 +328,13 @@ func TestLoneNodeFollowsItsClock(t *testing.T) {
 	}
 }
 
-// steadily returns a function that checks that log time has since advanced as much as real
-// time.
+// steadily returns a function that checks a node's log time. Since the call of steadily, log time must not
+// have gone back or advanced much more than real time.
 func steadily(t *testing.T, n *Node) func(*Node) {
 	began, before := time.Now(), n.Status().NowMs
 	return func(n *Node) {
 		t.Helper()
-		const tolerance = 10_000 // Log time follows a clock step of less than five seconds.
+		const tolerance = 10_000 // in ms; needed because log time does follow clock steps of less than five seconds
 		if log, real := n.Status().NowMs-before, time.Since(began).Milliseconds(); log < 0 || log > real+tolerance {
 			t.Errorf("log time went on by %d ms in %d ms", log, real)
 		}

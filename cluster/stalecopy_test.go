@@ -165,8 +165,8 @@ func TestAStoppedClonesAddressIsCorrected(t *testing.T) {
 	})
 }
 
-// Stale copies can form a quorum if no reachable node remembers more. The node that returns
-// with the data they lost must keep it.
+// Stale copies can form a quorum if no reachable node knows that they are stale. When a node later returns
+// with the data that the copies lack, it must keep that data.
 func TestQuorumOfStaleCopies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -189,7 +189,7 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 		c.putBack(name, dir)
 		c.start(name)
 	}
-	for _, name := range []string{"b", "c", "b", "c"} { // These restarts reach a term that a has not seen.
+	for _, name := range []string{"b", "c", "b", "c"} { // These restarts advance to a term that node a has not seen.
 		lead(t, c, name)
 	}
 	mustDo(t, c.leader(), keyed("q", "other", ""))
@@ -202,16 +202,16 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 	mustDo(t, c.leader("a"), keyed("q", "another", ""))
 }
 
-// TestOnlyCopyRetiresAfterCompaction stops node a, which has the only copy of a message. A stale copy
-// of node b and the lagging node c form a quorum without it. Either a or the quorum has compacted its
-// log, so Raft finds no conflicting entry when a returns. Node a must still retire.
+// TestOnlyCopyRetiresAfterCompaction stops node a, which has the only copy of a message. A stale copy of
+// node b and the lagging node c form a quorum without node a. Either node a or the quorum has compacted
+// its log, so Raft finds no conflicting entry when node a returns. Node a must still retire.
 func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	t.Parallel()
 	compact := func(t *testing.T, c *testCluster) {
 		leader := c.leader()
 		for i := range snapshotter.MinTrailing + 20 {
 			payload := ""
-			if i < 15 { // The log is removed by whole segments.
+			if i < 15 { // Use large payloads to fill segments, because the log is removed only in whole segments.
 				payload = strings.Repeat("x", 100<<10)
 			}
 			mustDo(t, leader, keyed("q", key(i), payload))
@@ -247,7 +247,8 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 			if compacted == "the quorum" {
 				compact(t, c)
 			}
-			// These transfers reach a later term, and end any request from before the compaction.
+			// Transfer leadership a few times. This advances the term, and ends any Raft request that was sent before
+			// the compaction.
 			for _, name := range []string{"c", "b", "c"} {
 				lead(t, c, name)
 			}
@@ -302,8 +303,8 @@ func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	}
 }
 
-// TestCopiesDoNotRetireTheLiveCluster lets copies of all nodes form a cluster of their own, and
-// then meet the live nodes. Their log is longer, but it lacks a message.
+// TestCopiesDoNotRetireTheLiveCluster lets copies of all nodes form a cluster of their own, and then meet
+// the live nodes. The copies have a longer log than the live nodes, but it lacks a message.
 func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	t.Parallel()
 	live := newCluster(t, 3, nil)
@@ -406,8 +407,9 @@ func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	}
 }
 
-// TestDisplacedOriginalSaysWhyItIsNotReady starts a clone while the original is unreachable. When
-// the original returns, it must not report a lost quorum, which would invite a recovery.
+// TestDisplacedOriginalSaysWhyItIsNotReady starts a clone while the original is unreachable. When the
+// original returns, it must not report a lost quorum, because that report would mislead an operator into
+// running a recovery.
 func TestDisplacedOriginalSaysWhyItIsNotReady(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

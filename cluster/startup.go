@@ -14,12 +14,12 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// open opens the ports. It starts Raft if the data directory belongs to a cluster, and the
-// joiner otherwise.
+// open opens the node's ports. It then starts Raft if the data directory belongs to a cluster, and starts
+// the joiner otherwise.
 func (n *Node) open() error {
 	ln, err := n.cfg.Network.Listen(n.cfg.PeerListen)
 	if err != nil {
-		n.discovery = nil // It was not started, so it must not be closed.
+		n.discovery = nil // Discovery was not started, so the shutdown must not close it.
 		return fmt.Errorf("cannot open the peer port: %w", err)
 	}
 	n.acceptor = &peer.Acceptor{
@@ -55,7 +55,8 @@ func (n *Node) announcement() discovery.Peer {
 	}
 }
 
-// peerAddress is where peers dial this node. If it has no host, gossip supplies one.
+// peerAddress returns the address at which peers dial this node. If the address has no host, gossip
+// supplies the host.
 func (n *Node) peerAddress() string {
 	host, port, err := net.SplitHostPort(n.acceptor.Addr().String())
 	if err != nil {
@@ -97,14 +98,14 @@ func (n *Node) run(exists bool) error {
 // loops lists the background work of a running node. Each loop returns when stop is closed.
 func (n *Node) loops() []func(stop <-chan struct{}) {
 	return []func(<-chan struct{}){
-		n.leader.Run,            // opens and closes service as leadership changes
+		n.leader.Run,            // starts and stops serving as leadership changes
 		n.leader.WatchDiskSpace, // transfers leadership away from a full disk
 		n.failover.Run,          // starts an election when a quorum has lost the leader
 		n.watchLeader,           // wakes the requests that wait for a leader
 		n.mesh.Run,              // dials and pings the peers
 		n.membership.Run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
-		n.trackProgress,         // remembers how far a healthy member must be
+		n.trackProgress,         // samples the index that a healthy member must have applied
 		n.checker.Run,           // saves the peers' progress for the stale-copy check
 		n.clock.Run,             // compares the voters' clocks
 		n.versions.Run,          // adopts a new version after an upgrade
@@ -137,7 +138,8 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 			if id := n.raft.LeaderID(); id != "" {
 				n.checker.OnLeaderKnown()
 				if id != last {
-					// The requests that wait for a hung leader can now be repeated with its successor.
+					// Close the link to the previous leader if it has gone silent, so that the requests waiting on that link
+					// can be repeated with the new leader.
 					n.mesh.CloseIfSilent(last, n.cfg.tuning.maxLeaderSilence())
 				}
 				last = id
@@ -222,9 +224,9 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 	return r, nil
 }
 
-// electNow makes the only member of a cluster start its election without waiting for a leader's
-// heartbeat. It lowers Raft's heartbeat timeout, which makes Raft check that timeout at once. If that
-// fails, the election starts after the ordinary timeout.
+// electNow makes the only member of a cluster start its election without waiting for a leader's heartbeat.
+// It briefly lowers Raft's heartbeat timeout, because Raft reacts to a lowered timeout by checking it at
+// once. If lowering the timeout fails, the election starts after the ordinary timeout.
 func electNow(r *raft.Raft) {
 	usual := r.ReloadableConfig()
 	lower := usual

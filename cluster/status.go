@@ -77,9 +77,9 @@ var (
 	errStarting   = errors.New("this node is starting")
 )
 
-// Ready returns nil if this node can serve requests and is a voter, and a human-readable reason
-// otherwise. An operator who replaces nodes one by one must wait for it, because the cluster
-// cannot spare the next node until the new one votes.
+// Ready returns nil if this node can serve requests and is a voter, and a human-readable reason otherwise.
+// An operator who replaces nodes one by one must wait until each new node is ready, because the cluster
+// cannot spare the next node until the new node votes.
 func (n *Node) Ready() error {
 	if why := n.identity.Retired(); why != nil {
 		return why

@@ -20,7 +20,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// damage is a way to break a data directory. The error must name the file in want.
+// damage is a way to break a data directory. The field want is the file that the resulting error must
+// name.
 type damage struct {
 	name  string
 	store string
@@ -408,15 +409,15 @@ func lead(t *testing.T, c *testCluster, name string) {
 	})
 }
 
-// The disks fill one after another. The leader transfers leadership as long as a voter has
-// space, and then rejects all writes. Sends are rejected earlier, because commits would soon
-// stop with two of three disks full.
+// The disks fill one after another. The leader transfers leadership as long as some voter has space, and
+// then rejects all writes. Sends are already rejected when two of the three disks are full, because
+// commits would soon stop.
 func TestFullDiskLeader(t *testing.T) {
 	t.Parallel()
 	var free sync.Map
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		free.Store(name, uint64(1<<30))
-		cfg.tuning.peerTimeout = testTimeout // No node crashes here, but a busy machine may look silent.
+		cfg.tuning.peerTimeout = testTimeout // Use a long timeout, because no node crashes here and a busy machine could make a node look silent.
 		cfg.tuning.minFreeBytes = 1 << 20
 		cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
 			v, _ := free.Load(name)
@@ -443,7 +444,7 @@ func TestFullDiskLeader(t *testing.T) {
 	for i := range 2 {
 		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.Successor(mesh.HasDiskSpace) != "" })
 		fill()
-		for _, n := range c.others() { // This also holds while the full node is still the leader.
+		for _, n := range c.others() { // The results must be the same even while the full node is still the leader.
 			if i == 0 {
 				retryUntilKnown(t, n, keyed("q", name(n)+key(i), ""))
 			} else if full := refusedFor(t, n); !filled[full.Name] || full.On != fsm.OnDisk {

@@ -10,8 +10,9 @@ import (
 	"os"
 )
 
-// The layout of a Bolt file. All numbers are little-endian. The first two pages hold metadata,
-// and the one with the higher transaction id is current.
+// These constants describe the layout of a Bolt file. All numbers in the file are little-endian. The first
+// two pages hold metadata, and the page with the higher transaction id is current. The comments below list
+// fields with their sizes in bytes.
 const (
 	boltMagic       = 0xED0CDAED
 	boltVersion     = 2
@@ -26,9 +27,9 @@ const (
 	boltBucketBytes = 16 // root page 8, sequence 8; an inline page follows if the root is 0
 )
 
-// walkBolt reads a Bolt file and calls visit for each value. It is safe on a damaged file. Bolt
-// itself is not, because it maps the file and can follow a bad page reference into other memory
-// of the process.
+// walkBolt reads a Bolt file and calls visit for each value. It is safe to use on a damaged file. Bolt
+// itself is unsafe on such a file, because it maps the file and can follow a bad page reference into other
+// memory of the process.
 func walkBolt(path string, visit func(bucket, key, value []byte) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -81,9 +82,9 @@ func (w *boltWalk) Read(at, size uint64) ([]byte, error) {
 	return b, nil
 }
 
-// begin reads the metadata and returns the root page. Both copies must be intact. Bolt writes
-// each within one sector, so a crash cannot tear it, and falling back to the older copy would
-// silently lose data.
+// begin reads the metadata and returns the root page. It requires both copies of the metadata to be
+// intact, because falling back to the older copy would silently lose data. A crash cannot tear a copy,
+// because Bolt writes each copy within one sector.
 func (w *boltWalk) begin() (root uint64, err error) {
 	newest := uint64(0)
 	for _, page := range [...]uint64{0, 1} {

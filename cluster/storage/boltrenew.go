@@ -11,28 +11,30 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// boltOptions returns the options for all Bolt files. A stored freelist has no checksum, so
-// none is stored, and Bolt rebuilds it when it opens the file.
+// boltOptions returns the options for all Bolt files. They stop Bolt from storing its freelist, because a
+// stored freelist has no checksum. Bolt instead rebuilds the freelist when it opens the file.
 func boltOptions() *bbolt.Options {
 	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second, Mlock: BoltLocked}
 }
 
-// BoltLocked locks Bolt's files in memory. Tests that serve the file system from their own
-// process need it to avoid a deadlock: the garbage collector waits for a goroutine that faults
-// on a mapped page, and the file system waits for the collector.
+// BoltLocked makes Bolt lock its files in memory. Tests that serve the file system from their own process
+// set it to avoid a deadlock. In that deadlock, the garbage collector waits for a goroutine that faults on
+// a mapped page, the fault waits for the file system, and the file system waits for the collector.
 var BoltLocked = false
 
-// renewBolt replaces a Bolt file with a fresh copy whose values have all passed check, or
-// creates an empty file. Values have checksums but Bolt's pages do not, so a damaged page would
-// otherwise go unnoticed until Bolt reuses it. The rename is also atomic, whereas a power
-// failure while Bolt creates a file in place leaves an invalid one.
+// renewBolt replaces a Bolt file with a fresh copy, and calls check for each value that it copies. If the
+// file does not exist, renewBolt creates an empty one.
+//
+// The copy is needed because values have checksums but Bolt's pages do not. A damaged page would otherwise
+// go unnoticed until Bolt reuses it. The new file is renamed into place atomically, because a power
+// failure while Bolt creates a file in place would leave an invalid file.
 func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	tmp := path + ".tmp"
 	if err := os.RemoveAll(tmp); err != nil {
 		return err
 	}
 	err := copyBolt(path, tmp, check)
-	if IsNoSpace(err) && Exists(path) { // A node with a full disk must still start, so that consumers can drain it.
+	if IsNoSpace(err) && Exists(path) { // Only check the old file, because a node with a full disk must still start so that consumers can drain it.
 		return errors.Join(os.RemoveAll(tmp), walkBolt(path, check))
 	}
 	if err != nil {

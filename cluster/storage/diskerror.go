@@ -55,8 +55,8 @@ func fromDisk(err error) bool {
 	return errors.As(err, &errno) && slices.Contains(diskErrnos, errno)
 }
 
-// readThrough reads all files under path and returns the first I/O error. After a fault in
-// mapped memory, it distinguishes a bad disk from a damaged file.
+// readThrough reads all files under path and returns the first I/O error. It is called after a fault in
+// mapped memory, to find out whether the disk is bad or only a file is damaged.
 func readThrough(path string) error {
 	return filepath.WalkDir(path, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {

@@ -1,9 +1,8 @@
-// Package storage manages a node's data directory: its identity, and the log, votes and
-// snapshots that Raft needs. It verifies the data when it opens the directory, and reports any
-// damage. It also lets tools inspect the log of a stopped node, and bootstrap a new cluster
-// from a stopped node or a backup.
+// Package storage manages a node's data directory: its identity, and the log, votes and snapshots that
+// Raft needs. It verifies the data when it opens the directory, and reports any damage. It also lets tools
+// inspect the log of a stopped node, and bootstrap a new cluster from a stopped node or a backup.
 //
-// Every acknowledged write is on disk and is recorded in a separate mark file, so the next
-// start detects missing entries. A disk error stops the node and never reaches Raft, which
-// cannot handle it.
+// Every acknowledged write is on disk and is recorded in a separate mark file, so the next start detects
+// missing entries. A disk error stops the node. The error is never returned to Raft, because Raft cannot
+// handle it.
 package storage

@@ -49,12 +49,13 @@ type Identity struct {
 var ErrRemoved = errors.New("this node was removed from the cluster and cannot rejoin with this data directory. To add it again, " +
 	"start it on a new, empty directory. If another node has taken its node ID, choose a different one")
 
-// Retirement is why a node stopped to protect the cluster's data, although it was not removed.
-// It matches [ErrRemoved], so the process exits with the same code. [Reinstate] undoes it.
+// Retirement is the reason why a node stopped to protect the cluster's data, although it was not removed.
+// As an error it matches [ErrRemoved], so the process exits with the same code as after a removal.
+// [Reinstate] undoes a retirement.
 type Retirement string
 
 const (
-	RetiredOlder Retirement = "older" // The directory lacks what another member remembers of the node.
+	RetiredOlder Retirement = "older" // The directory is older than another member's record of this node.
 	RetiredClone Retirement = "clone" // Another process is running as the same member.
 	RetiredAhead Retirement = "ahead" // The node applied entries that the cluster's log lacks.
 	RetiredOdd   Retirement = "odd"   // The node's state differs from that of a quorum.
@@ -99,11 +100,11 @@ func (i *Identity) Ended(dir string) error {
 	return nil
 }
 
-// Reinstate undoes the retirement of a stopped node's data directory. It returns the node's ID
-// and the retirement, which is empty if there was none and nothing was changed.
+// Reinstate undoes the retirement of a stopped node's data directory. It returns the node's ID and the
+// retirement. If the node was not retired, the retirement is empty and nothing is changed.
 //
-// It also clears the directory's history of starts, so that peers no longer reject the node
-// for a start that a copy made. They still reject it if its log lacks entries that it had
+// Reinstate also clears the directory's history of starts, so that peers no longer reject the node for not
+// knowing a start that a copy made. Peers still reject the node if its log lacks entries that it had
 // applied, or if another process is running in its place.
 func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	path := filepath.Join(dir, IdentityFile)
@@ -132,8 +133,8 @@ func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 // this cannot detect that the directory is an older copy.
 const startsKept = 32
 
-// start records a start of the node. The start number always increases. It follows the clock in
-// milliseconds when possible, so that it also increases after the directory was restored from a
+// start records a start of the node. The start number always increases. When possible, the number is the
+// current time in milliseconds, so that it also increases after the directory was restored from an older
 // copy.
 func (i *Identity) start(dir string, now time.Time) error {
 	before := i.Starts
@@ -186,9 +187,9 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 	return id, nil
 }
 
-// checkNothingRestoredInside fails if a subdirectory holds restored or recovered data on which
-// no node has run yet. A node without data that started on dir could bootstrap an empty cluster,
-// which would look like a successful restore. Data that an operator has moved aside is allowed.
+// checkNothingRestoredInside fails if a subdirectory of dir holds restored or recovered data on which no
+// node has run yet. Without this check, a node started on dir could bootstrap an empty cluster, and the
+// operator could mistake that for a successful restore. Data that an operator has moved aside is allowed.
 func checkNothingRestoredInside(dir string) error {
 	for inside, id := range dataInside(dir) {
 		if id.Unstarted {

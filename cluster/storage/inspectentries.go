@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// The kinds of entry in a log.
+// These constants name the kinds of log entry.
 const (
 	EntryBatch         = "batch"
 	EntryConfiguration = "configuration"
@@ -33,11 +33,11 @@ type LogEntry struct {
 	Kind        string
 	AppendedAt  time.Time // by the clock of the leader that made the entry
 
-	Batch   fsm.Batch    // set for EntryBatch; without bundles
+	Batch   fsm.Batch    // set for EntryBatch; bundled commands are unpacked
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
-	Damage  string       // for EntryDamaged and EntryLater: why this entry and those before the next yielded one are unreadable
+	Damage  string       // for EntryDamaged and EntryLater: why the entries from this one up to the next yielded entry are unreadable
 
 	Replayed bool
 }
@@ -101,13 +101,13 @@ func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 	return e, err
 }
 
-// Replay is like Entries, but also yields the result of each command. It applies the log to the
-// newest snapshot before the first requested entry, or to an empty state if the log begins with
-// entry 1. If neither exists, the first entries have no results. Entries that follow damage
-// have none either.
+// Replay is like [Inspection.Entries], but also yields the result of each command. It starts from the
+// newest snapshot before the first requested entry, or from an empty state if the log begins with entry 1.
+// If neither starting point exists, the first entries have no results. Entries that follow damage have no
+// results either.
 //
-// Replay also checks that each snapshot equals the state that the log produces from the
-// previous one. A replay to the end of the log checks the payload files too.
+// Replay also checks that each snapshot equals the state that the log produces from the previous snapshot.
+// A replay to the end of the log checks the payload files too.
 //
 // The payloads of old messages are not kept, so a result may be unable to load them.
 func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
@@ -125,7 +125,7 @@ func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 		if s.m == nil || to < last {
 			return
 		}
-		// The log may end before the snapshot: it is empty after a restore.
+		// Load the newest snapshot if the log ends before it. For example, the log is empty after a restore.
 		if s.index >= i.newestSnapshot() || s.load(i, i.Snapshots[len(i.Snapshots)-1]) {
 			i.noteLosses(i.checkPayloads(s.m))
 		}
@@ -137,7 +137,7 @@ func forget(m *fsm.Machine) error {
 	return nil
 }
 
-// state is a machine and the last log index that was applied to it.
+// state is a state machine and the last log index that was applied to it.
 type state struct {
 	m     *fsm.Machine // nil if there is no starting state, or the replay met damage
 	index uint64
@@ -152,7 +152,7 @@ func (s *state) begin(i *Inspection, from uint64) {
 	before, after := []raft.SnapshotMeta{}, []raft.SnapshotMeta{}
 	for _, meta := range i.Snapshots {
 		switch {
-		case meta.Index+1 < first: // entries are missing in between
+		case meta.Index+1 < first: // Skip this snapshot, because entries are missing between it and the log.
 		case meta.Index < from:
 			before = append(before, meta)
 		default:
@@ -176,7 +176,7 @@ func (i *Inspection) snapshotPath(s raft.SnapshotMeta) string {
 
 // load replaces the state with that of a snapshot. It reports false if the snapshot is damaged.
 func (s *state) load(i *Inspection, meta raft.SnapshotMeta) bool {
-	s.m, s.index = nil, meta.Index // Two states may not fit into memory.
+	s.m, s.index = nil, meta.Index // Drop the old state first, because two states may not fit into memory.
 	path := i.snapshotPath(meta)
 	f, err := os.Open(path)
 	if err == nil {
@@ -236,7 +236,7 @@ func (s *state) apply(i *Inspection, e *LogEntry) {
 	i.Progress.tell("replaying the log", int64(e.Index-first), int64(last-first))
 	for _, taken := range i.Snapshots {
 		if taken.Index == e.Index && i.matches(taken, e.Hash) {
-			s.load(i, taken) // Only the snapshot knows which payloads are in which file.
+			s.load(i, taken) // Continue from the snapshot, because only the snapshot records which payloads are in which file.
 		}
 	}
 }

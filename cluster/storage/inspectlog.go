@@ -24,8 +24,8 @@ import (
 // repair and prepare the files that they open.
 type logReader interface {
 	bounds() (first, last uint64)
-	// scan yields the entries in an inclusive range of indexes. An error applies to all entries
-	// up to the next one that is yielded.
+	// scan yields the entries in an inclusive range of indexes. An error that is yielded for an index also
+	// applies to all following entries, up to the next index that is yielded.
 	scan(from, to uint64, yield func(index uint64, l *raft.Log, err error) bool)
 	Close()
 }
@@ -37,7 +37,8 @@ type boltReader struct {
 	first, last uint64
 }
 
-// readBolt opens a Bolt log. If the file is damaged, it reports that and returns an empty log.
+// readBolt opens a Bolt log. If the file is damaged, readBolt reports the damage through the callback and
+// returns an empty log.
 func readBolt(path string, snapshot uint64, damaged func(string, error) Damage) (logReader, error) {
 	r := &boltReader{path: path}
 	err := walkBolt(path, anyValue)
@@ -101,7 +102,7 @@ type walReader struct {
 	first, last uint64
 }
 
-// readWAL opens a WAL. If the segment list is unreadable, it uses the file names instead, and
+// readWAL opens a WAL. If the segment list is unreadable, readWAL uses the file names instead. The reader
 // may then return entries that had been removed.
 func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (logReader, error) {
 	r := &walReader{dir: dir, filer: segment.NewFiler(dir, fs.New())}
@@ -223,7 +224,7 @@ func (r *walReader) scanOpen(path string, file types.SegmentReader, low, high ui
 	}
 }
 
-// scanTail reads an unsealed segment up to the entry at which a node would stop.
+// scanTail reads an unsealed segment, up to the same entry at which a starting node would stop reading it.
 func (r *walReader) scanTail(s types.SegmentInfo, low, high uint64, yield func(uint64, *raft.Log, error) bool) {
 	path := filepath.Join(r.dir, segment.FileName(s))
 	tail, err := segment.NewFiler(r.dir, readOnlyFS{fs.New()}).RecoverTail(s)

@@ -28,7 +28,7 @@ func (i *Inspection) checkPayloads(m *fsm.Machine) (lost snapshot.Losses) {
 	for s := range m.Image().Stored() {
 		done += int64(s.Bytes)
 		path := backlog.PathOf(s.In)
-		if path == "" || unreadable[path] { // The log's payloads were checked with their entries.
+		if path == "" || unreadable[path] { // A payload without a path came from the log, and was checked with its entry.
 			continue
 		}
 		i.Progress.tell("checking payloads", done, total)
@@ -44,7 +44,7 @@ func (i *Inspection) checkPayloads(m *fsm.Machine) (lost snapshot.Losses) {
 	return lost
 }
 
-// noteLosses adds a damage for each file with lost payloads.
+// noteLosses records a [Damage] for each file with lost payloads.
 func (i *Inspection) noteLosses(lost snapshot.Losses) {
 	var files []string
 	messages := make(map[string][]string)

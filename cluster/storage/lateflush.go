@@ -50,8 +50,8 @@ type flush struct {
 	files   []types.WritableFile
 }
 
-// begin defers the fsyncs of a write that starts at index first. Only one write may be unsynced
-// at a time, because recovery tolerates only a torn final write.
+// begin starts a write whose fsyncs are deferred. first is the index of the write's first entry. Only one
+// write may be unsynced at a time, because recovery tolerates only a torn final write.
 func (l *lateFlush) begin(first uint64) *flush {
 	f := &flush{first: first, done: make(chan struct{}), writing: true}
 	l.current.Store(f)
@@ -151,10 +151,9 @@ func (l *lateFlush) deferSync(file types.WritableFile) bool {
 // errNotFlushed is returned only to the WAL, after the node has already failed.
 var errNotFlushed = errors.New("the fsync of the log failed")
 
-// written waits for the fsync of the data written so far. If a write has begun but has no data yet,
-// this method returns immediately, because that write may be waiting for the caller. Unlike
-// [lateFlush.wait], it also returns after a failed fsync, because the WAL calls it while holding its
-// lock.
+// written waits for the fsync of the data written so far. If a write has begun but has no data yet, this
+// method returns immediately, because that write may be waiting for the caller. Unlike [lateFlush.wait],
+// this method also returns after a failed fsync, because the WAL holds its lock during the call.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {
@@ -178,10 +177,10 @@ type lateFS struct {
 	removing sync.Mutex
 }
 
-// Delete implements types.VFS by deleting the file in the background. The WAL blocks appends
-// while it deletes truncated segments, so each snapshot would otherwise stall all sends. This
-// is safe because the segment is no longer listed, and the WAL deletes unlisted files at its
-// next start.
+// Delete implements types.VFS by deleting the file in the background. The WAL blocks appends while it
+// deletes truncated segments, so deleting in the foreground would stall all sends after each snapshot. A
+// delayed deletion is safe, because the segment is no longer listed, and the WAL deletes unlisted files at
+// its next start.
 func (s *lateFS) Delete(dir, name string) error {
 	s.late.removals.Go(func() {
 		s.removing.Lock()
@@ -213,9 +212,10 @@ func (s *lateFS) Create(dir, name string, size uint64) (types.WritableFile, erro
 	return s.file(f, s.late.refused(err))
 }
 
-// OpenWriter implements types.VFS. The WAL opens its last segment this way at the start. If the
-// previous process was killed before an fsync, entries and even the file's name may be in the page
-// cache only, and Raft would acknowledge those entries without writing them again.
+// OpenWriter implements types.VFS. The WAL calls it at startup to open its last segment. OpenWriter fsyncs
+// the file and its directory, because the previous process may have been killed before an fsync. Entries
+// and even the file's name would then be only in the page cache, and Raft would acknowledge those entries
+// without writing them again.
 func (s *lateFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := s.VFS.OpenWriter(dir, name)
 	if err != nil {

@@ -14,8 +14,8 @@ const (
 	cachedPart       = 32 // The cache also takes at most 1/cachedPart of the process's memory.
 )
 
-// Cache keeps the latest log entries in memory for replication and the state machine. Raft's
-// own cache limits only their number, although one entry can be 32 MiB.
+// Cache keeps the latest log entries in memory for replication and the state machine. It limits their
+// total size. Raft's own cache limits only the number of entries, although one entry can be 32 MiB.
 type Cache struct {
 	monotonicLog
 	most int64 // the size limit in bytes

@@ -8,11 +8,12 @@ import (
 	"sync"
 )
 
-// sizeMarkBytes is the distance between two marks in the log, unless a single write is larger.
+// sizeMarkBytes is the distance in log bytes between two consecutive [sizeMark] values, unless a single
+// write is larger.
 const sizeMarkBytes = 128 << 10
 
-// logSizes converts between bytes and entries of the log. Raft counts what it keeps in entries,
-// whose sizes range from bytes to megabytes.
+// logSizes converts between bytes and entries of the log. The conversion is needed because Raft takes the
+// amount of log to keep as a number of entries, and entry sizes range from bytes to megabytes.
 type logSizes struct {
 	mu    sync.Mutex
 	marks []sizeMark // ascending; the last is the end of the log
@@ -47,7 +48,8 @@ func (s *logSizes) add(first, last uint64, bytes int64) {
 	s.marks = append(s.marks, sizeMark{last, at + bytes})
 }
 
-// within returns how many of the newest entries fit into bytes. The log begins with the entry first.
+// within returns how many of the newest entries fit into the given number of bytes. The argument first is
+// the index of the log's first entry.
 func (s *logSizes) within(first uint64, bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,10 +69,10 @@ func (s *logSizes) within(first uint64, bytes int64) uint64 {
 	return end.index - after.index + uint64(share*float64(after.index-before.index))
 }
 
-// EntriesWithin returns how many of the newest entries fit into bytes. If the whole log fits, it
-// assumes that the remaining space holds entries of the average size.
+// EntriesWithin returns how many of the newest entries fit into the given number of bytes. If the whole
+// log fits, it assumes that the remaining space holds entries of the average size.
 func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
-	first, _ := s.FirstIndex() // After an error, it is 0 and no mark is dropped.
+	first, _ := s.FirstIndex() // After an error, first is 0, which only keeps old size marks from being dropped.
 	return s.sizes.within(first, bytes)
 }
 
@@ -81,9 +83,9 @@ func (s *checkedLog) count(first, last uint64, bytes int64) {
 	s.sizes.add(first, last, bytes)
 }
 
-// countUnread records the entries that a start does not read, because the snapshot covers them.
-// Their size is unknown, so it uses the size of all log files. That overestimate can only make the
-// node truncate the log sooner.
+// countUnread records the size of the entries that are not read at startup because the snapshot covers
+// them. Their size is unknown, so countUnread uses the size of all log files. That overestimate can only
+// make the node truncate the log sooner.
 func (s *checkedLog) countUnread(first, last uint64) {
 	if first > 0 && first <= last {
 		s.sizes.add(first, last, DiskTaken(s.Path))

@@ -24,9 +24,11 @@ type LogStore interface {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkedLog wraps the log store. It adds a checksum to every entry, because the stores verify
-// nothing when they read. It records the last index in a mark file, because the WAL treats a
-// damaged tail as a torn write. It also reports every write to the watchdog.
+// checkedLog wraps the log store and adds these protections:
+//   - It adds a checksum to every entry, because the stores verify nothing when they read.
+//   - It records the last index in a mark file, because the WAL would mistake a damaged tail for a torn
+//     write and silently drop it.
+//   - It reports every write to the watchdog.
 type checkedLog struct {
 	LogStore
 	Path                           string // used in error messages
@@ -40,7 +42,7 @@ type checkedLog struct {
 	room                           func() error        // see [Hooks]
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
-	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see abandon
+	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
 	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
 	standIn                        atomic.Pointer[raft.Log]          // replaces a damaged last entry until Raft has started; see GetLog
 	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
@@ -48,16 +50,16 @@ type checkedLog struct {
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
 	applied                        func() uint64                     // returns the highest index ever applied; nil outside a running node
 	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
-	deletionsBegun, deletionsEnded atomic.Uint64                     // Calls of the store's DeleteRange; see readEntry.
+	deletionsBegun, deletionsEnded atomic.Uint64                     // count the calls of the store's DeleteRange; see [checkedLog.readEntry]
 
 	Bytes   atomic.Int64 // the size of the log after the snapshot that the process started from
 	Entries atomic.Int64
 	sizes   logSizes
 }
 
-// IsMonotonic implements raft.MonotonicLogStore, so that Raft empties the log when it installs a
-// snapshot. Bolt could hold a gap, but the entries before it may never have been committed, and as
-// the leader this node would send them to followers as committed ones.
+// IsMonotonic implements raft.MonotonicLogStore. It returns true, so that Raft empties the log when it
+// installs a snapshot. Bolt could store a log with a gap, but the entries before the gap may never have
+// been committed. If this node became the leader, it would send those entries to followers as committed.
 func (s *checkedLog) IsMonotonic() bool { return true }
 
 // StoreLog implements raft.LogStore.
@@ -66,8 +68,8 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
-	// Reject the entries if the disk is nearly full, except directly after a truncation. A rejection
-	// would then stop the node (see [checkedLog.failed]), so the write is attempted anyway.
+	// A follower rejects the entries if its disk is nearly full. Directly after a truncation it attempts the
+	// write anyway, because a rejection would then stop the node (see [checkedLog.failed]).
 	if s.room != nil && !s.leads() && !s.cut.Load() {
 		if err := s.room(); err != nil {
 			return s.refused(logs, err)
@@ -99,16 +101,16 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// abandon stops using the log's current files, because one of them is damaged. New entries go to a
-// new segment. Once a snapshot covers the old segments, a start no longer needs them.
+// abandon stops using the log's current files, because one of them is damaged. New entries go to a new
+// segment. Once a snapshot covers the old segments, the node can restart without them.
 func (s *checkedLog) abandon() {
 	s.mustSeal.Store(s.wal != nil)
 	last, _ := s.LastIndex() // It fails only if the log is closed.
 	s.abandoned.Store(last)
 }
 
-// sealIfAbandoned seals the last segment if abandon has asked for that. It runs before a write,
-// because only one write may be unsynced at a time.
+// sealIfAbandoned seals the last segment if [checkedLog.abandon] has requested it. Sealing is a write too,
+// and only one write may be unsynced at a time. StoreLogs therefore calls this method between two writes.
 func (s *checkedLog) sealIfAbandoned() {
 	if !s.mustSeal.Load() {
 		return
@@ -132,14 +134,14 @@ func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 	return s.Snapshot().Index < last && last <= applied
 }
 
-// Abandoned returns the last entry of the files that may be damaged, or 0. The log should be cut
-// there once a snapshot covers it.
+// Abandoned returns the index of the last entry in the files that may be damaged, or 0. The entries up to
+// that index should be removed once a snapshot covers them.
 func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
-// refused tells Raft that the disk had no space for entries. If they include a configuration entry
-// and this node is the leader, it stops the node instead. Raft would otherwise adopt a
-// configuration that is in no log, and would consider it committed as soon as another entry with
-// the same index is committed.
+// refused records that the disk had no space for the entries, and returns err for Raft. If the entries
+// include a configuration entry and this node is the leader, refused stops the node instead. Raft would
+// otherwise adopt a configuration that is in no log, and would consider it committed as soon as another
+// entry with the same index is committed.
 func (s *checkedLog) refused(logs []*raft.Log, err error) error {
 	if s.leads() && slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
 		s.fault.hold(DiskError{s.Path, true, err})
@@ -159,8 +161,9 @@ func (s *checkedLog) WriteFailure() error {
 // Snapshot describes the newest snapshot. Its index is 0 if there is none.
 func (s *checkedLog) Snapshot() *raft.SnapshotMeta { return s.base.Load() }
 
-// onlyCommands reports whether all entries are commands. Raft does not act on those itself:
-// they take effect only through the replica, which waits for the fsync.
+// onlyCommands reports whether all entries are commands. Only the fsync of commands may be deferred,
+// because Raft itself does not act on them. Commands take effect only through the replica, which waits for
+// the fsync.
 func onlyCommands(logs []*raft.Log) bool {
 	return !slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
 }
@@ -206,16 +209,16 @@ func (s *checkedLog) timed(what string) (end func()) {
 // stored records in the mark file that the log is fsynced up to last.
 func (s *checkedLog) stored(last uint64) {
 	if err := s.mark.set(last); err != nil {
-		// The entries are stored, so Raft must not see an error and conclude that they were
-		// rejected.
+		// Stop the node instead of returning the error. The entries are stored, but an error would make Raft
+		// conclude that they were rejected.
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})
 	}
 }
 
-// failed handles a failed write. It stops the node, because the content of the store is now
-// unknown. The exception is a full disk: nothing was written, so failed returns the error and
-// Raft retries later. Directly after a truncation even a full disk stops the node, because Raft
-// would still assume the old end of the log until it restarts.
+// failed handles a failed write. It stops the node, because the content of the store is now unknown. The
+// exception is a full disk. In that case nothing was written, so the error is returned and Raft retries
+// later. Directly after a truncation, even a full disk stops the node, because Raft would keep assuming
+// the old end of the log until it restarts.
 func (s *checkedLog) failed(err error) error {
 	if cause := s.Late.noSegment.Load(); cause != nil && errors.Is(err, wal.ErrSealed) {
 		err = *cause
@@ -229,9 +232,9 @@ func (s *checkedLog) failed(err error) error {
 // logOverheadBytes is the approximate size of an entry without its data.
 const logOverheadBytes = 64
 
-// GetLog implements raft.LogStore. It returns only raft.ErrLogNotFound, because Raft would
-// panic on any other error. A damaged entry that the snapshot covers counts as missing, so a
-// leader sends its snapshot instead.
+// GetLog implements raft.LogStore. The only error that it returns is raft.ErrLogNotFound, because Raft
+// would panic on any other error. A damaged entry that the snapshot covers counts as missing, so a leader
+// sends its snapshot instead.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 	// Raft starts only if it can read the last entry. It needs just the index and the term, so a
 	// placeholder can replace a damaged entry for that one read.
@@ -266,11 +269,11 @@ func (s *checkedLog) Read(index uint64, l *raft.Log) error {
 	return err
 }
 
-// readEntry reads an entry, and reads it again if the attempt failed during a deletion.
-// raft-wal loads its list of segments before it counts the reference to it, so a
-// concurrent deletion can close a file under the reader. That is not damage.
+// readEntry reads an entry, and retries if the read failed during a deletion. Such a failure is not
+// damage. raft-wal loads its list of segments before it increments the list's reference count, so a
+// concurrent deletion can close a file that the reader is about to use.
 func (s *checkedLog) readEntry(index uint64, l *raft.Log) (err error) {
-	for range 3 { // A repeat sees the new list, so only a further deletion can disturb it.
+	for range 3 { // A retry uses the new list of segments, so it fails only if another deletion runs.
 		ended := s.deletionsEnded.Load()
 		if err = s.LogStore.GetLog(index, l); err == nil || s.deletionsBegun.Load() == ended {
 			break
@@ -302,8 +305,9 @@ func checkEntry(path string, index uint64, l *raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. Raft deletes the tail of the log when another leader's
-// entries or a snapshot replace it. In that case the mark is lowered first.
+// DeleteRange implements raft.LogStore. Raft deletes the tail of the log when another leader's entries or
+// a snapshot replace it. In that case DeleteRange first lowers the index in the mark file, so that the
+// shorter log does not look damaged.
 func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.Late.Settled()
 	first, err := s.FirstIndex()
@@ -316,13 +320,14 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	toEnd := maxIndex >= last
 	base := s.base.Load()
-	// Keep a log that continues from the snapshot. The WAL can still read removed entries of its last
-	// segment, so also check that the snapshot's last entry is not before the log's first.
+	// Ignore a request to delete the whole log if the log continues from the snapshot. The WAL can still read
+	// removed entries of its last segment, so continuesFrom alone is not enough: the log must also begin at or
+	// before the snapshot's last entry.
 	if toEnd && minIndex <= first && first <= base.Index && s.continuesFrom(base) {
-		return nil // Raft would remove entries that this node has acknowledged.
+		return nil // The deletion would remove entries that this node has acknowledged.
 	}
 	if !toEnd && s.needed != nil && s.needed(minIndex, maxIndex) {
-		return nil // The next snapshot tries again.
+		return nil // Keep the entries for now. Raft requests the deletion again after the next snapshot.
 	}
 	if toEnd {
 		if minIndex > first && s.applied != nil && minIndex <= s.applied() {
@@ -338,9 +343,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.deletionsEnded.Add(1)
 	done()
 	if err != nil && toEnd {
-		// After a failed attempt, the WAL believes that its last segment is sealed, although the
-		// segment has no index. A second attempt would record it as sealed, which would make its
-		// entries unreadable.
+		// Stop the node instead of allowing a retry. After a failed attempt, the WAL believes that its last
+		// segment is sealed, although the segment has no index. A second attempt would record the segment as
+		// sealed, which would make its entries unreadable.
 		s.fault.hold(DiskError{s.Path, true, err})
 	}
 	if err != nil {
@@ -357,8 +362,8 @@ func (s *checkedLog) continuesFrom(from *raft.SnapshotMeta) bool {
 	return s.Read(from.Index, &l) == nil && l.Term == from.Term
 }
 
-// ErrStaleLog stops a node whose log contradicts a snapshot that it has installed, a case that the
-// library mishandles (hashicorp/raft#697).
+// ErrStaleLog stops a node whose log contradicts a snapshot that the node has installed. The Raft library
+// mishandles this case (hashicorp/raft#697).
 var ErrStaleLog = errors.New("the leader sent a snapshot that replaces uncommitted entries, " +
 	"and Raft can load it only at startup: start the node again")
 
@@ -408,9 +413,9 @@ func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
 	return first, nil
 }
 
-// verify reads the log after the newest snapshot, and checks it against that snapshot and the
-// mark. Earlier entries can be many and serve only lagging followers, so they are checked when
-// they are read.
+// verify reads the log after the newest snapshot, and checks it against that snapshot and the mark file.
+// It skips earlier entries, because there can be many and only lagging followers need them. Those entries
+// are checked when they are read.
 func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	s.base.Store(newest)
 	first, err := s.FirstIndex()

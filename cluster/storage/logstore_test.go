@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// racingStore runs a function inside the next read, which then meets a closed file.
+// racingStore simulates a deletion that races with a read. It runs a function during the next read, and
+// that read then fails because its file is closed.
 type racingStore struct {
 	LogStore
 	during func()
@@ -97,7 +98,7 @@ func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
 	}
 }
 
-// On a nearly full disk, the log may keep no entry from before the snapshot.
+// On a nearly full disk, the log may have none of the entries that the snapshot covers.
 func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
 	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	dir, err := Open(&cfg, Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return false }}, hclog.NewNullLogger())

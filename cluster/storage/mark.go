@@ -21,8 +21,8 @@ func (m mark) write(note []byte) error {
 	return err
 }
 
-// Read returns the mark's content, which has the given length, or nil if it is missing or
-// invalid.
+// Read returns the mark's content, or nil if the content is missing or invalid. The argument bytes is the
+// length of the content.
 func (m mark) Read(bytes int) []byte {
 	b := make([]byte, bytes+4)
 	if _, err := m.f.ReadAt(b, 0); err != nil || binary.BigEndian.Uint32(b[bytes:]) != crc32.Checksum(b[:bytes], castagnoli) {

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// owner is the user and group that a node runs as. Operators often run a restore or a recovery
-// as root, and the node could not open files that belonged to root.
+// owner is the user and group that a node runs as. A restore or a recovery transfers its files to this
+// owner, because operators often run those commands as root, and the node could not open files that belong
+// to root.
 type owner struct{ user, group int }
 
 // ownerOf returns the owner of the first of these directories that exists.
@@ -22,8 +23,8 @@ func ownerOf(dirs ...string) owner {
 	return owner{}
 }
 
-// take transfers the file or the tree called name in dir to the owner. It does nothing unless
-// this process runs as root and the owner is another user.
+// take transfers a file or directory tree to the owner. name is its path relative to dir. take does
+// nothing unless this process runs as root and the owner is another user.
 func (o owner) take(dir, name string) error {
 	if os.Geteuid() != 0 || o.user == 0 {
 		return nil

@@ -129,7 +129,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 		return "", err
 	}
 	defer to.abandon()
-	// Examine kept no payloads, so those in the log and the snapshot are read again.
+	// Replay the snapshot and the log again, because Examine did not keep their payloads.
 	m, err := loadInto(ctx, to.building, func(relieve func(*fsm.Machine) error) (*fsm.Machine, error) {
 		m, err := r.replay(relieve)
 		if err == nil {
@@ -147,7 +147,8 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if err := ownerOf(r.i.dir).take(to.building, "."); err != nil {
 		return "", err
 	}
-	// Mark the old directory first, because nodes on both directories would form two clusters.
+	// Mark the old directory before the new one becomes usable, because nodes that ran on both directories
+	// would form two clusters.
 	if err := r.succeededBy(clusterID); err != nil {
 		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
 	}

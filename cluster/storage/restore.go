@@ -20,9 +20,10 @@ type Restoration struct {
 	Replace  bool   // move an existing data directory aside
 }
 
-// Restore bootstraps a single-node cluster from a backup. Tokens of the old cluster are invalid
-// in the new one, and its ids are not reused; see [fsm.Machine.Succeed]. aside is the new path
-// of a replaced directory, or "" if there was none. After an error, nothing has changed.
+// Restore bootstraps a single-node cluster from a backup. Tokens of the old cluster are invalid in the new
+// cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If an existing directory
+// was replaced, the result aside is its new path, and otherwise it is "". After an error, nothing has
+// changed.
 func (r Restoration) Restore(m *fsm.Machine) (clusterID, aside string, err error) {
 	return r.RestoreFrom(context.Background(), func(func(*fsm.Machine) error) (*fsm.Machine, error) { return m, nil })
 }
@@ -82,9 +83,10 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	return clusterID, aside, nil
 }
 
-// checkMovable rejects a directory that is a mount point, which cannot be renamed, before the
-// restore builds anything beside it. It detects one by hard-linking a file into the parent
-// directory, which fails across file systems. The restore itself reports any other failure.
+// checkMovable returns an error if dir is a mount point, because a mount point cannot be renamed. The
+// restore calls it before building anything beside dir. It detects a mount point by hard-linking a file
+// into the parent directory, which fails across file systems. It ignores any other failure of the link,
+// because the restore itself reports those.
 func checkMovable(dir string) error {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return err

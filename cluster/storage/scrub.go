@@ -23,10 +23,10 @@ const (
 	minEntryCost = 16 << 10
 )
 
-// Scrub reads what a restart would need: the newest snapshot, and the log from there up to the
-// applied index. If a file is damaged or missing, it requests a new snapshot, which replaces both
-// with the state in memory. It calls pause after each block of data, and stops if pause reports
-// false.
+// Scrub checks the data that a restart would need: the newest snapshot, and the log from that snapshot up
+// to the applied index. If a file is damaged or missing, Scrub requests a new snapshot. The new snapshot
+// is written from the state in memory, and replaces both the old snapshot and that part of the log. Scrub
+// calls pause after each block of data, and stops if pause returns false.
 func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
 	s.Snapshots.scrub(s.Log.Snapshot(), pause)
 	scrubLog, irreplaceable := s.scrubSegments, []string{IdentityFile, votesFile}
@@ -45,9 +45,10 @@ func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
 	}
 }
 
-// scrubEntries checks a Bolt log, which is mapped into memory and cannot be read past the page cache.
+// scrubEntries checks a Bolt log by reading its entries. Bolt maps the log into memory, so this check
+// cannot bypass the page cache.
 func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) error {
-	// A snapshot that is taken meanwhile makes the entries before it unnecessary.
+	// Skip the entries that the newest snapshot covers, even if that snapshot is taken during the pass.
 	next := func(index uint64) uint64 { return max(index, s.Log.Snapshot().Index) + 1 }
 	for index, cost := next(0), int64(0); index <= applied; index = next(index) {
 		var l raft.Log
@@ -64,8 +65,9 @@ func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) e
 	return nil
 }
 
-// scrubSegments opens the WAL's files by name, as a start would. The WAL itself can still read
-// a file that was deleted, and remembers where the entries of its last segment are.
+// scrubSegments checks the WAL's files. It opens them by name, as a starting node would, because reading
+// through the open WAL would hide damage. The open WAL can still read a file that was deleted, and it
+// remembers where the entries of its last segment are.
 func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) error {
 	list := s.Log.wal.list
 	if damage, err := list.restore(); err != nil {
@@ -73,7 +75,8 @@ func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) 
 	} else if damage != nil {
 		s.Log.log.Error("the list of the log's files was damaged; the node has written it again. Check the disk", "error", damage)
 	}
-	// A start drops a sealed segment that it cannot open, if the snapshot covers it.
+	// A sealed segment that the snapshot covers need not be checked, because a starting node drops such a
+	// segment if it cannot open it.
 	needed := func(info types.SegmentInfo) bool {
 		if info.SealTime.IsZero() {
 			return !s.Log.mustSeal.Load()
@@ -97,7 +100,8 @@ func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) 
 	return nil
 }
 
-// scrub asks for another snapshot if the newest is damaged, or older than the one that was stored last.
+// scrub checks the newest snapshot on disk. It requests a new snapshot if that snapshot is damaged, or is
+// older than stored, the last snapshot that this node wrote.
 func (s *snapshotStore) scrub(stored *raft.SnapshotMeta, pause func(bytes int64) bool) {
 	metas, err := s.List()
 	if err != nil || stored.Index == 0 {
@@ -125,8 +129,8 @@ func restoreDir(path string) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// scrubReader opens a file for each read, so that a slow pass does not keep a replaced file on
-// the disk.
+// scrubReader reads a file for the scrubber. It reopens the file for each read, so that a slow pass does
+// not keep a replaced file on the disk.
 type scrubReader struct {
 	path    string
 	pause   func(bytes int64) bool

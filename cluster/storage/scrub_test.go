@@ -72,7 +72,7 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 	t.Parallel()
 	const last = 2*fillsSegment + 5
 	flip := func(t *testing.T, path string, entry uint64) {
-		data, _ := os.ReadFile(path) // Bolt keeps old copies of its pages.
+		data, _ := os.ReadFile(path) // Change every occurrence of the entry, because Bolt keeps old copies of its pages.
 		whole := walEntry(entry).Data
 		if err := os.WriteFile(path, bytes.ReplaceAll(data, whole, append(whole[1:], 0)), 0o600); err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 				if d.must(d.open()); d.Held != last+1 {
 					t.Errorf("the log ends with entry %d", d.Held)
 				}
-				d.must(d.Log.Read(c.intact, new(raft.Log))) // It may have the last copy of a payload.
+				d.must(d.Log.Read(c.intact, new(raft.Log))) // The intact entry must stay readable, because it may have the last copy of a payload.
 			}
 		})
 	}

@@ -17,15 +17,16 @@ type segmentFiler struct {
 	lost   *lostSegments
 }
 
-// lostSegments lets a node start without sealed segments that its snapshot covers. They stay in the
-// log as a gap, because the entries before them may have the last good copy of a payload.
+// lostSegments lets a node start although it cannot open some sealed segments, provided that its snapshot
+// covers them. The lost segments become a gap in the log. The entries before the gap are kept, because
+// they may have the last good copy of a payload.
 type lostSegments struct {
 	dir     string
 	covered uint64 // the last entry of the newest snapshot
 	last    uint64 // the last entry of the segments that cannot be opened, or 0
 }
 
-// Open implements types.SegmentFiler. The WAL calls it only at the start, in the order of the log.
+// Open implements types.SegmentFiler. The WAL calls it only at startup, for the oldest segment first.
 func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	r, err := f.Filer.Open(info)
 	switch {
@@ -115,9 +116,9 @@ func (s *tailSegment) ForceSeal() (indexStart uint64, err error) {
 	return indexStart, err
 }
 
-// complete replaces the writer with a reader. It leaves closing the writer to the garbage
-// collector, because its file may still be fsynced or read. If no reader can be opened, the
-// writer stays in use.
+// complete replaces the writer of a sealed segment with a reader. It does not close the writer, because an
+// fsync or a read may still be using the writer's file. The garbage collector closes that file later. If
+// no reader can be opened, the writer stays in use.
 func (s *tailSegment) complete(w types.SegmentWriter, indexStart uint64) {
 	info := s.info
 	info.IndexStart, info.MaxIndex = indexStart, w.LastIndex()

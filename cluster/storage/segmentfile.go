@@ -40,15 +40,18 @@ type osFile interface {
 	Stat() (fs.FileInfo, error)
 }
 
-// segmentFile makes appending to a segment cheaper, and does not change what the segment holds.
+// segmentFile makes appending to a segment cheaper, and does not change what the segment holds. It uses
+// two techniques:
 //
-//   - The first write to a preallocated block changes the file's metadata, which the fsync must then
-//     write too. So it writes zeros ahead of small entries, and one fsync does that for many.
-//   - It drops what is fsynced from the kernel's page cache, because only a follower that is far
-//     behind needs it. The kernel then reuses a few pages, which is much cheaper than claiming new
-//     ones on a virtual machine. Dropping a whole segment at once would delay the sends.
+//   - It writes zeros ahead of small entries. The first write to a preallocated block changes the file's
+//     metadata, which the fsync must then write too. With the zeros, one fsync writes that metadata for
+//     many entries.
+//   - It drops fsynced data from the kernel's page cache, because only a follower that is far behind needs
+//     that data. The kernel then reuses a few pages, which on a virtual machine is much cheaper than
+//     allocating new pages. The data is dropped in small steps, because dropping a whole segment at once
+//     would delay sends.
 //
-// The WAL only appends, and starts no write before the last one is fsynced.
+// Both rely on the WAL only appending, and starting no write before the previous write is fsynced.
 type segmentFile struct {
 	osFile
 	size    int64 // the preallocated size

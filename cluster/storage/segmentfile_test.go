@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// TestASegmentHoldsOnlyWhatWasWritten appends entries of all sizes, reopens the segment now and
-// then, and writes past its end as a last entry does.
+// TestASegmentHoldsOnlyWhatWasWritten appends entries of all sizes and reopens the segment now and then.
+// It also writes past the preallocated size, as the last entry of a segment does.
 func TestASegmentHoldsOnlyWhatWasWritten(t *testing.T) {
 	const size = 2*dropStepBytes + 1000
 	dir, files, source := t.TempDir(), segmentFS{walFiles()}, rand.NewChaCha8([32]byte{1})

@@ -16,8 +16,9 @@ const (
 	frameHeaderBytes   = 8
 )
 
-// endOfEntries returns the end offset of the write that completed the given number of entries,
-// and the offset of the index if that write has one.
+// endOfEntries skips the given number of entries in a segment. It returns the end offset of the write that
+// contains the last of those entries. If that write also contains the segment's index, indexStart is the
+// offset of the index.
 func endOfEntries(f io.ReaderAt, entries uint64) (end int64, indexStart uint64, err error) {
 	var header [frameHeaderBytes]byte
 	for end = segmentHeaderBytes; ; {
@@ -26,7 +27,7 @@ func endOfEntries(f io.ReaderAt, entries uint64) (end int64, indexStart uint64, 
 		}
 		end += frameHeaderBytes
 		switch header[0] {
-		case segment.FrameCommit: // It has a checksum in place of a length.
+		case segment.FrameCommit: // A commit frame has a checksum in place of a length.
 			if entries == 0 {
 				return end, indexStart, nil
 			}

@@ -54,8 +54,9 @@ func readSegments(path string, state *types.PersistentState) func(bucket, key, v
 	}
 }
 
-// isLatest rejects a list that is older than the segment files. Bolt falls back to its previous
-// state if the newest is damaged, and the WAL would then delete the unlisted files.
+// isLatest returns an error if the list is older than the segment files. The list can be older because
+// Bolt falls back to its previous state if the newest state is damaged. The WAL would then delete the
+// unlisted files.
 func (l *segmentList) isLatest(state types.PersistentState) error {
 	files, err := l.filer.List()
 	if err != nil {
@@ -104,7 +105,8 @@ func (l *segmentList) segments() []types.SegmentInfo {
 	return l.state.Segments
 }
 
-// restore writes the list to a new file if its file is damaged or missing, and returns that damage.
+// restore checks the list's file. If the file is damaged or missing, restore writes the list in memory to
+// a new file, and returns the problem that it found as damage.
 func (l *segmentList) restore() (damage, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

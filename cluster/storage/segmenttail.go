@@ -33,9 +33,9 @@ type tailKeeper struct {
 
 var errLostEntries = errors.New("entries that were fsynced are missing")
 
-// settle returns the list of segments to continue with. If the last segment has lost entries that
-// the snapshot covers, settle keeps the entries before the loss, and represents the lost ones as a
-// segment that has no file.
+// settle repairs the last segment, and returns the list of segments that the WAL must use. If the last
+// segment has lost entries that the snapshot covers, settle keeps the entries before the loss, and
+// represents the lost entries as a segment that has no file.
 func (t tailKeeper) settle(state types.PersistentState, commit func(types.PersistentState) error) (types.PersistentState, error) {
 	n := len(state.Segments) - 1
 	if n < 0 || !state.Segments[n].SealTime.IsZero() {
@@ -118,9 +118,9 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
-// erase writes zeros over everything from an offset on. It skips zeros and holes, so it needs no
-// free space. It fsyncs each piece in order, so that after a crash a reader already stops at the
-// offset.
+// erase writes zeros over everything from an offset on. It skips zeros and holes, so it needs no free
+// space. It erases and fsyncs the pieces in ascending order, so that a reader stops at the offset even if
+// a crash interrupts the erasing.
 func erase(f types.WritableFile, from int64) error {
 	piece := make([]byte, len(zeros))
 	for at := from; ; at += int64(len(piece)) {

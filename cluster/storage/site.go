@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// site is the location of a new data directory. The directory may already exist and be empty,
-// for example if it is a mounted volume. Its parent may then be read-only, so the data is built
-// inside it.
+// site is the location of a new data directory. The directory may already exist and be empty, for example
+// if it is a mounted volume. The data is then built inside the directory itself, because its parent may be
+// read-only.
 type site struct {
 	dir      string
 	building string // the temporary directory whose content finally becomes dir

@@ -26,15 +26,15 @@ const snapshotMetaFile = "meta.json" // named by raft's store
 // StatePath returns the path at which Raft's store keeps the state of a snapshot.
 func StatePath(snapshots, id string) string { return filepath.Join(snapshots, id, "state.bin") }
 
-// snapshotStore wraps Raft's file snapshot store and corrects these weaknesses:
+// snapshotStore wraps Raft's file snapshot store and corrects these weaknesses of that store:
 //
-//   - It fsyncs a snapshot's files and the name of their directory, but not the names of the
-//     files. A power failure could leave the directory empty.
-//   - A snapshot's metadata has no checksum. Unreadable metadata is silently skipped, even if
-//     the previous snapshot is no longer usable.
+//   - It fsyncs a snapshot's files and the name of their directory, but not the names of the files. A
+//     power failure could leave the directory empty.
+//   - A snapshot's metadata has no checksum. Unreadable metadata is silently skipped, even if the previous
+//     snapshot is no longer usable.
 //   - Every user of the machine can read the snapshots.
-//   - A leader that cannot read its newest snapshot retries forever (hashicorp/raft#522). This
-//     store requests a new snapshot instead.
+//   - A leader that cannot read its newest snapshot retries forever (hashicorp/raft#522). The wrapper
+//     requests a new snapshot instead.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
 	Dir  string // the directory of the snapshots
@@ -43,9 +43,9 @@ type snapshotStore struct {
 
 	Backlog *backlog.Store // owns the payload files that snapshots refer to; nil if there are none
 
-	keeping sync.Mutex // keeps the files of an older snapshot from replacing those of a newer one
+	keeping sync.Mutex // serializes the keep method, so that an older snapshot's files never replace a newer snapshot's
 
-	verified atomic.Pointer[string] // the snapshot that was checked at the start, until it is restored
+	verified atomic.Pointer[string] // the id of the snapshot that was verified at startup; cleared when a snapshot is first opened
 
 	Needed chan struct{} // signals that a new snapshot is needed immediately
 	mu     sync.Mutex
@@ -143,9 +143,9 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, r, nil
 }
 
-// open verifies a snapshot and opens it. Checking Raft's CRC-64 of the whole file is several times
-// slower than checking the snapshot's own block checksums, so open uses it only if the block check
-// fails.
+// open verifies a snapshot and opens it. It checks the snapshot's own block checksums, because that is
+// several times faster than checking Raft's CRC-64 of the whole file. It falls back to Raft's check only
+// if the block check fails.
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, errMeta := readSnapshotMeta(filepath.Join(s.Dir, id, snapshotMetaFile))
 	f, err := os.Open(StatePath(s.Dir, id))

@@ -22,8 +22,8 @@ const (
 
 const VoteBytes = 20
 
-// Latest encodes the current term, the term of the last vote, and a checksum of the candidate
-// that received it.
+// Latest returns an encoding of the current term, the term of the last vote, and a checksum of the
+// candidate that received the vote.
 func (s *checkedStable) Latest() []byte {
 	note := make([]byte, 0, VoteBytes+4)
 	for _, key := range [...]string{CurrentTerm, lastVoteTerm} {
@@ -34,8 +34,8 @@ func (s *checkedStable) Latest() []byte {
 	return binary.BigEndian.AppendUint32(note, crc32.Checksum(candidate, castagnoli))
 }
 
-// verify checks the store against its mark file. Bolt falls back to its previous state if the
-// newest is damaged, and a node that forgets a vote could vote twice.
+// verify checks the store against its mark file, to detect a forgotten vote. Bolt falls back to its
+// previous state if the newest state is damaged, and a node that forgets a vote could vote twice.
 func (s *checkedStable) verify() error {
 	if s.Forgot(s.mark.Read(VoteBytes)) {
 		return DamagedError{s.path, "it does not hold the latest vote", nil}
@@ -43,8 +43,8 @@ func (s *checkedStable) verify() error {
 	return nil
 }
 
-// Forgot reports whether the store lacks a term or vote that is recorded in noted, an earlier
-// result of Latest.
+// Forgot reports whether the store has lost a term or a vote. The argument noted is an earlier result of
+// [checkedStable.Latest] to compare with.
 func (s *checkedStable) Forgot(noted []byte) bool {
 	if noted == nil {
 		return false
@@ -66,14 +66,14 @@ type checkedStable struct {
 	damaged func(error)
 }
 
-// Set implements raft.StableStore. A failure stops the node instead of returning an error, on
-// which Raft would panic.
+// Set implements raft.StableStore. If the write fails, Set stops the node instead of returning an error,
+// because Raft would panic on the error.
 func (s *checkedStable) Set(key, val []byte) error {
 	if err := s.write(key, val); err != nil {
 		s.fault.hold(DiskError{s.path, true, err})
 	}
 	if string(key) == lastVoteTerm {
-		return nil // Raft sets the candidate next, which updates the mark.
+		return nil // Skip the mark, because Raft sets the candidate next and that call updates it.
 	}
 	if err := s.mark.write(s.Latest()); err != nil {
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})

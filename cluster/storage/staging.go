@@ -12,9 +12,10 @@ import (
 // maxStagingBytes is the largest buffer that is kept for the next write.
 const maxStagingBytes = 8 << 20
 
-// stagingWAL is a WAL that encodes its entries in one reused buffer. raft-wal allocates a buffer
-// for each entry, and a custom codec would change the file format. stagingWAL therefore passes
-// entries without data to raft-wal, and [tailSegment] writes the encoded entries in their place.
+// stagingWAL is a WAL that encodes its entries in one reused buffer, whereas raft-wal allocates a buffer
+// for each entry. A custom codec could avoid those allocations, but would change the file format.
+// stagingWAL therefore passes entries without data to raft-wal, and [tailSegment] writes the encoded
+// entries in their place.
 type stagingWAL struct {
 	*wal.WAL
 	staged *stagedEntries
@@ -44,7 +45,7 @@ func (w *stagingWAL) StoreLogs(logs []*raft.Log) error {
 		if err := new(wal.BinaryCodec).Encode(l, &s.buf); err != nil {
 			return err
 		}
-		// If the buffer grows, the earlier entries stay valid in the old one.
+		// The slice stays valid even if the buffer grows later, because it keeps pointing into the old array.
 		s.entries = append(s.entries, types.LogEntry{Index: l.Index, Data: s.buf.Bytes()[start:]})
 		empty[i] = &raft.Log{Index: l.Index}
 	}
@@ -68,8 +69,8 @@ func (s *stagedEntries) reset() {
 	}
 }
 
-// replace returns the staged entries for the empty ones that the WAL is appending. It runs
-// within [stagingWAL.StoreLogs].
+// replace returns the staged entries that correspond to the empty entries that the WAL is appending. It is
+// called only during [stagingWAL.StoreLogs].
 func (s *stagedEntries) replace(empty []types.LogEntry) []types.LogEntry {
 	first := empty[0].Index - s.entries[0].Index
 	return s.entries[first:][:len(empty)]

@@ -72,7 +72,7 @@ type Config struct {
 
 // Tuning holds the settings that only tests change.
 type Tuning struct {
-	StoreSlow, StoreDead time.Duration        // how long a write may hang before the node gives up leadership, and before it stops
+	StoreSlow, StoreDead time.Duration        // how long a write may hang before the node gives up leadership (StoreSlow) or stops (StoreDead)
 	ProbeDisk            func(*os.File) error // writes to the file and fsyncs it
 	Segment              int                  // bytes of a WAL segment
 
@@ -108,7 +108,7 @@ type Hooks struct {
 	Fsync   func(time.Duration)
 	Leads   func() bool
 	Applied func() uint64
-	Room    func() error // returns why a follower should reject entries; it may be nil
+	Room    func() error // returns an error if a follower should reject entries for lack of disk space; may be nil
 	Silence func(bool)
 	Fatal   func(error)
 	Stop    <-chan struct{}
@@ -272,7 +272,7 @@ func asDamage(path, what string, err error) error {
 	return DamagedError{path, what, err}
 }
 
-// mustExist returns an error if must is set and the file is missing.
+// mustExist returns an error if the argument must is true and the file is missing.
 func mustExist(path string, must bool) error {
 	if _, err := os.Stat(path); err != nil && must {
 		return asDamage(path, "it is missing", err)
@@ -295,15 +295,15 @@ func sheltered(path string, f func() error) (err error) {
 	return f()
 }
 
-// openSnapshots opens the snapshot store and verifies the checksum of the newest snapshot. Raft
-// would silently fall back to an older one.
+// openSnapshots opens the snapshot store and verifies the checksum of the newest snapshot. Without this
+// check, Raft would silently fall back to an older snapshot if the newest is damaged.
 func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 	if s.Snapshots, err = newSnapshotStore(s.dir, hlog.Named("snapshots")); err != nil {
 		return err
 	}
 	dir := s.Snapshots.Dir
-	// The previous process may have been killed after it renamed a snapshot, but before it fsynced
-	// the directory.
+	// Fsync the directory, because the previous process may have been killed after it renamed a snapshot but
+	// before it fsynced the directory.
 	if err := durable.SyncDir(dir); err != nil {
 		return err
 	}
@@ -355,9 +355,9 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 	return nil
 }
 
-// forgetSnapshot removes the remains of a snapshot that has no metadata. If a newer snapshot
-// exists, a power failure interrupted the removal of this one. Otherwise forgetSnapshot reports
-// damage.
+// forgetSnapshot handles a snapshot that has no metadata. If a newer snapshot exists, a power failure must
+// have interrupted the removal of the old snapshot, so forgetSnapshot removes its remains. Otherwise
+// forgetSnapshot reports damage.
 func (s *Directory) forgetSnapshot(path string) error {
 	var term, index uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-", &term, &index); err != nil || index >= s.snapshotIndex() {

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// StoredSnapshot is an open snapshot of this node that refers to payload files. Another node
-// cannot use it as it is, and is sent [StoredSnapshot.Outline] or [StoredSnapshot.Whole].
+// StoredSnapshot is an open snapshot that refers to this node's payload files. Another node does not have
+// those files, so it is sent the result of [StoredSnapshot.Outline] or [StoredSnapshot.Whole] instead.
 type StoredSnapshot struct {
 	io.ReadCloser
 	path  string
@@ -36,8 +36,8 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
-			// Request a new snapshot. If the message with the unreadable payload has been removed
-			// since this snapshot was taken, the payload will never be repaired.
+			// Request a new snapshot, because this snapshot may never become readable. If the message with the
+			// unreadable payload has been removed since this snapshot was taken, the payload will never be repaired.
 			s.store.renew()
 		}
 		return err

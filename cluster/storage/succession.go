@@ -26,8 +26,8 @@ type succession struct {
 	lastIndex, lastTerm uint64 // the last entry that the state includes
 }
 
-// Loader builds a state. It calls relieve frequently while it does, so that the payloads go to the
-// files of the new data directory instead of accumulating in memory.
+// Loader is a function that builds a state. It must call relieve frequently while it builds, so that the
+// payloads move to the files of the new data directory instead of accumulating in memory.
 type Loader func(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 
 // loadInto builds a state whose payloads are in the files of a new data directory, except for a
@@ -85,7 +85,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 
 func (s *succession) writeSnapshot(to *snapshotStore, self member.ID) error {
 	servers := []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(self), Address: raft.ServerAddress(self)}}
-	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // Raft addresses are member ids; see the transport.
+	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // Create needs a transport only to encode the Raft addresses, which are member ids.
 	sink, err := to.Create(1, s.lastIndex, s.lastTerm, raft.Configuration{Servers: servers}, s.lastIndex, names)
 	if err != nil {
 		return err

@@ -7,14 +7,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// sentFrame holds the commands that a follower has forwarded in one frame. Each is settled once, by
-// the leader's response or by the follower's own state machine, whichever has the result first.
+// sentFrame holds the commands that a follower has forwarded in one frame. Each command is settled (given
+// its result) once, either by the leader's response or by the follower's own state machine, whichever has
+// the result first.
 //
 // onResponse and onApplied return true only from the call that settles the last command.
 type sentFrame struct {
-	batch          // A settled item is nil.
-	id      uint64 // The forwarder's lock guards it.
-	leaders int    // what Forwarder.leaders was when the frame was sent
+	batch          // An item is set to nil once it is settled.
+	id      uint64 // guarded by the forwarder's lock
+	leaders int    // the forwarder's count of leader changes when the frame was sent
 	payload []byte
 
 	mu   sync.Mutex
@@ -83,8 +84,9 @@ func (f *sentFrame) settle(slot int, r fsm.Result, err error) {
 	}
 }
 
-// recycleIfComplete reuses the frame's buffer once all commands are settled. Call it only after
-// a result, which proves that the link no longer needs the buffer.
+// recycleIfComplete releases the frame's buffer for reuse if all commands are settled, and reports whether
+// they are. Call it only after a result has arrived, because only a result proves that the link no longer
+// needs the buffer.
 func (f *sentFrame) recycleIfComplete() bool {
 	if f.left == 0 {
 		peer.Recycle(f.payload)

@@ -19,5 +19,5 @@ func (b *Batcher) Load() Load {
 	return Load{Queued: len(b.queue.items), Entries: len(b.inFlight), Keys: len(b.keys.keys), Proposing: b.proposing}
 }
 
-// Awaited reports whether a request has begun to wait since the last entry ended.
+// Awaited reports whether a request has begun to wait since the last call of [Noticed.OnEnded].
 func (e *Noticed) Awaited() bool { return e.moved.Awaited() }

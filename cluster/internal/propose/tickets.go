@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ticket shows a follower where an entry has commands that it forwarded, so that it can take their
-// results from its own state machine. Tickets travel in the entry's extensions and are not stored.
+// ticket tells a follower where its forwarded commands are in a log entry, so that the follower can take
+// their results from its own state machine. Tickets travel in the entry's extensions and are not stored.
 type ticket struct {
 	request  uint64 // the id of the frame
 	slot     int    // the first command's position in the frame
@@ -49,8 +49,8 @@ func (t ticket) continuesWith(next ticket) bool {
 
 const ticketBytes = 8 + 3*2
 
-// encodeTickets encodes tickets. All fields except the request id fit in 16 bits, because of
-// maxBatchCommands.
+// encodeTickets encodes tickets. All fields except the request id fit in 16 bits, because a batch has at
+// most maxBatchCommands commands.
 func encodeTickets(tickets []ticket) []byte {
 	b := make([]byte, 0, len(tickets)*ticketBytes)
 	for _, t := range tickets {
@@ -62,7 +62,8 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes tickets. It ignores an incomplete one, whose commands the leader settles anyway.
+// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket, which is safe
+// because the leader's response settles those commands anyway.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

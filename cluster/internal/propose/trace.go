@@ -72,7 +72,7 @@ func tracesOf(items []*Item) (ts Traces) {
 	return ts
 }
 
-// resume continues the trace of a forwarded command.
+// resume continues the trace that the follower started for a forwarded command.
 func (i *Item) resume(tracer trace.Tracer, ts Traces) {
 	if t := ts[i.slot]; t != nil {
 		i.Trace(traceContext.Extract(context.Background(), t), tracer, "propose", trace.SpanKindServer)

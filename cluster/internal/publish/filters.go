@@ -14,9 +14,9 @@ import (
 // filters holds one version of a topic's filters in compiled form. It is never modified.
 type filters struct {
 	version      fsm.FilterVersion
-	all          []numbered // by number
+	all          []numbered // sorted by subscription number
 	onAttributes bool       // whether any filter applies to attributes
-	bytes        int        // the length of their texts
+	bytes        int        // the total length of the filters' source texts
 }
 
 // numbered is a filter with the number of its subscription.
@@ -44,8 +44,9 @@ func parses(s *fsm.Subscription) bool {
 	return err == nil
 }
 
-// compile fails if a node with a later version stored a filter that this one does not understand.
-// Guessing its result could drop a copy.
+// compile compiles the filters of a topic. It fails if a node with a later version stored a filter that
+// this node does not understand, because guessing the filter's result could keep a message from a
+// subscriber.
 func compile(t *fsm.TopicStats) (*filters, error) {
 	f := &filters{version: versionOf(t)}
 	for _, s := range t.Subscriptions {
@@ -64,8 +65,8 @@ func compile(t *fsm.TopicStats) (*filters, error) {
 	return f, nil
 }
 
-// route sets the route of a publish, or of each of its items. It does not modify what c points
-// to. If f is nil, the command needs no change.
+// route sets the route of a publish command, or of each send in an ordered batch. It replaces fields of c,
+// but does not modify the data that those fields point to. If f is nil, the command needs no change.
 func (f *filters) route(c *fsm.Command) {
 	if f == nil {
 		return
@@ -120,19 +121,19 @@ func attributesOf(e fsm.Envelope) []filter.Attribute {
 }
 
 const (
-	maxCachedBytes = 8 << 20 // of filter texts
-	entryBytes     = 256     // what a topic is charged beyond its texts
+	maxCachedBytes = 8 << 20 // the cache's capacity, in bytes of filter text
+	entryBytes     = 256     // the bytes counted for each cached topic in addition to its filter text
 )
 
-// cache holds the newest filters that a node has compiled for each topic. It does not learn of
-// deleted topics, so it starts over when it is full.
+// cache holds the newest filters that a node has compiled for each topic. The cache is not notified when a
+// topic is deleted, so it drops all its entries when it is full.
 type cache struct {
 	mu      sync.RWMutex
 	byTopic map[uint64]*filters
 	bytes   int
 }
 
-// atLeast returns the filters of a version or of a later one, or nil.
+// atLeast returns the cached filters of v's topic if their version is v or later, and nil otherwise.
 func (c *cache) atLeast(v fsm.FilterVersion) *filters {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

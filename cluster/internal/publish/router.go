@@ -62,11 +62,11 @@ func publishes(c *fsm.Command) bool {
 	return false
 }
 
-// source returns the filters of a topic, or nil if it has none.
+// source is a function that returns the filters of a topic, or nil if the topic has none.
 type source func(ctx context.Context, spool, topic string) (*filters, error)
 
-// attempt routes and proposes the commands with the given indexes, and sets their outcomes. It
-// returns the indexes of those whose routes were stale.
+// attempt routes and proposes the commands of cs whose indexes are listed in open, and stores their
+// outcomes in outs. It returns the indexes of the commands whose routes were stale.
 func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, open []int, outs []fsm.Outcome) (stale []int) {
 	var topics onceEach
 	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]
@@ -98,7 +98,7 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 	return stale
 }
 
-// onceEach remembers what a source returned for each topic.
+// onceEach caches the filters that a [source] returned, so that each topic is looked up only once.
 type onceEach []lookup
 
 type lookup struct {
@@ -135,7 +135,8 @@ func (r *Router) currentFilters(ctx context.Context, spool, topic string) (*filt
 	return r.load(ctx, r.Read, spool, topic)
 }
 
-// load returns nil if the topic cannot be found. The state machine then decides about the command.
+// load reads a topic and returns its compiled filters. It returns nil if the topic has no filters or
+// cannot be found. The command is then proposed unchanged, and the state machine decides its result.
 func (r *Router) load(ctx context.Context, read Reader, spool, topic string) (*filters, error) {
 	a, err := read(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: spool, Topic: topic})
 	if err != nil || a.Code != fsm.CodeOK || a.Topics[0].FilterRevision == 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// rig is a router at a follower that applies the leader's commands only when it is told to.
+// rig is a router on a simulated follower. The follower applies the leader's commands only when the test
+// calls catchUp.
 type rig struct {
 	*Router
 	t                testing.TB
@@ -21,7 +22,7 @@ type rig struct {
 	log              []fsm.Command
 	proposals        int
 	beforePropose    func()
-	fail             error // the outcome of every proposed command, although it is applied
+	fail             error // if set, the error returned for every proposed command, although the command is applied
 }
 
 func newRig(t testing.TB, queues ...string) *rig {
@@ -77,7 +78,7 @@ func (r *rig) subscribe(queue, filter string) {
 	r.must(fsm.Command{Op: fsm.OpSubscribe, Topic: "events", Queue: queue, Subscription: &fsm.Subscription{Filter: filter, FilterOnPayload: true}})
 }
 
-// holds receives all messages of a queue and compares their payloads.
+// holds receives all messages of a queue, and fails the test unless their payloads equal want.
 func (r *rig) holds(queue string, want ...string) {
 	r.t.Helper()
 	var got []string
@@ -136,7 +137,7 @@ func TestARecreatedTopicDoesNotInheritFilters(t *testing.T) {
 	r.must(fsm.Command{Op: fsm.OpDeleteTopic, Topic: "events"})
 	r.must(fsm.Command{Op: fsm.OpCreateTopic, Topic: "events"})
 	r.subscribe("some", "")
-	r.subscribe("some", `{"n":[2]}`) // The subscription has the same number and revision as before.
+	r.subscribe("some", `{"n":[2]}`) // The new subscription now has the same number and revision as the one in the deleted topic.
 	r.publishes(2, publish(one), publish(two))
 	r.holds("some", two)
 }

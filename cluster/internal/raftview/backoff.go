@@ -24,7 +24,7 @@ func (r *Backoff) Wait(ctx context.Context, changed <-chan struct{}) bool {
 	defer timer.Stop()
 	select {
 	case <-changed:
-		r.pause = LeaderRetry // A newly elected leader needs a moment before it serves.
+		r.pause = LeaderRetry // Retry soon, because a newly elected leader starts to serve after a moment.
 	case <-timer.C:
 		r.pause = min(2*r.pause, maxRetryPause)
 	case <-ctx.Done():

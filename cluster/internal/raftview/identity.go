@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Identity is what the data directory records about this node. All changes go through it.
+// Identity is what the data directory records about this node. All changes to that record must use this
+// type.
 type Identity struct {
 	dir  string
 	life *lifecycle.Lifecycle
@@ -32,7 +33,8 @@ func NewIdentity(dir string, loaded storage.Identity, life *lifecycle.Lifecycle,
 // Current returns the identity as it was last saved. The caller must not change it.
 func (i *Identity) Current() *storage.Identity { return i.saved.Load() }
 
-// Update saves a change. If that fails, the identity stays as it was.
+// Update applies change to the identity and saves the result. If saving fails, the identity stays as it
+// was.
 func (i *Identity) Update(change func(*storage.Identity)) error {
 	i.writing.Lock()
 	defer i.writing.Unlock()
@@ -59,8 +61,9 @@ func (i *Identity) Retired() error {
 	return nil
 }
 
-// OnRemoved retires the node after the leader has confirmed that it is no longer a member.
-// A joining node has not been one yet, and keeps asking.
+// OnRemoved retires the node after the leader has confirmed that the node is no longer a member. It does
+// nothing if the node is still joining, because such a node has never been a member and keeps asking to
+// join.
 func (i *Identity) OnRemoved(by member.ID) {
 	if !i.Joining() {
 		i.leave(storage.ErrRemoved, by, func(id *storage.Identity) { id.Removed = true })
@@ -72,7 +75,8 @@ func (i *Identity) Retire(why storage.Retirement, by member.ID) {
 	i.leave(why, by, func(id *storage.Identity) { id.Retired = why })
 }
 
-// leave halts the node and marks its data directory, so that it does not start there again.
+// leave marks the data directory and halts the node. The mark prevents the node from starting on that
+// directory again.
 func (i *Identity) leave(why error, by member.ID, mark func(*storage.Identity)) {
 	if !i.retired.CompareAndSwap(nil, &why) {
 		return

@@ -52,8 +52,8 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 	if !s.log.Enabled(ctx, to) {
 		return
 	}
-	// Some of Raft's lines also have a "node" attribute. The group keeps it apart from the
-	// node's own.
+	// Put Raft's attributes into a group, because some of its lines have a "node" attribute that would collide
+	// with the "node" attribute of this node's logger.
 	details := make([]any, 0, len(args))
 	for _, a := range args {
 		switch v := a.(type) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Raft's log attributes must be readable, and must not hide the node's own.
+// Raft's log attributes must be readable, and must not hide the attributes of the node's logger.
 func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
 	l := Logger(slog.New(slog.NewJSONHandler(&out, nil)).With("node", "a"))

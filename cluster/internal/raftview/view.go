@@ -21,8 +21,8 @@ type View struct {
 	changed    lifecycle.Broadcast
 }
 
-// New returns the view of the given member. The caller must store Raft in the given pointer once Raft
-// has started.
+// New returns the view of the member self. The caller must store the Raft object in instance once Raft has
+// started.
 func New(self member.ID, instance *atomic.Pointer[raft.Raft]) *View {
 	v := &View{self: self, instance: instance}
 	v.committed.Store(new(Configuration))
@@ -35,17 +35,18 @@ func (v *View) Self() member.ID { return v.self }
 // Instance returns Raft, or nil if it has not started yet.
 func (v *View) Instance() *raft.Raft { return v.instance.Load() }
 
-// Changed returns a channel that is closed at the next change of leader or new link to a peer.
+// Changed returns a channel that is closed when the leader next changes or a new link to a peer opens.
 func (v *View) Changed() <-chan struct{} { return v.changed.Wait() }
 
-// OnChange calls f once, when [View.Changed] would be closed, unless drop is called first. f must
-// not block.
+// OnChange calls f once, at the next event that closes the channel of [View.Changed]. Calling drop before
+// that event cancels the call. f must not block.
 func (v *View) OnChange(f func()) (drop func()) { return v.changed.Call(f) }
 
 // NotifyChange wakes the callers of [View.Changed] and [View.OnChange].
 func (v *View) NotifyChange() { v.changed.Fire() }
 
-// IsLeader reports Raft's state, which can change at any moment outside Raft's own goroutine.
+// IsLeader reports whether Raft is in the leader state. Unless the caller runs on Raft's main goroutine,
+// that state can change at any moment.
 func (v *View) IsLeader() bool {
 	r := v.Instance()
 	return r != nil && r.State() == raft.Leader

@@ -97,8 +97,8 @@ func (r *Repairer) Serve(from member.ID, request []byte, respond func([]byte)) e
 	return err
 }
 
-// copies looks up the payloads that a peer has requested. A bad copy that it finds is also
-// scheduled for repair.
+// copies looks up the payloads that a peer has requested. If this node's copy of one is bad, copies also
+// schedules its repair.
 func (r *Repairer) copies(applied uint64, want []fsm.Stored) []copyResponse {
 	responses, places := r.held(applied, want)
 	var from fsm.PlaceReader
@@ -179,7 +179,7 @@ type fetcher struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh
 	applied func() uint64
-	spares  func([]fsm.Stored) []copyResponse // looks for copies in this node's log, and for its guesses
+	spares  func([]fsm.Stored) []copyResponse // looks in this node's log for copies or guesses; see [Repairer.spares]
 
 	mu    sync.Mutex
 	links map[member.ID]*peer.Link // nil once closed
@@ -200,16 +200,17 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	return copies
 }
 
-// fetchBatch asks one member after another for the payloads that are still missing, and then looks in
-// this node's log. A payload is lost only if every member has a bad copy, and none can offer other
-// bytes with the right length and checksum (a guess).
+// fetchBatch asks one member after another for the payloads that are still missing, and then looks in this
+// node's log. A payload is lost only if every member has a bad copy and no member can offer a guess. A
+// guess consists of bytes that have the right length and checksum but are not known to belong to the
+// message.
 func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.LeaderID()
-	// This node's configuration may come from a snapshot whose members have all been replaced since.
-	// If it does not include the leader, it is certainly outdated, so asking its members cannot prove
-	// a loss.
+	// This node's configuration may come from a snapshot whose members have all been replaced since. A
+	// configuration without the leader is certainly outdated, so the responses of its members cannot prove
+	// that a payload is lost.
 	knowsMembers := slices.Contains(f.raft.Members(), leader)
 	for i := range want {
 		open[i] = i
@@ -237,7 +238,7 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			case err == nil && responses[j].code == copyBad, c.Outcome == backlog.Pending:
 			case err == nil && responses[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
 				c.Outcome = backlog.Unavailable
-			default: // If even the leader is unreachable, it is this node that is cut off.
+			default: // This includes an unreachable leader, which suggests that this node is the one that is cut off.
 				c.Outcome = backlog.Pending
 			}
 		}
@@ -258,8 +259,9 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	return copies
 }
 
-// sources returns all other members in the order in which to ask them: followers that have
-// everything, then the leader, which has other work, then the rest.
+// sources returns all other members in the order in which to ask them for payloads. Followers that are up
+// to date and have all payloads come first. The leader comes next, because it has other work. The
+// remaining members come last.
 func (f *fetcher) sources(leader member.ID) []member.ID {
 	rank := func(id member.ID) int {
 		switch v, ok := f.mesh.View(id); {
@@ -297,7 +299,7 @@ func (f *fetcher) ask(ctx context.Context, id member.ID, want []fsm.Stored) ([]c
 		frame peer.Frame
 		err   error
 	}
-	done := make(chan response, 2) // A response can race with the end of the link.
+	done := make(chan response, 2) // The callback can run twice, because a response can race with the closing of the link.
 	request := l.Request(peer.FrameFetch, appendFetch(nil, f.applied(), want), func(frame peer.Frame, err error) bool {
 		done <- response{frame, err}
 		return true
@@ -320,7 +322,7 @@ func (f *fetcher) ask(ctx context.Context, id member.ID, want []fsm.Stored) ([]c
 	return nil, peer.ErrBroken
 }
 
-// link returns the link for payloads to a member, which it dials if there is none.
+// link returns the fetcher's link to a member. It dials the member if no link is open.
 func (f *fetcher) link(id member.ID) (*peer.Link, error) {
 	f.mu.Lock()
 	l := f.links[id]
@@ -355,8 +357,9 @@ func (f *fetcher) close() {
 	f.links = nil
 }
 
-// held returns the responses for payloads that are absent or in memory, and the disk locations
-// of the others.
+// held looks up payloads in the state machine. It returns a complete response for each payload that is
+// absent or in memory, and a location for each payload that must be read from disk. applied is the
+// requester's applied index.
 func (r *Repairer) held(applied uint64, want []fsm.Stored) ([]copyResponse, []*fsm.Placed) {
 	responses, places := make([]copyResponse, len(want)), make([]*fsm.Placed, len(want))
 	payloads, index := r.cfg.Replica.FindPayloads(want)

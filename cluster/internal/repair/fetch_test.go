@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A new node knows only its snapshot's members until it receives the log. They may not include
-// the nodes that have the payloads, so it must not declare a payload lost.
+// Until a new node receives the log, it knows only the members listed in its snapshot. Those members may
+// not include the nodes that have the payloads, so the new node must not declare a payload lost.
 func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
 	t.Parallel()
 	config := raft.DefaultConfig()

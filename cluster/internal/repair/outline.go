@@ -11,7 +11,7 @@ import (
 // This file decides whether the leader sends a member the whole state or an outline, which is a
 // snapshot without the payloads that are in files.
 
-// quorumSurvey counts the voters other than one that needs a snapshot. It includes the leader.
+// quorumSurvey describes the voters, including the leader but excluding the voter that needs a snapshot.
 type quorumSurvey struct {
 	quorum        int
 	working       int  // voters that are reachable and keep up with the log
@@ -43,16 +43,17 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 }
 
 // outlinesOldVoter reports whether a voter whose release predates [fsm.PayloadIdentity] may be sent an
-// outline. That is risky, because such a voter then discards the copies of payloads in its log. The
-// leader sends one only if nothing can be committed without that voter, and if a leader of the voter's
-// own release would send one too.
+// outline. Sending an outline is risky, because such a voter then discards the copies of payloads in its
+// log. The leader therefore sends it only if both conditions hold:
+//   - Nothing can be committed without that voter.
+//   - A leader that ran the voter's release would also send an outline.
 func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }
 
-// isOldVoter reports whether a member is a voter whose release may predate [fsm.PayloadIdentity]. A
-// voter without a link has an unknown release, so it counts as old until the cluster has adopted that
-// version.
+// isOldVoter reports whether a member is a voter whose release may predate [fsm.PayloadIdentity]. If this
+// node has no link to the voter, the voter's release is unknown. The voter then counts as old until the
+// cluster has adopted that version.
 func (r *Repairer) isOldVoter(id member.ID) bool {
 	if r.cfg.Replica.Rules() >= fsm.PayloadIdentity {
 		return false

@@ -109,7 +109,7 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 	loops.Wait()
 }
 
-// scrubRaftFiles checks the snapshot and the log again and again, at the rate of the scrubber.
+// scrubRaftFiles repeatedly checks the snapshot and the log, at the configured scrub rate.
 func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 	pause := func(d time.Duration) bool {
 		select {
@@ -126,9 +126,9 @@ func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 	}
 }
 
-// hasSpace reports whether the disk has space for fetched payloads. It leaves half of the disk's
-// reserve to the log, snapshots and compaction. If the other members have disks of the same size,
-// their backlog fits without using the reserve.
+// hasSpace reports whether the disk has space for fetched payloads. Fetching may use half of the disk's
+// reserve, which leaves the other half to the log, snapshots and compaction. If the other members have
+// disks of the same size, their payloads fit on this disk without using the reserve.
 func (r *Repairer) hasSpace() bool {
 	free, err := r.cfg.Disk.MeasureFree()
 	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {
@@ -156,8 +156,8 @@ func (r *Repairer) report(was, now backlog.Health) {
 	}
 }
 
-// Warnings returns texts for the cluster's status. They name the messages that cannot be delivered,
-// and any voter that cannot catch up because of their missing payloads.
+// Warnings returns the warnings for the cluster's status. The warnings name the messages that cannot be
+// delivered, and any voter that cannot catch up because the payloads of those messages are missing.
 func (r *Repairer) Warnings() (texts []string) {
 	health := r.cfg.Replica.Payloads().Health()
 	if health.Unavailable.Count > 0 {
@@ -211,8 +211,8 @@ func (r *Repairer) Read(ctx context.Context, s fsm.Stored) (string, backlog.Outc
 	return "", outcomes[s.ID]
 }
 
-// fetchNow fetches payloads that a request is waiting for. The repair of their files runs
-// separately. It returns an outcome for each payload without a copy.
+// fetchNow fetches payloads that a request is waiting for. It does not repair their files, which happens
+// separately. For each payload that it cannot obtain, outcomes gives the reason.
 func (r *Repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[fsm.MessageID][]byte, outcomes map[fsm.MessageID]backlog.Outcome) {
 	select {
 	case r.urgent <- struct{}{}:

@@ -27,17 +27,20 @@ const (
 	maxUrgentFetches = 4
 	// urgentTimeout bounds the wait for another node's copy, well within the timeout of a request.
 	urgentTimeout = 3 * time.Second
-	// MaxSkipTime bounds how long one receive steps over messages without a payload.
+	// MaxSkipTime bounds how long one receive keeps skipping messages whose payloads are unreadable.
 	MaxSkipTime = 2 * time.Second
-	// unavailableDelaySeconds is how long a message waits while only an unreachable node may have it.
+	// unavailableDelaySeconds is how long a message is delayed if only an unreachable node may have its
+	// payload.
 	unavailableDelaySeconds = 5
 	lostReason              = "the payload is lost: no node has a good copy"
 )
 
-// completeReceive fetches the payloads that a receive could not read from other nodes. It removes a
-// message from the result if no node supplies a copy. If an unreachable node may still have one, it
-// releases the message with a delay, which does not count as a retry. If the payload is lost, it fails
-// the message with a reason. The failed message can still be recovered if a copy of its file is found.
+// completeReceive asks other nodes for the payloads that a receive could not read locally. If no node
+// supplies a payload, completeReceive removes the message from the result and ends its lease:
+//   - If an unreachable node may still have a copy, the message is released with a delay. This does not
+//     count as a retry.
+//   - If the payload is lost, the message is marked as failed, with a reason. It can still be recovered if
+//     a copy of its payload file is found.
 func (r *Repairer) completeReceive(result *fsm.Result) {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
@@ -76,14 +79,15 @@ func (r *Repairer) completeReceive(result *fsm.Result) {
 	})
 }
 
-// Skipped reports whether a receive is empty only because its messages had no readable payload.
-// Repeating it at once finds the messages behind them.
+// Skipped reports whether a receive is empty only because its messages had no readable payload. Repeating
+// the receive at once finds the next messages in the queue.
 func Skipped(r *fsm.Result) bool { return r.Code == fsm.CodeEmpty && r.RetryAfterMs > 0 }
 
 // ErrUnread is the error of a query whose payload no reachable node can supply.
 var ErrUnread error = fsm.NotAppliedError("no reachable node has a good copy of the message's payload")
 
-// completeAnswer is completeReceive for a query. Without a copy it returns an error.
+// completeAnswer asks other nodes for the payload that a query could not read locally. It returns
+// [ErrUnread] if no node supplies a copy.
 func (r *Repairer) completeAnswer(a *fsm.Answer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()

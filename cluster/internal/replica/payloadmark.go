@@ -2,7 +2,8 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// MinRewriteBytes is how much a snapshot must rewrite before postponing it is worthwhile.
+// MinRewriteBytes is the threshold for postponing a snapshot. Postponing is worthwhile only if the
+// snapshot would write at least this many bytes of payloads again.
 const MinRewriteBytes = 32 << 20
 
 // PayloadMark describes a node's payloads at one moment.
@@ -16,9 +17,10 @@ func (r *Replica) PayloadMark() PayloadMark {
 	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.payloadBytes.Load()}
 }
 
-// RewrittenSince estimates how many of the log's bytes since an earlier mark are payloads that are
-// still in memory. A snapshot would write these bytes again instead of freeing them, and a restart
-// reads them as fast from the log, so they do not count toward the next snapshot.
+// RewrittenSince estimates how many of the bytes appended to the log since the mark earlier are payloads
+// that are still in memory. These bytes do not count toward the next snapshot, for two reasons. A snapshot
+// would write them again instead of freeing them, and a restart reads them as fast from the log as from a
+// snapshot.
 func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 	if bytes := min(m.inMemory-earlier.inMemory, m.applied-earlier.applied); bytes >= MinRewriteBytes {
 		return bytes

@@ -74,8 +74,8 @@ func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 	return r.m.KnowsReceiveKey(spool, queue, key, r.NowMs())
 }
 
-// Due reports whether a deadline passed at least the given duration ago and has not taken effect,
-// because no entry has advanced log time since.
+// Due reports whether a deadline has passed without taking effect, which happens when no log entry
+// advances log time. The argument since is how long ago the deadline must have passed.
 func (r *Replica) Due(since time.Duration) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -150,9 +150,9 @@ func (r *Replica) Upgraded() bool {
 	return r.m.Upgraded()
 }
 
-// Ration returns two limits that apply while memory is critical: how many messages the command may
-// handle, and how many a dead-letter move in its queue may handle. The memory for receipts, which make
-// requests repeatable, counts only if the argument exhausted is true.
+// Ration returns two limits that apply while memory is critical. count is how many messages the command c
+// may handle, and moves is how many messages a dead-letter move in c's queue may handle. If exhausted is
+// false, count ignores the memory for receipts (the records that make requests repeatable).
 func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -163,8 +163,8 @@ func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	return ration(r.NowMs(), c), r.m.Ration(r.NowMs(), &fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue})
 }
 
-// WithReserve passes the result of [fsm.Machine.Reserve] to f while it holds the lock. If f stores the
-// value, it therefore cannot overwrite the value of a newer state.
+// WithReserve calls f with the result of [fsm.Machine.Reserve]. It holds the replica's lock during the
+// call, so that f can store the value without overwriting a value from a newer state.
 func (r *Replica) WithReserve(f func(bytes int64)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// RaftConfig holds what the state machine that Raft drives needs besides the replica.
+// RaftConfig holds the dependencies of the state machine that [Replica.ForRaft] returns.
 type RaftConfig struct {
 	View            *raftview.View                       // receives each committed configuration
 	Snapshots       func() ([]*raft.SnapshotMeta, error) // lists the snapshots, newest first

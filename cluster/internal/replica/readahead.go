@@ -9,16 +9,17 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Raft reads up to a thousand committed entries ahead of the state machine, whatever their
-// size. That could exhaust the memory of a node that starts on a long log or catches up.
+// These constants limit how far Raft reads ahead of the state machine. On its own, Raft reads up to a
+// thousand committed entries ahead, whatever their size. That could exhaust the memory of a node that
+// starts on a long log or catches up.
 const (
 	largeEntryBytes   = 64 << 10
 	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
 	largeEntryTimeout = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
 )
 
-// readAhead is the log store that Raft reads. It delays the read of a large entry until the
-// state machine is close to it.
+// readAhead is the log store that Raft reads. It delays the read of a large entry until the state
+// machine's applied index is close to that entry.
 type readAhead struct {
 	*storage.Cache
 	committed, applied func() uint64
@@ -49,7 +50,7 @@ func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 		case <-moved:
 		case <-late.C:
 			return nil
-		case <-r.stop: // Otherwise a shutdown would wait out the timeout for each of thousands of entries.
+		case <-r.stop: // Stop waiting, or a shutdown would wait for the timeout once for each of thousands of entries.
 			return nil
 		}
 	}

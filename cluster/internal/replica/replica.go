@@ -30,11 +30,11 @@ type Config struct {
 	ClusterID  func() string          // may be called under the lock
 	Clock      func() time.Time       // returns log time; may be called under the lock
 	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
-	Elected    func(term uint64) bool // reports whether this node leads in a term after the given one
+	Elected    func(term uint64) bool // reports whether this node is the leader and its current term is later than term
 	Crowded    func() bool            // reports whether two states would not fit in memory together
 
 	Fatal      func(error)                           // receives the error after which nothing more is applied
-	OnVersion  func(fsm.Version)                     // is called before each batch with the version that it needs
+	OnVersion  func(fsm.Version)                     // is called before each batch with the version that the batch needs
 	OnApplied  func(*fsm.Batch, *Applied)            // is called after each batch
 	OnResults  func(*raft.Log, *Applied)             // is called after OnApplied, to settle the batch's commands
 	OnSnapshot func(bytes int64, took time.Duration) // is called after each snapshot that was written
@@ -78,7 +78,7 @@ type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether the previous batch is from an earlier term, and may have been committed only now
+	AfterLate   bool         // whether the previous batch is from a term before this leader's, so its commit may have been delayed until now
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
@@ -177,16 +177,16 @@ func (r *Replica) Image() (*fsm.Image, error) {
 	return r.m.Image(), nil
 }
 
-// Restore implements raft.FSM. It keeps the old state until the whole snapshot has been read,
-// unless both would not fit in memory. Dropping it early is safe, because a failed restore
-// stops the node anyway.
+// Restore implements raft.FSM. It keeps the old state until the whole snapshot has been read, unless the
+// old and the new state would not fit in memory together. Dropping the old state early is safe, because a
+// failed restore stops the node anyway.
 func (r *Replica) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	if r.cfg.Crowded() {
 		r.mu.Lock()
 		r.m = fsm.New()
 		r.mu.Unlock()
-		runtime.GC() // The memory in use is measured at a collection, and must not include both.
+		runtime.GC() // Memory use is measured at each collection, so collect now to stop counting the old state.
 	}
 	m, err := snapshot.ReadWithin(from, r.cfg.Payloads.Kept(), func(m *fsm.Machine) { r.spillOnce(m) })
 	if err == nil {

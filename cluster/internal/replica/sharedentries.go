@@ -14,15 +14,16 @@ const (
 	maxSharedBytes      = 4 << 30
 )
 
-// sharedEntries lets stored messages point into the log entries that brought them, which saves
-// a copy of each payload on each node. One remaining message then keeps its whole entry in
-// memory, so such entries have a limit. Beyond it, payloads are copied.
+// sharedEntries lets stored messages point into the log entries that contained them, which saves a copy of
+// each payload on each node. A single remaining message then keeps its whole entry in memory, so the total
+// size of shared entries is limited. Beyond that limit, payloads are copied.
 type sharedEntries struct {
 	limit int64
 	bytes atomic.Int64 // the size of the shared entries that are not garbage collected yet
 }
 
-// decode decodes an entry, which must have an allocation of its own.
+// decode decodes entry into b. The entry must not share its allocation with other data, because decode
+// counts the entry's bytes until that allocation is garbage collected.
 func (s *sharedEntries) decode(b *fsm.Batch, entry []byte) error {
 	size := int64(cap(entry))
 	if size < minSharedEntryBytes || s.bytes.Load()+size > s.limit {

@@ -12,7 +12,8 @@ import (
 func TestSharedEntriesHaveALimit(t *testing.T) {
 	const size = 4 * minSharedEntryBytes
 	s := &sharedEntries{limit: 3 * size}
-	// decode reports whether the payload changes with the entry.
+	// decode decodes a new entry and then modifies the entry. If the decoded payload changes too, it shares
+	// the entry's memory.
 	decode := func() (payload string, shared bool) {
 		entry := fsm.AppendBatch(make([]byte, 0, size+256), fsm.Batch{NowMs: 1, Commands: []fsm.Command{keyed("q", "k", strings.Repeat("x", size))}})
 		var b fsm.Batch

@@ -46,8 +46,9 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// write refers to the payload files instead of copying them, but only after the cluster has
-// adopted a version. Until then, an earlier release must be able to start on the snapshot.
+// write writes the snapshot to w. Once the cluster has adopted a version, the snapshot refers to the
+// payload files instead of including their contents. Until then it includes all payloads, so that an
+// earlier release can start on it.
 func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 	if to, ok := sink.(*storage.SnapshotSink); ok && s.image.Header().Rules > 0 && s.image.PayloadSizes().Placed > 0 {
 		return snapshot.WriteReferring(w, s.image, to.Files)
@@ -69,9 +70,9 @@ const (
 	piecePauseFactor = 3
 )
 
-// pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log
-// never waits for more than one. It then pauses for piecePauseFactor times as long as the piece
-// took, so that a snapshot uses at most a quarter of a core and of the disk's time.
+// pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log never waits
+// for more than one piece. After each piece it pauses for piecePauseFactor times as long as the piece
+// took, so that a snapshot uses at most a quarter of a core and a quarter of the disk's time.
 type pacedWriter struct {
 	pace
 	sink    raft.SnapshotSink
@@ -99,7 +100,7 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 		if err := w.file.Sync(); err != nil {
 			return n, err
 		}
-		storage.DropCachedPages(w.file, 0, w.written) // Reusing a few pages is much cheaper than claiming new ones.
+		storage.DropCachedPages(w.file, 0, w.written) // This lets the kernel reuse the pages for the next piece, which is much cheaper than allocating new pages.
 	}
 	select {
 	case <-time.After(piecePauseFactor * time.Since(w.begun)):

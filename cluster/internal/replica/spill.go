@@ -10,12 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Payloads may use at most 1/PayloadsPart of the node's memory before the oldest spill to disk. While a
-// snapshot is being written, its image can hold the same amount again.
+// PayloadsPart limits payloads to 1/PayloadsPart of the node's memory. Beyond that, the oldest payloads
+// spill to disk. While a snapshot is being written, its image can hold the same amount again.
 const PayloadsPart = 8
 
-// overheadBytes is what a busy node needs whatever its size: the runtime, the log's buffers, and a
-// large batch that is being read.
+// overheadBytes is the memory that a busy node of any size needs for the Go runtime, the log's buffers and
+// one large batch that is being read.
 const overheadBytes = 32 << 20
 
 const spillRetry = 10 * time.Second
@@ -48,8 +48,8 @@ func (s Shared) Move(run fsm.Run, to fsm.Place, at int64) {
 	s.m.Move(run, to, at)
 }
 
-// Shared returns the current state machine. Do not keep it, because a snapshot from the leader
-// replaces it.
+// Shared returns a handle to the current state machine. Do not keep the handle, because a snapshot from
+// the leader replaces the state machine.
 func (r *Replica) Shared() Shared {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -89,8 +89,9 @@ func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error)
 	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), payloadsShare(memory.Limit()))
 }
 
-// payloadsShare returns how many bytes of payloads a node with the given budget keeps in memory. It
-// leaves out the overhead, or a small node would report itself as full while it writes a snapshot.
+// payloadsShare returns how many bytes of payloads a node with the given memory limit keeps in memory. It
+// first subtracts overheadBytes from the limit, because a small node would otherwise report itself as full
+// while it writes a snapshot.
 func payloadsShare(limit int64) int64 {
 	return max(limit-overheadBytes, min(limit, overheadBytes)) / PayloadsPart
 }

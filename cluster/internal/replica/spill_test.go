@@ -12,8 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Nothing spills in the background here, as if the disk never caught up. Even a node of the smallest
-// size must then have room for its own payloads and for those of a snapshot that began at the worst time.
+// The test runs no background spilling, which simulates a disk that never catches up. Even the smallest
+// node must then have enough memory for its current payloads and for the payloads of a snapshot that began
+// at the worst time.
 func TestPayloadsAloneDoNotFillASmallNode(t *testing.T) {
 	t.Parallel()
 	const limit, payloadBytes = 64 << 20, 256 << 10

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// receivingStore is the snapshot store as Raft sees it. A snapshot from the leader is stored as
-// one that refers to this node's payload files, so that no payload is on the disk twice.
+// receivingStore is the snapshot store that Raft uses. It rewrites a snapshot from the leader so that the
+// snapshot refers to this node's payload files. No payload is then on the disk twice.
 type receivingStore struct {
 	raft.SnapshotStore
 	replica *Replica
@@ -50,7 +50,7 @@ type receivingSink struct {
 	index uint64
 	to    deferringSink
 
-	intake *backlog.Intake // nil before the first write, and after the end
+	intake *backlog.Intake // nil before the first write and after the transfer has ended
 	pipe   *io.PipeWriter
 	done   chan error
 }
@@ -91,7 +91,8 @@ func (s *receivingSink) Write(b []byte) (int, error) {
 	return s.pipe.Write(b)
 }
 
-// relocate reads the snapshot to its end, even if it cannot be stored. Close reports that.
+// relocate rewrites the snapshot in r so that it refers to this node's payload files. It reads r to its
+// end even if the snapshot cannot be stored. [receivingSink.Close] reports such a storage error.
 func (s *receivingSink) relocate(r io.Reader) error {
 	log, err := BatchesOf(s.store.log)
 	if err != nil {
@@ -105,13 +106,13 @@ func (s *receivingSink) relocate(r io.Reader) error {
 		files = s.to.sink.Files
 	}
 	return snapshot.Relocate(&s.to, r, files, func(queue uint64, m *fsm.MessageRecord) error {
-		_ = s.intake.Place(queue, m) // Finish returns the error again.
+		_ = s.intake.Place(queue, m) // Ignore the error here, because intake.Finish returns it again.
 		return nil
 	})
 }
 
-// Close implements raft.SnapshotSink. If the disk is full, it frees what the snapshot does not
-// need, so that the leader's next attempt can succeed.
+// Close implements raft.SnapshotSink. If the disk is full, Close frees the payloads that the leader's
+// snapshot does not need, so that the leader's next attempt can succeed.
 func (s *receivingSink) Close() error {
 	if s.intake == nil { // This node has written its own snapshot.
 		return s.to.sink.Close()
@@ -143,7 +144,7 @@ func (s *receivingSink) Close() error {
 func (s *receivingSink) Cancel() error {
 	if s.intake != nil {
 		s.pipe.CloseWithError(io.ErrUnexpectedEOF)
-		<-s.done // Raft has logged why it cancels.
+		<-s.done // Ignore the error, because Raft has already logged why it cancels.
 	}
 	return s.discard()
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// queues are created in this order. Producers send to the first, and a move fills the second.
+// queues lists the workload's queues in order of creation. Producers send to the first queue, and the
+// "move" step moves messages to the second.
 var queues = [...]string{"sent", "moved"}
 
 const (
@@ -21,7 +22,8 @@ const (
 	retryPause   = 100 * time.Millisecond
 )
 
-// ensureQueues creates the queues. Even if they exist, it adds entries that all nodes must apply.
+// ensureQueues creates the queues. Even if they already exist, its commands add log entries that all nodes
+// must apply.
 func (r *run) ensureQueues() error {
 	c := &client{run: r}
 	for _, queue := range queues {
@@ -36,7 +38,7 @@ func (r *run) ensureQueues() error {
 	return nil
 }
 
-// clients are the producers, consumers, publishers and workers between two checks.
+// clients are the producers, consumers, publishers and workers that run from one check to the next.
 type clients struct {
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -69,9 +71,9 @@ func startClients(r *run) *clients {
 	return all
 }
 
-// flood sends messages until the leader has removed the entries that a node which is down now
-// would need, or for ten seconds. The leader keeps at least 128 entries, and all entries since
-// its second-newest snapshot.
+// flood sends messages until a node that is down now can catch up only through a snapshot, or until ten
+// seconds have passed. The leader keeps at least 128 entries, and all entries since its second-newest
+// snapshot. flood therefore waits for more than 128 sends and for two compactions of the leader's log.
 func (r *run) flood() {
 	var sends atomic.Int64
 	var done atomic.Bool
@@ -114,8 +116,8 @@ func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// produce sends a few messages, and retries the keyed ones until their outcome is known. It may
-// then check for them at once, with a read or a repeated send.
+// produce sends a few messages, and retries the keyed ones until their outcome is known. Sometimes it then
+// checks at once that they are stored, with a read or a repeated send.
 func (c *client) produce() {
 	messages := make([]*message, 1+c.dice.below(3))
 	for i := range messages {
@@ -129,11 +131,11 @@ func (c *client) produce() {
 	if stored := c.run.ledger.repeatable(messages); len(stored) > 0 && c.dice.oneIn(4) {
 		c.send(stored)
 	} else if c.dice.oneIn(2) {
-		_, _ = c.read() // A failed read proves nothing.
+		_, _ = c.read() // Ignore the error, because a failed read violates no rule.
 	}
 }
 
-// send makes one attempt, and returns the messages that need another.
+// send makes one attempt to send the messages, and returns the messages that must be retried.
 func (c *client) send(messages []*message) (open []*message) {
 	commands := make([]fsm.Command, len(messages))
 	for i, m := range messages {

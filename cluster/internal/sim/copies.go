@@ -9,12 +9,12 @@ import (
 
 // copies records which machines have a message.
 type copies struct {
-	fsynced []string // the machines that have fsynced it in their logs
-	good    []string // the machines that must have a good copy, if it is acknowledged
+	fsynced []string // the machines that have fsynced the message in their logs
+	good    []string // the machines that must have a good copy if the message is acknowledged
 	damaged []string // the machines whose copy was damaged, and may or may not be repaired
 
 	sent, repeated bool
-	logged         map[string]uint64 // the index of its entry on each machine, until the machine removes the entry
+	logged         map[string]uint64 // the index of the message's entry on each machine, until the machine removes that entry
 }
 
 func (c *copies) add(machine string) {
@@ -133,14 +133,14 @@ func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	return true
 }
 
-// unacked filters names to the messages that may still be stored.
+// unacked returns those of the named messages that may still be stored.
 func (l *ledger) unacked(names []string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.DeleteFunc(names, func(name string) bool { return l.byName[name] == nil || l.byName[name].acked() })
 }
 
-// heldBy filters names to the messages of which a machine has a good copy, oldest first.
+// heldBy returns those of the named messages for which the machine has a good copy, oldest first.
 func (l *ledger) heldBy(machine string, names []string) (held []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

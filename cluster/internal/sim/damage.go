@@ -36,7 +36,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 // for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
-	synctest.Wait() // No node is between checking its files and cutting its log.
+	synctest.Wait() // Wait until all nodes are idle, so that none is between checking its files and cutting its log.
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()
@@ -59,9 +59,9 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	}
 }
 
-// pickVictim chooses the message to damage. It prefers a message that a stopped machine has. It often
-// picks one of that machine's newest messages, which the machine has only in its log. In these cases
-// the last copy is hardest to keep.
+// pickVictim chooses the message to damage, and favors the cases in which the last copy is hardest to
+// keep. It prefers a message of which a stopped machine has a copy. Among such messages it often picks one
+// of the newest, which that machine has only in its log.
 func (r *run) pickVictim(names []string) string {
 	for _, m := range r.where(func(m *machine) bool { return m.running() == nil }) {
 		if held := r.ledger.heldBy(m.name, names); len(held) > 0 && !r.dice.oneIn(4) {
@@ -94,8 +94,8 @@ func (r *run) deleteFile(s Step) {
 	})
 }
 
-// keepsLog reports whether the machine is not replacing its log with a snapshot. A machine that
-// installs a snapshot has already decided which copies to carry over.
+// keepsLog reports false if the machine is replacing its log with a snapshot. Such a log cannot save a
+// payload that is damaged now, because the machine has already decided which copies to carry over from it.
 func (m *machine) keepsLog() bool {
 	snapshots, _ := os.ReadDir(filepath.Join(m.dir, storage.SnapshotsDir)) // A new machine has no such directory.
 	return !slices.ContainsFunc(snapshots, func(s fs.DirEntry) bool {
@@ -105,9 +105,9 @@ func (m *machine) keepsLog() bool {
 	})
 }
 
-// mayLose reports whether the messages would survive the loss of the machine's payload files, because
-// voters have other good copies. If so, it records that the copies in those files are no longer good.
-// ownLog says whether the machine keeps its log.
+// mayLose reports whether the named messages would survive if machine m lost them from its payload files.
+// They survive if a voter has another good copy. In that case, mayLose records that the copies in m's
+// files are no longer good. ownLog says whether m keeps its log, which may then supply a copy.
 func (r *run) mayLose(m *machine, names []string, ownLog bool) bool {
 	var others, loggers []string
 	for _, other := range r.where(func(other *machine) bool { return other.role == voter }) {

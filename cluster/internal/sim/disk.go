@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// sectorBytes is how much a disk writes atomically.
+// sectorBytes is how many bytes a disk writes atomically.
 const sectorBytes = 512
 
-// disk stands between one process and the files of its log. The files are real, but an fsync takes
-// virtual time, and until it has ended a power loss can undo a write.
+// disk is the file system through which one process accesses the files of its log. The files are real, but
+// an fsync takes virtual time. Until the fsync has ended, a power loss can undo a write.
 type disk struct {
 	types.VFS
 	process *process
@@ -71,7 +71,7 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	n, err := f.WritableFile.WriteAt(b, offset)
-	if err == nil { // Otherwise the node has erased what it wrote.
+	if err == nil { // A failed write needs no undo record, because the node has already erased it.
 		f.disk.mu.Lock()
 		f.disk.unsynced = append(f.disk.unsynced, w)
 		f.disk.mu.Unlock()
@@ -105,8 +105,8 @@ func (d *disk) awaitIdle() {
 	d.syncing.leave()
 }
 
-// losePower undoes writes in a log directory. Either all of them are lost, or a random choice of
-// their sectors.
+// losePower undoes the unsynced writes in a log directory. It undoes either all of them, or a random
+// subset of their sectors.
 func losePower(logDir string, unsynced []*write, d *dice) error {
 	torn := d.oneIn(2)
 	for _, w := range slices.Backward(unsynced) {

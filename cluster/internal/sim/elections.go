@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// tenure is a leadership that must last, because one follower alone can explain all faults since the
-// last check.
+// tenure is a leadership that must not end, because a single follower was involved in every fault since
+// the last check. The leader and the other followers are then still a healthy quorum.
 type tenure struct {
 	leader   *process
 	term     uint64
-	suspects []*machine // the followers that had a part in every fault
+	suspects []*machine // the followers that were involved in every fault
 }
 
-// beginTenure requires the leader to stay, if it has a quorum without any one follower.
+// beginTenure starts to require that the current leader stays in office. It does so only with three or
+// more voters, because only then does the leader keep its quorum when one follower fails.
 func (r *run) beginTenure() {
 	r.tenure = nil
 	if leader := r.leader(); leader != nil && r.count(voter) >= 3 {
@@ -23,7 +24,8 @@ func (r *run) beginTenure() {
 	}
 }
 
-// blame records a fault of a machine, or of the link between two.
+// blame records a fault of one machine, or of the link between two machines. It ends the tenure if no
+// single follower has been involved in all faults.
 func (r *run) blame(involved ...*machine) {
 	r.calm = false
 	if t := r.tenure; t != nil {
@@ -33,7 +35,8 @@ func (r *run) blame(involved ...*machine) {
 	}
 }
 
-// checkTenure reports a needless election. A leader with damaged payloads may transfer leadership.
+// checkTenure reports a violation if an election has happened during the tenure. It exempts a leader with
+// damaged payloads, because that leader may transfer leadership.
 func (r *run) checkTenure() {
 	if t := r.tenure; t != nil && !t.leader.machine.damaged {
 		for _, p := range r.processes() {
@@ -44,8 +47,10 @@ func (r *run) checkTenure() {
 	}
 }
 
-// awaitFailover sends through every machine but "it", and requires all acknowledgements in time. The
-// first attempts may still go to the old leader. Two voters have no quorum without it.
+// awaitFailover sends a message through every machine except the failed leader (the target "it"), and
+// requires all acknowledgements within the step's duration. It retries, because the first attempts may
+// still go to the old leader. It does nothing with fewer than three voters, because they have no quorum
+// without the old leader.
 func (r *run) awaitFailover(s Step) {
 	if r.count(voter) < 3 {
 		return

@@ -36,8 +36,8 @@ type trigger struct {
 	fired    chan *machine
 }
 
-// emit reports an event. If the schedule is waiting for it, the caller pauses until the
-// following steps have run, so their faults occur exactly at this event.
+// emit reports an event. If the schedule is waiting for that event, emit pauses its caller until the
+// schedule's next steps have run. The faults of those steps therefore occur exactly at the event.
 func (p *process) emit(e event) {
 	r := p.machine.run
 	t := r.trigger.Load()
@@ -47,7 +47,8 @@ func (p *process) emit(e event) {
 	}
 }
 
-// await waits for an event at one of the machines, and returns that one, or nil after the timeout.
+// await waits until the event happens at one of the machines, and returns that machine. It returns nil
+// after the timeout.
 func await(slot *atomic.Pointer[trigger], e event, machines []*machine, timeout time.Duration) *machine {
 	t := &trigger{e, machines, make(chan *machine, 1)}
 	slot.Store(t)
@@ -60,8 +61,9 @@ func await(slot *atomic.Pointer[trigger], e event, machines []*machine, timeout 
 	}
 }
 
-// observedLog emits the events of the log. It also serializes callers, so that none blocks on
-// the mutex that the WAL holds during an fsync.
+// observedLog wraps a log store and emits its events. It also serializes callers with a [gate], so that no
+// caller blocks on the mutex that the WAL holds during an fsync. Blocking on a mutex would stop virtual
+// time.
 type observedLog struct {
 	storage.LogStore
 	process *process
@@ -94,7 +96,8 @@ func (l *observedLog) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// storeInBolt takes the place of [disk], whose files Bolt does not use. Its writes are atomic.
+// storeInBolt simulates disk delays and faults for a Bolt log, because Bolt does not access its file
+// through [disk]. Bolt's writes are atomic, so no torn write is simulated.
 func (l *observedLog) storeInBolt(entries []*raft.Log) error {
 	p := l.process
 	if p.machine.conditions().noSpace {
@@ -137,7 +140,8 @@ func (l *observedLog) Close() error {
 	return l.LogStore.Close()
 }
 
-// observedVotes makes a vote take as long as an fsync, and emits it.
+// observedVotes wraps the store of votes. It makes storing a vote take as long as an fsync, and emits
+// eventVote.
 type observedVotes struct {
 	raft.StableStore
 	process *process
@@ -151,14 +155,17 @@ func (v observedVotes) Set(key, value []byte) error {
 	return v.StableStore.Set(key, value)
 }
 
-// observedFSM slows the state machine down, and emits restored snapshots.
+// observedFSM wraps the state machine. It delays each applied entry as the machine's conditions require,
+// and emits eventSnapshot after each restore.
 type observedFSM struct {
 	raft.ConfigurationStore
 	process  *process
 	restores int
 }
 
-// maxRestores ends a snapshot loop early. On a fast network, a simulated minute of it would take long.
+// maxRestores is how many snapshots a process may install before the run fails. The limit ends an endless
+// loop of snapshots early, because on a fast network one simulated minute of such a loop takes a long real
+// time.
 const maxRestores = 200
 
 func (f *observedFSM) Apply(entry *raft.Log) any {

@@ -21,10 +21,11 @@ import (
 // Each run has a process of its own. A node's panic then ends only that run, and the goroutines that
 // Raft leaves behind do not matter.
 
-// dirVariable tells a process to simulate the schedule on its standard input, in that directory.
+// dirVariable is the environment variable that tells a process to simulate the schedule on its standard
+// input. Its value is the directory for the run.
 const dirVariable = "SPOOLRAFT_SIMULATE_IN"
 
-// mountVariable tells a process that it has its own mount namespace.
+// mountVariable is the environment variable that tells a process that it has its own mount namespace.
 const mountVariable = "SPOOLRAFT_SIMULATE_MOUNTS"
 
 // hangTime is how long one simulated second may take in real time.
@@ -37,7 +38,7 @@ func Execute(ctx context.Context, s Schedule) (r Report, err error) {
 	if err != nil {
 		return r, err
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "spoolraft-sim-") // In memory, a real fsync costs nothing.
+	dir, err := os.MkdirTemp("/dev/shm", "spoolraft-sim-") // Prefer a directory in memory, where a real fsync costs nothing.
 	if err != nil {
 		if dir, err = os.MkdirTemp("", "spoolraft-sim-"); err != nil {
 			return r, err
@@ -72,7 +73,7 @@ func Execute(ctx context.Context, s Schedule) (r Report, err error) {
 	}
 	r.CPU = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	if r.Rule != "" {
-		log, _ := os.ReadFile(filepath.Join(dir, "log")) // The process may have ended before it had one.
+		log, _ := os.ReadFile(filepath.Join(dir, "log")) // Ignore the error, because the process may have ended before it created the log.
 		r.Log = string(log) + stderr.String()
 	}
 	return r, nil
@@ -93,7 +94,7 @@ func Serve() {
 	check(err)
 	var seconds atomic.Int64
 	go exitIfHung(&seconds)
-	// Virtual time is only available to tests, so the run poses as one.
+	// Go offers virtual time only to tests, so run the simulation as a test.
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "simulation", F: func(t *testing.T) {
 		synctest.Test(t, func(*testing.T) {
 			exit(simulate(s, dir, os.Getenv(mountVariable) != "", log, func() { seconds.Add(1) }))

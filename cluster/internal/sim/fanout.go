@@ -19,10 +19,10 @@ type fanoutLedger struct {
 	mu           sync.Mutex
 	clock        int // orders the requests and responses of all these clients
 	publications []*publication
-	histories    map[string]*history // of the subscriptions that change, by queue
+	histories    map[string]*history // the histories of the subscriptions that change, by queue
 }
 
-// interest says which events a subscription takes: those of one color, all or none.
+// interest says which events a subscription accepts: the events of one color, all events or none.
 type interest string
 
 const (
@@ -32,7 +32,8 @@ const (
 	nothing    interest = "nothing"
 )
 
-// span is the time between a first request and the response which proved that it was applied.
+// span is the time from the first attempt of a command to the response that proved that the command was
+// applied.
 type span struct{ begun, ended int }
 
 const notYet = math.MaxInt
@@ -54,9 +55,9 @@ func (p *publication) acknowledged() bool { return p.ended != notYet }
 type history struct {
 	queue    string
 	changes  []change
-	revision uint64 // the condition of the next change
-	// mayReturn is set once the creation of the subscription had an unknown outcome. That attempt
-	// may still arrive, whenever the subscription is absent.
+	revision uint64 // the revision on which the next change is conditional
+	// mayReturn is set once an attempt to create the subscription has had an unknown outcome. That attempt may
+	// still arrive, and would create the subscription again if it is absent at that time.
 	mayReturn bool
 }
 
@@ -85,7 +86,8 @@ func (l *fanoutLedger) newPublication(color interest, keyed bool) *publication {
 	return p
 }
 
-// published records the outcome of an attempt, and reports whether the event needs another.
+// published records the outcome of an attempt to publish an event, and reports whether the event must be
+// retried.
 func (l *fanoutLedger) published(p *publication, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +110,9 @@ func (l *fanoutLedger) changing(h *history, to interest) {
 	h.changes = append(h.changes, change{to, span{l.tick(), notYet}})
 }
 
-// changed records the outcome of an attempt at the latest change, and reports whether that change
-// is now known to be applied. A conflict shows that an earlier attempt was.
+// changed records the outcome of an attempt to make the latest change in h, and reports whether that
+// change is now known to be applied. A version conflict shows that an earlier attempt has applied the
+// change.
 func (l *fanoutLedger) changed(h *history, out fsm.Outcome) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,7 +145,7 @@ func (h *history) allows(p *publication, copied bool) bool {
 	return copied && h.mayReturn
 }
 
-// close checks all copies that the queues hold, and the topic's totals.
+// close checks the messages that the subscribed queues have received, and the topic's totals.
 func (l *fanoutLedger) close(copies map[string][]fsm.Delivery, topic *fsm.TopicStats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,8 +169,9 @@ func (l *fanoutLedger) close(copies map[string][]fsm.Delivery, topic *fsm.TopicS
 	}
 }
 
-// publishIDs returns the publish ids of a queue's copies by their payloads. Each event may be
-// there once, and in the order of the ids.
+// publishIDs maps the payload of each message in a queue to the id of the publish that produced it. It
+// reports a violation if an event is in the queue twice, or if the messages are not in the order of their
+// publish ids.
 func (l *fanoutLedger) publishIDs(queue string, copies []fsm.Delivery) map[string]fsm.MessageID {
 	slices.SortFunc(copies, func(a, b fsm.Delivery) int { return cmp.Compare(a.ID.Message, b.ID.Message) })
 	ids := map[string]fsm.MessageID{}
@@ -185,7 +189,8 @@ func (l *fanoutLedger) publishIDs(queue string, copies []fsm.Delivery) map[strin
 	return ids
 }
 
-// checkCopies checks the copies of one event, and reports whether it was published.
+// checkCopies checks that one event reached the right queues, and reports whether the event was published.
+// held has the result of publishIDs for each queue.
 func (l *fanoutLedger) checkCopies(p *publication, held map[string]map[string]fsm.MessageID) bool {
 	id, published := held[steadyQueues[0]][p.payload]
 	if p.acknowledged() && id != p.id || !p.acknowledged() && !p.uncertain && published {

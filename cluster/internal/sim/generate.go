@@ -44,7 +44,7 @@ func Generate(seed uint64) Schedule {
 	return g.Schedule
 }
 
-// someOf returns at least one of the choices, and often few.
+// someOf returns a random non-empty subset of the choices. The subset is often small.
 func someOf[T any](d *dice, choices []T) (some []T) {
 	for odds := 2 + d.below(4); len(some) == 0; {
 		for _, c := range choices {
@@ -76,7 +76,7 @@ func (g *generator) write(format string, args ...any) {
 	}
 }
 
-// span returns a duration below one of the limits.
+// span returns a random duration that is below a randomly chosen one of the limits.
 func (g *generator) span(limits ...time.Duration) time.Duration {
 	return time.Millisecond + g.upTo(oneOf(g.dice, limits...)).Truncate(time.Millisecond)
 }
@@ -122,7 +122,7 @@ func (g *generator) badLink() {
 	}
 }
 
-// eventSteps each cause an event and wait for it.
+// eventSteps lists functions that each add steps to cause an event and wait for it.
 var eventSteps = []func(*generator){
 	func(g *generator) { g.write("await ack %s 2s", g.pick("any", "follower")) },
 	func(g *generator) {
@@ -152,17 +152,17 @@ var eventSteps = []func(*generator){
 	func(g *generator) { // A deposed leader learns that its last entries were not committed.
 		g.write("await write leader 2s; isolate it; wait %v; heal; await truncate it 3s", 2*time.Second+g.span(3*time.Second))
 	},
-	func(g *generator) { // A node restarts with a write in its page cache, and the others need it for a quorum.
+	func(g *generator) { // A node restarts with an unsynced write in its page cache, and the other nodes need that node for a quorum.
 		g.write("slow-disk all 4s; slow-disk leader 1ms; await write follower 2s; kill it; start it; await ack any 2s")
 	},
 	func(g *generator) { g.write("await compact any 5s"); g.planned += 3 * time.Second },
 }
 
-// faults each inject one fault.
+// faults lists functions that each add the steps for one fault.
 var faults = []func(*generator){
 	func(g *generator) { g.write("%s %s", g.pick("kill", "power"), g.victim()) },
 	func(g *generator) { g.write("%s it; start it", g.pick("kill", "power", "stop")) },
-	func(g *generator) { // The power fails everywhere, and the nodes that return first must have everything.
+	func(g *generator) { // The power fails everywhere, and the nodes that reconnect first must have all acknowledged messages.
 		g.write("isolate %s; power all; start all; wait %v", g.pick("leader", "leader", "it"), 2*time.Second+g.span(3*time.Second))
 	},
 	func(g *generator) { g.write("stop %s", g.victim()) },
@@ -188,18 +188,19 @@ var faults = []func(*generator){
 	},
 }
 
-// storageEventSteps each leave one node with copies that the others may then lose.
+// storageEventSteps is like eventSteps for runs with payload files. Each function leaves one node with
+// copies of payloads that the other nodes may then lose.
 var storageEventSteps = []func(*generator){
-	func(g *generator) { // A follower returns for a snapshot, with entries in its log that it never applied.
+	func(g *generator) { // A follower returns and needs a snapshot, while its log has entries that it never applied.
 		g.write("kill follower; flood; flip others; %s others", g.pick("flip", "flip", "delete-file"))
 		g.write("%s; flood; %s", g.pick("move", "wait 1ms"), g.pick("start it; await snapshot it 4s", "wait 1ms"))
 		g.planned += 15 * time.Second
 	},
-	func(g *generator) { // The cluster needs a follower that needs a snapshot.
+	func(g *generator) { // The quorum depends on a follower that can catch up only through a snapshot.
 		g.write("kill follower; flood; %s leader; check-without follower", g.pick("flip", "delete-file"))
 		g.planned += 10 * time.Second
 	},
-	func(g *generator) { // Only the logs have a payload, and they are due to be cut.
+	func(g *generator) { // A payload is intact only in log entries that are about to be removed.
 		g.write("await compact any 5s; flip all; flip all; %s; flood", g.pick("move", "wait 1ms"))
 		g.planned += 10 * time.Second
 	},

@@ -12,8 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// maxTimeError is how far log time may be from the true time while one clock is wrong. Clocks
-// within five seconds count as agreeing, and log time never goes back.
+// maxTimeError is how far log time may be from the true time while one clock is wrong. Some error is
+// unavoidable, because the nodes treat clocks within five seconds of each other as agreeing, and log time
+// never goes back.
 const maxTimeError = 10 * time.Second
 
 // ledger records what the clients have seen, and checks each result against all earlier ones.
@@ -30,8 +31,8 @@ type ledger struct {
 	acks     uint64 // the number of acks that clients know to have succeeded
 }
 
-// counts are the totals of the first queue. Messages are numbered from 1, so a message's id is
-// also a lower bound for added.
+// counts are the numbers of messages that were added to and acked in the first queue. Messages are
+// numbered from 1, so each message id is a lower bound for the field added.
 type counts struct{ added, acked uint64 }
 
 // message is sent by one client, which makes one attempt at a time.
@@ -39,7 +40,7 @@ type message struct {
 	name, payload string
 	keyed         bool
 
-	ids          [len(queues)]fsm.MessageID // in each queue; zero until a response or a delivery reveals it
+	ids          [len(queues)]fsm.MessageID // the message's id in each queue; zero until a response or a delivery reveals it
 	acknowledged bool
 	uncertain    bool // An attempt had an unknown outcome.
 	refused      bool // Its only attempt was refused.
@@ -57,7 +58,7 @@ type lease struct {
 	id              fsm.MessageID
 	moves           uint32 // orders the leases within a queue
 	fromMs, untilMs int64  // in log time
-	released        bool   // The client may have ended it early.
+	released        bool   // The client may have ended the lease early.
 	acked           bool
 }
 
@@ -65,7 +66,8 @@ func newLedger(violate func(rule, string, ...any)) *ledger {
 	return &ledger{violate: violate, byName: map[string]*message{}, byID: map[fsm.MessageID]*message{}}
 }
 
-// newMessage returns a message whose payload is its name in angle brackets, and then its name repeated.
+// newMessage returns a new message. Its payload begins with the message's name in angle brackets, and
+// continues with repetitions of the name.
 func (l *ledger) newMessage(size int, keyed bool) *message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,9 +99,9 @@ func (l *ledger) known() counts {
 	return l.seen
 }
 
-// sent records the outcome of a send attempt. The counts are those that were known when the attempt
-// began. It reports whether the message is keyed and needs another attempt to learn whether it is
-// stored.
+// sent records the outcome of an attempt to send m. The argument before holds the counts that were known
+// when the attempt began. sent reports whether the client must retry a keyed message to learn whether it
+// is stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,7 +110,7 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
 	case errors.Is(out.Err, fsm.ErrUnknown):
-		m.uncertain, m.good, m.logged = true, nil, nil // A logged entry may be a repeat that stores nothing.
+		m.uncertain, m.good, m.logged = true, nil, nil // Forget the copies, because a logged entry may be a repeat that stores nothing.
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
 			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)
@@ -160,7 +162,8 @@ func (l *ledger) checkAbsent(m *message) {
 	}
 }
 
-// read checks the counts that a read returned against those that were known when the read began.
+// read checks the counts that a read returned (got) against the counts that were known when the read began
+// (before).
 func (l *ledger) read(node string, before, got counts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,8 +22,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// A node has its production timeouts. Only these sizes are smaller, so that a run has snapshots and
-// new log files within seconds.
+// A simulated node uses the production timeouts. Only these sizes are smaller than in production, so that
+// a run takes snapshots and starts new log files within seconds.
 const (
 	snapshotBytes = 16 << 10
 	segmentBytes  = 64 << 10
@@ -63,12 +63,12 @@ type machine struct {
 	heldDown bool // The machine must not start.
 	damaged  bool // A step has damaged a payload in its directory.
 	dir      string
-	unsynced []*write // what the last process left in the page cache
+	unsynced []*write // the writes that the last process left in the page cache
 	last     *process // the most recent process, which may have ended
 
 	current    atomic.Pointer[process] // the process that clients can reach
 	faults     atomic.Pointer[conditions]
-	lastLogged atomic.Uint64 // the index of the last entry that it wrote
+	lastLogged atomic.Uint64 // the index of the last log entry that the machine wrote
 	diskFailed atomic.Bool   // The disk has had a fault since the last check.
 }
 
@@ -97,7 +97,7 @@ func (m *machine) running() *process {
 	return nil
 }
 
-// process is one start of a node.
+// process is one run of a node, from its start until it exits or crashes.
 type process struct {
 	*cluster.Node
 	machine *machine
@@ -125,8 +125,8 @@ func (p *process) end(powerLoss bool) {
 	p.endOnce.Do(func() { close(p.ended) })
 }
 
-// sleep waits for d. It returns early if healed is closed, or if the process ends, so that its
-// cleanup is not delayed.
+// sleep waits for d. It returns early if healed is closed. It also returns early if the process ends, so
+// that the cleanup of the process is not delayed.
 func (p *process) sleep(d time.Duration, healed <-chan struct{}) {
 	if d <= 0 {
 		return
@@ -138,14 +138,14 @@ func (p *process) sleep(d time.Duration, healed <-chan struct{}) {
 	}
 }
 
-// awaitDisk takes as long as an fsync.
+// awaitDisk sleeps for the simulated duration of an fsync.
 func (p *process) awaitDisk() {
 	r, c := p.machine.run, p.machine.conditions()
 	p.sleep(c.fsync, c.healed)
 	p.sleep(r.Fsync/2+r.dice.upTo(r.Fsync), nil)
 }
 
-// Write implements io.Writer for the node's log, which ends with the process.
+// Write implements io.Writer for the node's log output. It discards lines after the process has ended.
 func (p *process) Write(line []byte) (int, error) {
 	if !p.alive() {
 		return len(line), nil
@@ -158,7 +158,7 @@ func (m *machine) start() {
 	if m.role == spare || m.heldDown || m.running() != nil {
 		return
 	}
-	m.crash(false) // The last process may have exited by itself.
+	m.crash(false) // Clean up the last process, which may have exited by itself.
 	if m.last != nil {
 		m.last.host.reboot()
 	}
@@ -185,9 +185,10 @@ func (m *machine) start() {
 	}()
 }
 
-// checkExit reports a violation unless a node exited for an accepted reason. These are a
-// requested removal, a snapshot that Raft can load only at startup, and a disk fault whose
-// error says to start the node again.
+// checkExit reports a violation unless the node exited for one of these reasons:
+//   - An operator asked to remove it.
+//   - It received a snapshot that Raft can load only at startup.
+//   - Its disk had a fault, and the error says to start the node again.
 func (m *machine) checkExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
@@ -204,7 +205,7 @@ func (p *process) config() cluster.Config {
 		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
 		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
 		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
-		Note:   func() string { return m.name }, // See [run.linked].
+		Note:   func() string { return m.name }, // [run.linked] counts these notes to see which nodes are reachable.
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {
@@ -214,7 +215,7 @@ func (p *process) config() cluster.Config {
 		c.LogStore = storage.Bolt
 	}
 	if r.Spill > 0 {
-		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // Payloads get an eighth.
+		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // A node gives an eighth of its memory to payloads.
 	}
 	return c
 }
@@ -261,7 +262,7 @@ func (m *machine) crash(powerLoss bool) {
 		p.end(powerLoss)
 		go func() {
 			if p.shutdown() == nil {
-				_ = os.RemoveAll(old) // The run's whole directory is removed later anyway.
+				_ = os.RemoveAll(old) // Ignore the error, because the run's whole directory is removed later anyway.
 			}
 		}()
 	}
@@ -285,7 +286,7 @@ func (m *machine) become(r role) {
 	m.run.ledger.expectVoters(m.run.count(voter))
 }
 
-// copyDir copies a directory, and skips files that disappear meanwhile. The garbage collector
+// copyDir copies a directory. It skips files that disappear during the copy, because the garbage collector
 // removes payload files even while the nodes are paused.
 func copyDir(to, from string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {

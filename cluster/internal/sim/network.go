@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// network connects the processes with streams that behave like TCP: data arrives in order after a
-// random delay, and what is sent into a partition arrives when that heals.
+// network connects the processes with streams that behave like TCP. Data arrives in order after a random
+// delay. Data that is sent during a partition arrives when the partition heals.
 type network struct {
 	dice  *dice
 	delay time.Duration
@@ -22,7 +22,7 @@ type network struct {
 	listeners map[string]*listener
 	conns     []*conn
 	cuts      map[direction]bool
-	refused   map[direction]bool       // from the caller to the callee
+	refused   map[direction]bool       // the directions in which dials fail, from the caller to the callee
 	dialLost  atomic.Bool              // An attempt to connect got no response since the last check.
 	extra     map[string]time.Duration // added to the delay of whatever a machine sends
 }
@@ -101,7 +101,8 @@ type host struct {
 	silent bool // The machine has lost power, so its peers get no reset.
 }
 
-// end closes the connections of a process. After a power loss, its peers notice only at [host.reboot].
+// end closes the connections of a process. After a power loss, the peers do not notice that the
+// connections are closed until [host.reboot] is called.
 func (h *host) end(powerLoss bool) {
 	h.net.change(func() {
 		h.dead, h.silent = true, h.silent || powerLoss
@@ -163,7 +164,7 @@ func (h *host) connect(to string) (net.Conn, error) {
 	caller.peer, callee.peer, caller.dialed = callee, caller, true
 	n.conns = append(slices.DeleteFunc(n.conns, func(c *conn) bool { return c.closed && c.peer.closed }), caller, callee)
 	if refused {
-		callee.closeLocked() // A proxy accepts the connection, and then closes it.
+		callee.closeLocked() // Behave like a proxy, which accepts the connection and then closes it.
 	} else {
 		l.backlog <- callee
 	}

@@ -15,8 +15,8 @@ const (
 	topicSpool = "fanout"
 	topicName  = "events"
 
-	filteredQueue  = "filtered"  // Its filter keeps changing.
-	sometimesQueue = "sometimes" // It is subscribed and unsubscribed in turns.
+	filteredQueue  = "filtered"  // The filter of this queue's subscription keeps changing.
+	sometimesQueue = "sometimes" // This queue is alternately subscribed and unsubscribed.
 )
 
 // steadyQueues are always subscribed, without a filter.
@@ -65,8 +65,8 @@ func subscription(queue string, to interest, revision uint64) fsm.Command {
 	return c
 }
 
-// publish publishes a few events, and retries the keyed ones until they are acknowledged. It may
-// then repeat those.
+// publish publishes a few events, and retries the keyed events until they are acknowledged. Sometimes it
+// then publishes the keyed events again.
 func (c *client) publish() {
 	events := make([]*publication, 1+c.dice.below(3))
 	for i := range events {
@@ -82,7 +82,7 @@ func (c *client) publish() {
 	}
 }
 
-// publishOnce makes one attempt, and returns the events that need another.
+// publishOnce makes one attempt to publish the events, and returns the events that must be retried.
 func (c *client) publishOnce(events []*publication) (open []*publication) {
 	commands := make([]fsm.Command, len(events))
 	for i, p := range events {
@@ -115,7 +115,8 @@ func (c *client) resubscribe() {
 	}
 }
 
-// auditTopic receives all copies and checks them. The clients must have stopped.
+// auditTopic receives all messages from the subscribed queues and checks them against the ledger. The
+// clients must have stopped.
 func (c *client) auditTopic() error {
 	if c.run.Publishers == 0 {
 		return nil
@@ -123,7 +124,7 @@ func (c *client) auditTopic() error {
 	copies := map[string][]fsm.Delivery{}
 	for _, queue := range subscribers {
 		for page := 0; ; page++ {
-			// The receive key makes a repeat of the audit find the same messages.
+			// Use a receive key, so that a repeated audit gets the same messages.
 			out := c.do(fsm.Command{
 				Op: fsm.OpReceiveMany, Spool: topicSpool, Queue: queue, Count: fsm.MaxReceiveCount, MaxBytes: 1 << 20,
 				HasLease: true, LeaseSeconds: 3600, ReceiveKey: fsm.FingerprintOf(fmt.Sprint(page)),

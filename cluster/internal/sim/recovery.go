@@ -13,7 +13,7 @@ import (
 const (
 	// recoveryTime is how long each stage of a recovery may take after all faults have ended.
 	recoveryTime = time.Minute
-	// stuckTime is how long a follower may be stuck before its leader must know.
+	// stuckTime is how long a follower may be stuck before its leader must stop counting it as healthy.
 	stuckTime = 10 * time.Second
 )
 
@@ -34,7 +34,7 @@ func (r *run) settle() bool {
 		r.eventually(r.finishRemovals) &&
 		r.eventually(r.ensureQueues) &&
 		r.eventually(r.ensureTopic) &&
-		(r.small == nil || r.eventually((&client{run: r}).drain)) && // The state must fit the small disk.
+		(r.small == nil || r.eventually((&client{run: r}).drain)) && // Drain the queues, so that the state fits the small disk.
 		r.eventually(r.converged) &&
 		r.checkTenants()
 	r.enlargeDisk()
@@ -75,7 +75,8 @@ func (r *run) finish() {
 	}
 }
 
-// eventually repeats a condition until it holds. Like a supervisor, it restarts the nodes that exit.
+// eventually calls condition until it returns nil. Meanwhile it restarts the nodes that exit, as a
+// supervisor would.
 func (r *run) eventually(condition func() error) bool {
 	for end := time.Now().Add(recoveryTime); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
 		for _, m := range r.machines {
@@ -152,7 +153,7 @@ func (r *run) converged() error {
 			r.violate(ruleStates, "%s and %s have different states at index %d", m.name, leader.machine.name, got.AppliedIndex)
 		case err != nil:
 			return fmt.Errorf("%s is not ready: %w", m.name, err)
-		case p != leader && got.State != "Follower": // After a failed transfer, a candidate accepts entries too.
+		case p != leader && got.State != "Follower": // A failed transfer can leave a node that accepts entries but is still a candidate.
 			return fmt.Errorf("%s is a %s", m.name, got.State)
 		case !slices.Equal(got.Voters, want.Voters):
 			return fmt.Errorf("the voters are %v for %s, but %v for the leader", got.Voters, m.name, want.Voters)
@@ -164,8 +165,9 @@ func (r *run) converged() error {
 	return nil
 }
 
-// linked requires every node to reach all others. Two nodes learn that a partition has healed only
-// when one of them repeats its dial, whereas a node that restarts dials at once.
+// linked returns an error unless every node reaches all the others. This can take a while after a
+// partition has healed, because two nodes notice the healing only when one of them repeats its dial. A
+// node that restarts, in contrast, dials at once.
 func (r *run) linked() error {
 	all := r.processes()
 	for _, p := range all {
@@ -210,8 +212,9 @@ func (r *run) watchHealth(tick func()) {
 	}
 }
 
-// checkHealth requires the leader not to count a stuck node as healthy. The leader's survey takes
-// time, so a node is still stuck only if it has applied nothing in the meantime.
+// checkHealth requires that the leader does not count a stuck node as healthy. candidates holds the
+// earlier status of each node that seemed stuck. Getting the leader's overview takes time, so a candidate
+// counts as stuck only if it has still applied nothing afterwards.
 func (r *run) checkHealth(leader *process, candidates map[*process]cluster.Status) {
 	o, mayBeHealthy := leader.Overview(context.Background()), 0
 	var stuck []cluster.Status

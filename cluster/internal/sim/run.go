@@ -73,10 +73,10 @@ type run struct {
 	failure   atomic.Pointer[violation]
 	failed    chan struct{}
 
-	// Only the current step uses these.
+	// Only the current step of the schedule uses these fields.
 	clients *clients
 	blocked *blockedPoll
-	it      *machine // the subject of the latest step
+	it      *machine // the machine that the target "it" refers to: the subject of the latest step
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
 	tenure  *tenure  // nil if a fault since the last check justifies an election
@@ -121,7 +121,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 	return r.report
 }
 
-// maxStepTime is how much longer than its duration a step may take.
+// maxStepTime is how long a step may run beyond the duration that the schedule gives it.
 const maxStepTime = 10 * time.Minute
 
 // take runs a step with a timeout, unless a rule is already broken.
@@ -133,7 +133,8 @@ func (r *run) take(step Step, do func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Transfers and failovers are timed with all links up, but a backup must be complete at once.
+		// Wait until all links are up again, so that the time limits of transfers and failovers do not include
+		// reconnecting. Do not wait before a backup, which must be complete even while links are down.
 		if r.calm && step.Verb != "backup" && r.net.dialLost.Swap(false) {
 			r.eventually(r.linked)
 		}
@@ -183,7 +184,7 @@ func (r *run) removalAsked(m *machine) bool {
 	return asked
 }
 
-// where returns the machines that match, except the spares.
+// where returns the machines for which match is true. It never returns a spare machine.
 func (r *run) where(match func(*machine) bool) (found []*machine) {
 	for _, m := range r.machines {
 		if m.role != spare && match(m) {

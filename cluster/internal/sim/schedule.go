@@ -34,16 +34,16 @@ type Setup struct {
 	Fsync         time.Duration // the average duration of an fsync
 	Producers     int
 	Consumers     int
-	Publishers    int           // They publish to a topic while another client changes its subscriptions.
-	TenantWorkers int           // They send and receive in a queue that limits its tenants.
+	Publishers    int           // the number of clients that publish to a topic while another client changes its subscriptions
+	TenantWorkers int           // the number of clients that send and receive in a queue with a lease limit per tenant
 	Think         time.Duration // the longest pause between two requests of a client
-	Payload       int           // the largest size, in bytes
+	Payload       int           // the largest payload size, in bytes
 	Spill         int64         // how many bytes of payloads a node keeps in memory; 0 means all
 	Bolt          bool          // The log is in Bolt instead of the WAL.
 	FreeMiB       uint64        // the free space of each disk; below 2,048, a leader keeps no extra log for absent nodes
 }
 
-// flags sets the defaults, and returns the flags that change them.
+// flags sets the fields of s to their defaults, and returns a flag set that writes to those fields.
 func (s *Setup) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("cluster", flag.ContinueOnError)
 	f.SetOutput(io.Discard)

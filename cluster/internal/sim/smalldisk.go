@@ -20,8 +20,8 @@ func (s Schedule) NeedsMounts() bool {
 	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Verb == "small-disk" })
 }
 
-// shrinkDisk restarts one voter of three or more on a small disk, if its data fits. The disk stays
-// small until the end of the next check.
+// shrinkDisk restarts a voter on a small disk, if the cluster has at least three voters and the voter's
+// data fits. The disk stays small until the end of the next check.
 func shrinkDisk(m *machine, _ Step) {
 	r := m.run
 	if !r.mayMount || r.small != nil || m.role != voter || r.count(voter) < 3 || r.count(joining, replacing, leaving) > 0 {
@@ -36,7 +36,7 @@ func shrinkDisk(m *machine, _ Step) {
 	}
 }
 
-// moveDir gives the machine a copy of its data directory.
+// moveDir switches the machine to a new copy of its data directory.
 func (m *machine) moveDir() {
 	r, from := m.run, m.dir
 	m.dir = r.newDir(m.name)
@@ -49,7 +49,7 @@ func (m *machine) moveDir() {
 	}
 }
 
-// diskSpace is what a node is told about its disk.
+// diskSpace returns the free space and the size of the disk as the node sees them.
 func (p *process) diskSpace(dir string) (free, size uint64, err error) {
 	free, size = p.machine.run.FreeMiB<<20, 1<<41
 	if p.onSmallDisk {

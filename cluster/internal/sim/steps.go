@@ -55,7 +55,7 @@ var verbs = map[string]verb{
 	"replace":  {"NODES", fault(replace)},
 }
 
-// each applies a step to each of its machines.
+// each returns a step function that calls f for each machine that the step targets.
 func each(f func(*machine, Step)) func(*run, Step) {
 	return func(r *run, s Step) {
 		for _, m := range r.aim(s.Targets[0]) {
@@ -64,7 +64,7 @@ func each(f func(*machine, Step)) func(*run, Step) {
 	}
 }
 
-// fault is like each, for a step after which the cluster may be unavailable.
+// fault is like [each], for a step after which the cluster may be unavailable.
 func fault(f func(*machine, Step)) func(*run, Step) {
 	return each(func(m *machine, s Step) {
 		m.run.blame(m)
@@ -117,7 +117,7 @@ func (r *run) aim(target string) []*machine {
 	return found
 }
 
-// await waits for an event. Without a duration, the event must happen.
+// await waits for the step's event. If the step has no duration, the run fails unless the event happens.
 func (r *run) await(s Step) {
 	timeout := s.Duration
 	if timeout == 0 {
@@ -211,7 +211,7 @@ func (r *run) mayLoseAll(m *machine) bool {
 	return len(endangered) == 0 || r.mayLose(m, endangered, false)
 }
 
-// remove asks a node to remove a voter. The next check repeats that until it has happened.
+// remove asks a node to remove the voter m. The next check repeats the request until m has been removed.
 func remove(m *machine, _ Step) {
 	r := m.run
 	if left := r.count(voter) - 1; m.role != voter || left <= r.count(replacing) || left < 2 && r.hasWrongClock() || !r.mayLoseAll(m) {
@@ -232,8 +232,9 @@ func replace(m *machine, _ Step) {
 	}
 }
 
-// maxTransferTime returns a limit that is below the time that a leader may be silent, plus the
-// network's delays.
+// maxTransferTime returns how long a leadership transfer may take without faults. The limit is a fixed
+// time plus an allowance for the network's delays. The fixed time is shorter than the time for which a
+// leader may be silent, so a transfer that relies on that timeout exceeds the limit.
 func (r *run) maxTransferTime() time.Duration { return 600*time.Millisecond + 20*r.Link }
 
 // transfer moves leadership to a machine. Without faults, that must succeed in one election.
@@ -249,12 +250,13 @@ func (r *run) transfer(to *machine) {
 		})
 	default:
 		_, err := p.Transfer(context.Background(), to.name)
-		// A node may begin to repair its own damage at any time, and cannot lead until it has finished.
+		// Allow a refusal if the target has damaged payloads. Such a node may begin its repair at any time, and
+		// cannot lead until the repair has finished.
 		refusal, refused := errors.AsType[*cluster.Refusal](err)
 		repairing := refused && refusal.Reason == cluster.RefusedBehind && to.damaged
 		if err != nil && !repairing || time.Since(begun) > r.maxTransferTime() {
 			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
 		}
-		r.calm = false // The other nodes need a moment to learn of it.
+		r.calm = false // The other nodes need a moment to learn of the new leader.
 	}
 }

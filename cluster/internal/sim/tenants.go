@@ -14,12 +14,13 @@ import (
 // The queues with tenants have their own spool, so that the other clients do not notice them.
 const (
 	tenantSpool  = "tenants"
-	sharedQueue  = "shared"  // Workers compete for its slots.
-	blockedQueue = "blocked" // Its only slot stays taken from one check to the next.
+	sharedQueue  = "shared"  // Workers compete for this queue's slots, that is, for the leases that each tenant may hold.
+	blockedQueue = "blocked" // This queue allows one lease per tenant, and that lease is held from one check to the next.
 
 	sharedLimit = 2
-	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. It is shorter than
-	// the interval of the leader's periodic check, which would hide a missing wake-up.
+	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. It is shorter than the
+	// interval of the leader's periodic check, because that check also wakes the poll and would hide a missing
+	// wake-up.
 	wakeTime = 100 * time.Millisecond
 )
 
@@ -154,7 +155,8 @@ func (c *client) poll(p *blockedPoll) {
 	}
 }
 
-// freePoll requires the long poll to sleep while the slot is taken, and to be served once it is free.
+// freePoll checks that the blocked long poll sleeps while the tenant's only lease is held. It then acks
+// that lease, and checks that the poll is served.
 func (r *run) freePoll() bool {
 	p, c := r.blocked, &client{run: r}
 	var wakes int64

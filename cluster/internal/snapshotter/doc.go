@@ -1,12 +1,12 @@
-// Package snapshotter decides when a node compacts its payload files and takes a snapshot, and how
-// much of the log it keeps.
+// Package snapshotter decides when a node compacts its payload files and takes a snapshot, and how much of
+// the log it keeps.
 //
 // Invariants:
 //
-//   - The cost of all snapshots is linear in the bytes written, because a snapshot is due only
-//     after the log or the waste has grown by the size of the last one. An idle node and a low
-//     disk are exceptions.
-//   - Each compaction step is followed by a snapshot, because only that frees the files which the
+//   - The cost of all snapshots is linear in the bytes written. This holds because a snapshot is due only
+//     after the log, or the unused space in payload files, has grown by the size of the last snapshot. The
+//     exceptions are an idle node and a disk that is low on space.
+//   - Each compaction step is followed by a snapshot, because only a snapshot frees the files that the
 //     step has emptied.
 //   - The log is never cut beyond the last snapshot or the applied index.
 //

@@ -25,8 +25,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// These constants bound the number of log entries kept behind a snapshot. A nearly full disk
-// keeps fewer.
+// These constants bound how many log entries a node keeps although a snapshot covers them. A node with a
+// nearly full disk keeps fewer than MinTrailing.
 const (
 	MinTrailing = 128
 	MaxTrailing = 1 << 20
@@ -35,9 +35,11 @@ const (
 const (
 	snapshotCheckInterval = time.Second
 	snapshotRetry         = 10 * time.Second
-	// On a low disk, the pause between snapshots that free little is this many times as long as the last one took.
+	// snapshotRests spaces out the snapshots that free little on a nearly full disk. The pause before such a
+	// snapshot is snapshotRetry plus this many times as long as the previous snapshot took.
 	snapshotRests = 10
-	// The pause between surveys of the payload files is this many times as long as the last one took.
+	// surveyPauseFactor spaces out the surveys of the payload files. The pause after a survey is this many
+	// times as long as the survey took.
 	surveyPauseFactor = 200
 )
 
@@ -77,7 +79,7 @@ func New(cfg Config) *Scheduler { return &Scheduler{cfg: cfg} }
 // Saving reports whether this node is taking a snapshot.
 func (s *Scheduler) Saving() bool { return s.saving.Load() }
 
-// lastSnapshot describes the last snapshot that this node took or started on.
+// lastSnapshot describes the last snapshot that this node took, or loaded at startup.
 type lastSnapshot struct {
 	log      int64 // bytes ever appended to the log at that time
 	entries  int64 // entries ever appended to the log at that time
@@ -93,9 +95,9 @@ type Growth struct {
 	Any   bool  // a snapshot would free something, however little
 }
 
-// idleDetector notices that the log has stopped growing. Its limits are absolute. With relative
-// limits, a node under a light but steady load would take early snapshots and write more for
-// each send.
+// idleDetector notices that the log has stopped growing. It uses fixed thresholds. With thresholds
+// relative to the size of the state, a node under a light but steady load would count as idle, take early
+// snapshots, and write more bytes for each send.
 type idleDetector struct {
 	bytes  int64 // the growth at the previous check
 	checks int   // consecutive checks at which the log had hardly grown
@@ -106,8 +108,9 @@ const (
 	restChecks = 30
 )
 
-// due reports whether the node is idle and its log is long enough for an early snapshot. An
-// idle node can afford one, and its next start replays less. Call it once for each check.
+// due reports whether the node is idle and its log is long enough for an early snapshot. An idle node can
+// afford such a snapshot, which shortens the replay at its next start. Call due once for each periodic
+// check.
 func (r *idleDetector) due(g Growth, minBytes int64) bool {
 	if r.checks++; g.Bytes-r.bytes >= restBytes {
 		r.checks = 0
@@ -116,21 +119,23 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
 }
 
-// drainDetector notices that payloads leave memory faster than the log grows. The log and the next
-// snapshot together then get smaller with every check that the snapshot waits.
-type drainDetector struct{ inMemory, logBytes int64 } // at the previous check
+// drainDetector notices when payloads leave memory faster than the log grows. Postponing the snapshot then
+// pays off, because the combined size of the log and the next snapshot keeps shrinking.
+type drainDetector struct{ inMemory, logBytes int64 } // the sizes at the previous check
 
-// check reports whether waiting has paid since the previous call.
+// check reports whether the payloads in memory have shrunk by more than the log has grown since the
+// previous call.
 func (d *drainDetector) check(inMemory, logBytes int64) bool {
 	draining := d.inMemory-inMemory > logBytes-d.logBytes
 	*d = drainDetector{inMemory, logBytes}
 	return draining
 }
 
-// Run takes a snapshot whenever one is due. On a low disk, one is due as soon as it frees anything.
+// Run takes a snapshot whenever one is due. If the disk is low on space, a snapshot is due as soon as it
+// would free anything.
 func (s *Scheduler) Run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.cfg.Replica.PayloadMark())
-	again := time.Now() // when a snapshot may next be taken although it frees little
+	again := time.Now() // the earliest time for the next snapshot that frees only a little
 	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
 	var idle idleDetector
 	var drain drainDetector
@@ -151,7 +156,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			rested := time.Now().After(again)
 			needed = needed || g.Bytes >= g.Limit/4 || g.Any && rested
 			if rested && !needed {
-				runtime.GC() // This frees the files that a backup or a transfer held until now.
+				runtime.GC() // Collecting deletes the payload files that a finished backup or transfer was still holding.
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
@@ -181,12 +186,13 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 	}
 }
 
-// Measure returns the growth since the last snapshot, and updates the disk reserve for the next.
+// Measure returns the growth since the last snapshot, and updates the disk reserve for the next snapshot.
 //
 // A snapshot is due when the log has grown by the size of the last snapshot, or when the payload files
-// have that many unused bytes. Unless disk space is short, the unused bytes must also be a quarter of
-// the backlog. That gives files time to become entirely unused, which saves copying. A snapshot must
-// also free as much as the new payloads in memory that it would write again.
+// have that many unused bytes. Unless disk space is short, the unused bytes must also reach a quarter of
+// the payload bytes on disk. This delay gives files time to become entirely unused, which saves copying. A
+// snapshot would write the new payloads in memory again, so it is due only if it also frees at least their
+// size.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,7 +219,7 @@ func (s *Scheduler) Measure() Growth {
 	return g
 }
 
-// entryHeaderBytes is about what a log entry takes beside its commands.
+// entryHeaderBytes is the approximate size of a log entry without its commands.
 const entryHeaderBytes = 72
 
 // withHeaders returns a snapshot's size plus the size of the log entries' headers, but adds at most
@@ -252,15 +258,15 @@ func (s *Scheduler) Compact() error {
 		return err
 	}
 	if waste != (backlog.Waste{}) || s.cfg.Disk.Low() {
-		runtime.GC() // A file is deleted when it is collected, which can take minutes on an idle node.
+		runtime.GC() // A payload file is deleted when its object is garbage collected, which could take minutes on an idle node.
 	}
 	s.noteSnapshot(logBytes, payloads)
 	return nil
 }
 
-// reclaim frees the payloads that only the last snapshot still needs, so that the next snapshot
-// can fit. It lists the files before it takes the image, because a newer snapshot from the
-// leader may be arriving.
+// reclaim frees the payloads that only the last snapshot still needs, so that the next snapshot can fit.
+// It lists that snapshot's files before it takes the image of the state. In the opposite order, the list
+// could belong to a snapshot from the leader that is newer than the image.
 func (s *Scheduler) reclaim() {
 	kept := s.cfg.Replica.Payloads().Kept()
 	newest, err := s.cfg.Store.Snapshots.List()
@@ -281,7 +287,8 @@ func (s *Scheduler) copySparse(step backlog.Step) {
 	}
 }
 
-// noteSnapshot records the newest snapshot, which was begun when logBytes had been appended.
+// noteSnapshot records the newest snapshot. logBytes is the total of bytes that had been appended to the
+// log when that snapshot began, and payloads describes the payloads at that time.
 func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -291,17 +298,18 @@ func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 	}
 }
 
-// keep returns how much of the log to keep for followers after a snapshot. Normally that is as much as
-// the log grows between two snapshots. While a member lags, keep adds the size of the backlog, as far
-// as the disk has space. On a nearly full disk, it keeps only enough for followers that are up to
-// date.
+// keep returns how much of the log to keep for followers after a snapshot. Normally that is as much as the
+// log grows between two snapshots. While a member lags, the amount is increased by the size of the
+// payloads on disk, as far as the disk has space. On a nearly full disk, the amount is only enough for
+// followers that are up to date.
 func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	if s.cfg.Disk.Low() {
 		return s.cfg.MinBytes / 4, 1
 	}
 	bytes = s.limit()
 	if s.peerLags(bytes) {
-		// The log grows by the limit, and by up to half as much again, before the next snapshot.
+		// Leave space for the log to grow until the next snapshot. It grows by the snapshot limit, and by up to
+		// half of that limit more.
 		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
 	}
 	if s.cfg.Disk.Spare() < 0 {
@@ -313,15 +321,15 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 // trailing converts the amount of log to keep into a number of entries.
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
-	if s.awaited() { // Raft sends a snapshot only if the first entry is gone.
+	if s.awaited() { // Remove at least the first entry, because Raft sends a snapshot only if that entry is gone.
 		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
 	}
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)
 }
 
 // awaited reports whether this node is the leader and a member is waiting for a newer snapshot. Such a
-// member's disk is too full for both the entries and the last snapshot. A newer snapshot may be small
-// enough, but an idle cluster would never take one.
+// member's disk is so full that it can store neither the missing entries nor the last snapshot. A newer
+// snapshot may be small enough, but an idle cluster would never take one without this check.
 func (s *Scheduler) awaited() bool {
 	return s.cfg.Raft.IsLeader() && slices.ContainsFunc(s.cfg.Raft.Peers(), func(id member.ID) bool {
 		v, up := s.cfg.Mesh.View(id)
@@ -329,7 +337,7 @@ func (s *Scheduler) awaited() bool {
 	})
 }
 
-// cutLog removes log entries that the last snapshot kept, if the disk can no longer spare them or
+// cutLog removes log entries that the last snapshot covers, if the disk no longer has space for them or
 // their files are damaged. Raft would remove them only after another snapshot.
 func (s *Scheduler) cutLog() {
 	log := s.cfg.Store.Cache
@@ -360,9 +368,11 @@ func (s *Scheduler) peerLags(bytes int64) bool {
 	})
 }
 
-// snapshotTurn staggers the nodes' snapshots, which fall due together and would slow down the
-// whole cluster. A node gives each lower-ranked node two checks to report that it has begun,
-// and stops waiting once its own snapshot is well overdue.
+// snapshotTurn reports whether it is this node's turn to take a snapshot. The nodes take turns because
+// their snapshots fall due together and would slow down the whole cluster. free counts the consecutive
+// checks at which a snapshot was due and no peer was writing one. A node waits two such checks for each
+// lower-ranked node, so that node has time to report that it has begun. The wait ends early once the
+// node's own snapshot is well overdue.
 func snapshotTurn(free, rank int, grown, limit int64) bool {
 	return free > 2*rank || grown >= limit+limit/2
 }
@@ -398,8 +408,9 @@ func (s *Scheduler) Take(keepBytes int64, keepEntries uint64) error {
 	if err := r.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
 	}
-	// After a start, Raft takes no snapshot until it has applied an entry, and a cluster that rejects
-	// sends may never write one. Renewing a lease that does not exist adds one and changes nothing.
+	// After a start, Raft takes no snapshot until it has applied an entry, and a cluster that rejects sends
+	// may never write an entry. Renew a lease that does not exist, because that command adds an entry and
+	// changes nothing.
 	if _, err := s.cfg.Propose(context.Background(), &fsm.Command{Op: fsm.OpRenew, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Lease}}); err != nil {
 		return fmt.Errorf("the node has applied no log entry since it started, and cannot add one: %w", err)
 	}

@@ -1,12 +1,13 @@
-// Package stalecopy decides which process may act as a cluster member when a data directory
-// has been restored from an old copy or cloned. It does no I/O and reads no clock.
+// Package stalecopy decides which process may act as a cluster member when a data directory has been
+// restored from an old copy or cloned. It does no I/O and reads no clock.
 //
 // Invariants:
 //
 //   - A node uses Raft with at most one process per member at a time.
-//   - A restarted process is provisional until it knows a leader. It uses Raft only with
-//     members that accepted it, and only after every reachable voter has replied.
-//   - Only a provisional process retires, and only on an objection from a peer that it accepts.
+//   - A restarted process is provisional until it knows a leader. It uses Raft only with members that
+//     accepted it, and only after every reachable voter has replied.
+//   - A process retires (stops to protect the cluster's data) only while it is provisional, and only if
+//     the objection comes from a peer that the process itself accepts.
 //   - A provisional or rejected process changes no [Record].
 //
 // DESIGN.md gives the reasons and the limits.

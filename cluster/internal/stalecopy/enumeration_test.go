@@ -14,10 +14,10 @@ import (
 // condition is the initial situation of one member.
 type condition struct {
 	name     string
-	running  bool   // The original never stopped.
-	original phase  // If the original stopped, whether it is started again.
-	lagging  bool   // It was down, intact, while the entries were acknowledged.
-	copyAt   uint64 // A copy taken at this index is started too; 0 means none.
+	running  bool   // The member's original process never stopped.
+	original phase  // If the original process stopped, this says whether it is started again.
+	lagging  bool   // The member kept its directory, but was down while the entries were acknowledged.
+	copyAt   uint64 // If not 0, a copy of the directory that was taken at this index is started too.
 	inPlace  bool   // The copy replaces the original at its address.
 }
 
@@ -88,7 +88,7 @@ func newWorld(cs [3]condition) world {
 // explorer visits every state that the starts, pings, timeouts and elections can reach.
 type explorer struct {
 	t      *testing.T
-	orders map[string]float64 // For each state, the number of orders in which it can end; 0 while it is being visited.
+	orders map[string]float64 // the number of step sequences from each state to a final state; 0 while the state is being visited
 	path   []world
 
 	ends, undetectable int
@@ -145,9 +145,10 @@ func (e *explorer) visit(w world) (orders float64) {
 	return orders
 }
 
-// safe checks the invariants of a state. It returns false in the two cases that the design documents
-// as limits. In the first, a quorum lacks acknowledged entries, and no node that has them could
-// object. In the second, copies formed a quorum of their own while the originals were down.
+// safe checks the invariants of a state. It returns false in the two cases that the design documents as
+// limits:
+//   - A quorum lacks acknowledged entries, and no node that has those entries could object.
+//   - Copies formed a quorum of their own while the originals were down.
 func (e *explorer) safe(w world) bool {
 	for i := range w.procs {
 		p := &w.procs[i]
@@ -205,7 +206,7 @@ func (e *explorer) checkEnd(w world) {
 		e.fail(w, "a quorum was started on intact directories, and there is no leader")
 	}
 
-	// A careless operator reinstates and starts whatever retired.
+	// A careless operator reinstates and starts every process that retired.
 	careless := w
 	for i, p := range w.procs {
 		if p.phase == retired {
@@ -227,7 +228,7 @@ func (e *explorer) checkEnd(w world) {
 				w = w.reinstate(i).boot(i)
 			case p.phase == down:
 				w = w.boot(i)
-			case attempt == 2: // Nothing that a copy left behind may harm a later restart.
+			case attempt == 2: // Restart once more, to check that no record left by a copy harms a later restart.
 				w = w.halt(i, down).boot(i)
 			}
 		}
@@ -238,7 +239,7 @@ func (e *explorer) checkEnd(w world) {
 	}
 }
 
-// settle follows one order of steps to its end.
+// settle repeatedly takes the first possible step until no step is left, and returns the final state.
 func (e *explorer) settle(w world) world {
 	for range 1000 {
 		w.pairs(func(i, j int) {
@@ -257,7 +258,8 @@ func (e *explorer) settle(w world) world {
 	return w
 }
 
-// TestEnumeration checks every combination of conditions, up to the naming of the members.
+// TestEnumeration checks every combination of conditions, except those that differ only in the members'
+// names.
 func TestEnumeration(t *testing.T) {
 	var scenarios, states, ends, undetectable int
 	var orders float64

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Probe asks whichever process of the member listens at an address for its report. It may
-// block. An empty address means that the guard knows none.
+// Probe requests the report of the member's process that listens at an address, whichever process that is.
+// It may block. An empty address means that the guard knows no address.
 type Probe func(address string) (r Report, reached bool)
 
 // Guard holds one node's view of the other members' processes, and their verdicts on the
@@ -25,21 +25,22 @@ type Guard struct {
 
 	standing Standing
 	retired  bool
-	graceEnd time.Time // A provisional node waits for unreachable voters until then.
+	graceEnd time.Time // A provisional node waits for unreachable voters until this time.
 }
 
 // peer is the state kept in memory for another member.
 type peer struct {
 	chosen  bool    // Some process is accepted as this member.
-	start   int64   // The start that identifies that process.
-	address string  // Its peer address, if known.
-	reply   Verdict // Its latest verdict on this node, or 0.
-	told    int64   // The last process of this member that was told it is stale.
+	start   int64   // The start number that identifies the accepted process.
+	address string  // The peer address of the accepted process, if known.
+	reply   Verdict // The accepted process's latest verdict on this node, or 0.
+	told    int64   // The start number of this member's last process that received the verdict Stale.
 	vouched bool    // Some process of this member has accepted this node.
 }
 
-// New returns the guard of a node that has the saved records. The node is provisional if it
-// restarted on existing data. grace is how long it then waits for unreachable voters.
+// New returns a node's guard, initialized with the records that the node has saved. The node is
+// provisional if it restarted on existing data. grace is how long a provisional node waits for unreachable
+// voters.
 func New(records map[member.ID]Record, restarted bool, grace time.Duration, now time.Time) *Guard {
 	g := &Guard{
 		grace: grace, records: make(map[member.ID]Record), peers: make(map[member.ID]peer),
@@ -54,8 +55,9 @@ func New(records map[member.ID]Record, restarted bool, grace time.Duration, now 
 	return g
 }
 
-// Request judges a process that called this node from an address, which may be empty.
-// It uses the probe only if the process is not the accepted one.
+// Request judges a process that has sent a request to this node. address is the peer address of that
+// process, and may be empty. Request calls probe only if the process is not already the accepted process
+// of its member.
 func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -75,8 +77,9 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	return verdict
 }
 
-// Response judges a process that this node dialed, and records that process's verdict on this
-// node. If retire is true, this node must stop. It uses the probe as Request does.
+// Response judges a process that this node dialed, and records reply, which is that process's verdict on
+// this node. If retire is true, this node must stop. Response calls probe in the same case as
+// [Guard.Request].
 func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time, probe Probe) (verdict Verdict, retire bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -86,7 +89,7 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	g.choose(r, address)
 	p := g.peers[r.Member]
 	if reply == Accept && !p.vouched { // Each member extends the grace period only once. Otherwise a crash loop would extend it forever.
-		p.vouched, g.graceEnd = true, now.Add(g.grace) // Other members may be starting at the same moment.
+		p.vouched, g.graceEnd = true, now.Add(g.grace) // Extend the grace period, because other members may be starting at the same moment.
 	}
 	p.reply = reply
 	g.peers[r.Member] = p
@@ -94,8 +97,8 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	return Accept, g.retired && reply.Objects()
 }
 
-// judge decides whether a process may act as its member. reply is its verdict on this node,
-// or 0 if it gave none.
+// judge decides whether the process that sent r may act as its member. reply is that process's verdict on
+// this node, or 0 if it gave none.
 func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	rivals := g.findRivals(r, probe)
 	record := g.records[r.Member]
@@ -111,8 +114,8 @@ func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	case slices.ContainsFunc(rivals, better):
 		return Wait
 	case reply.Objects() && g.standing == Established:
-		// The process rejects this node, so it belongs to a set of copies that has its own copy of
-		// this node.
+		// The process rejects this established node. It must therefore belong to a cluster of copies in which
+		// another process acts as this node.
 		return Wait
 	}
 	return Accept
@@ -141,9 +144,9 @@ func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	}
 }
 
-// caughtUp reports whether a stale process joined a working quorum while this node was down,
-// and has already received this node's objection. Rejecting it any longer would only exclude
-// this node from the cluster.
+// caughtUp reports whether a stale process joined a working quorum while this node was down, and has
+// already received this node's objection. If this node kept rejecting such a process, it would only
+// exclude itself from the cluster.
 func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
@@ -178,7 +181,8 @@ func (g *Guard) choose(r Report, address string) {
 	g.records[r.Member] = Record{Start: r.latestStart(), Applied: applied, Memory: r.Memory, Address: address}
 }
 
-// Unreachable notes that a member cannot be dialed, so this node stops waiting for its decision.
+// Unreachable records that a member cannot be dialed. If the member's last verdict was Wait, this node
+// stops waiting for its final verdict.
 func (g *Guard) Unreachable(id member.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -242,8 +246,9 @@ func (g *Guard) Accepted(id member.ID) (start int64, address string, ok bool) {
 	return p.start, p.address, p.chosen
 }
 
-// Addresses returns where to look for a member, best first. The address from discovery
-// comes last, because a copy announces itself there before anyone has checked it.
+// Addresses returns the addresses at which to look for a member, best first. The address from discovery
+// comes last, because a copy announces its address through discovery before any node has checked that
+// copy.
 func (g *Guard) Addresses(id member.ID, discovered string) (addresses []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

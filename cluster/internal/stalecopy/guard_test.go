@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// These tests cover what the enumeration's model leaves out: earlier releases, long histories
-// of starts, outdated configurations and nodes that return after a copy was admitted.
+// These tests cover the cases that the model in TestEnumeration leaves out: earlier releases, long
+// histories of starts, outdated configurations, and nodes that return after a copy was admitted.
 
 const b, c member.ID = "b/1", "c/1"
 

@@ -8,9 +8,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// The model is a cluster of three members with a fixed history. First, every member reached the log
-// index in the constant early. Then copies of their directories were taken. Finally, a quorum
-// acknowledged entries up to the index in the constant acked.
+// The model is a cluster of three members with a fixed history:
+//   - First, every member reached the log index given by the constant "early".
+//   - Then copies of their directories were taken.
+//   - Finally, a quorum acknowledged entries up to the index given by the constant "acked".
 //
 // A real Guard makes every decision. The model supplies the network and the elections.
 const (
@@ -34,7 +35,7 @@ const (
 	toStart phase = iota
 	up
 	retired
-	down // It stays down until the operator acts.
+	down // The process stays down until the operator acts.
 )
 
 // proc is a machine with a directory, and the process on it.
@@ -42,14 +43,14 @@ type proc struct {
 	member   int
 	address  string
 	original bool // The directory is the member's own and not a copy.
-	stale    bool // The directory forgot acknowledged entries.
+	stale    bool // The directory lacks entries that the member had acknowledged.
 	directory
 
 	phase     phase
 	guard     *Guard
 	base      uint64
 	hasLeader bool
-	early     bool // It was up before any stale process.
+	early     bool // The process was up before any stale process.
 }
 
 func (p *proc) id() member.ID { return members[p.member] }
@@ -106,7 +107,7 @@ func (w world) key() string {
 		for _, id := range members {
 			peer, record := g.peers[id], g.records[id]
 			if g.standing == Established {
-				peer.reply = 0 // It no longer affects anything.
+				peer.reply = 0 // Leave the reply out of the key, because it no longer affects an established node.
 			}
 			b = append(b, byte(peer.start), byte(peer.reply), byte(peer.told), byte(record.Start), byte(record.Applied))
 		}
@@ -135,7 +136,7 @@ func (w world) probe(address string) (Report, bool) {
 	return Report{}, false
 }
 
-// nextStart is later than every start of a member so far.
+// nextStart returns a start number that is higher than all start numbers of the member so far.
 func (w world) nextStart(of int) (start int64) {
 	for _, p := range w.procs {
 		if p.member == of {
@@ -181,8 +182,8 @@ func (w world) ping(i, j int) (_ world, accepted bool) {
 	return w, verdict == Accept
 }
 
-// dial makes process i look for j's member as the mesh does, with j's address as the one from
-// discovery.
+// dial makes process i look for the member of process j, as the mesh does. The address of j serves as the
+// address from discovery.
 func (w world) dial(i, j int) world {
 	for _, address := range w.procs[i].guard.Addresses(w.procs[j].id(), w.procs[j].address) {
 		k := w.at(address)
@@ -216,7 +217,8 @@ func (w world) quorum(i, j int) bool {
 	return p.guard.MayUseRaft(q.id(), q.start(), p.configuration(), w.now) && q.guard.MayUseRaft(p.id(), p.start(), q.configuration(), w.now)
 }
 
-// elect gives a quorum a leader, whose log is the longer one.
+// elect simulates an election in the quorum of processes i and j. Both end up with a leader and with the
+// longer of their two logs.
 func (w world) elect(i, j int) world {
 	w = w.fork(i, j)
 	last := max(w.procs[i].last, w.procs[j].last)
@@ -243,7 +245,7 @@ func (w world) steps() (next []world) {
 		add(world{w.procs, w.now.Add(grace)})
 	}
 	w.pairs(func(i, j int) {
-		// Gossip may tell a node of a second process of a member, which it then pings.
+		// Gossip may announce a second process of a member to a node. The node then pings that process.
 		if p, q := &w.procs[i], &w.procs[j]; p.guard.peers[q.id()].start < q.start() && w.at(p.guard.peers[q.id()].address) >= 0 && p.guard.peers[q.id()].address != q.address {
 			n, _ := w.ping(i, j)
 			add(n)

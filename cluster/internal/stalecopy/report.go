@@ -11,9 +11,9 @@ import (
 type Standing uint8
 
 const (
-	Unreported  Standing = 0 // It runs a release that does not report its standing.
-	Provisional Standing = 1 // It restarted and has not known a leader yet.
-	Established Standing = 2 // It has known a leader, or it started without data.
+	Unreported  Standing = 0 // The process runs a release that does not report its standing.
+	Provisional Standing = 1 // The process restarted and has not known a leader yet.
+	Established Standing = 2 // The process has known a leader, or it started without data.
 )
 
 // Verdict is one node's answer to the question whether a process may act as a member.
@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // Its directory lacks entries or a start that the member had.
+	Stale             // The process's directory lacks log entries or a start that the member is known to have had.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -32,8 +32,8 @@ func (v Verdict) Objects() bool { return v == Stale || v == Duplicate }
 // Report is what a process says about itself.
 type Report struct {
 	Member    member.ID
-	Start     int64   // Identifies the process. It is 0 for the first release, which cannot be checked.
-	Starts    []int64 // The recent starts that its directory remembers, oldest first.
+	Start     int64   // The start number, which identifies the process. The first release sends 0, so its processes cannot be checked.
+	Starts    []int64 // The recent start numbers that the process's directory records, oldest first.
 	Standing  Standing
 	HasLeader bool   // Whether it currently knows a leader.
 	Base      uint64 // The last log index when it started.
@@ -44,15 +44,15 @@ type Report struct {
 
 // Record is what a node remembers about a member across its own restarts.
 type Record struct {
-	Start   int64  `json:"start"`             // The latest start that took part in the cluster.
-	Applied uint64 `json:"applied"`           // The highest index it applied, which was on its disk.
+	Start   int64  `json:"start"`             // The start number of the member's latest process that took part in the cluster.
+	Applied uint64 `json:"applied"`           // The highest index that the member applied. That entry was on the member's disk.
 	Memory  int64  `json:"memory,omitempty"`  // Its memory limit in bytes.
-	Address string `json:"address,omitempty"` // The peer address of that start.
+	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.
 }
 
-// lacks reports whether the process started on a directory that is older than what this node remembers
-// of the member. It compares the log as it was when the process started, because a stale copy that has
-// written entries of its own since then can reach any index.
+// lacks reports whether the process started on a directory that is older than known, this node's record of
+// the member. It uses the last log index at the start of the process and not the current one, because a
+// stale copy can reach any index by writing entries of its own.
 func (r Report) lacks(known Record) bool {
 	switch {
 	case len(r.Starts) == 0, r.Start == known.Start:
@@ -66,7 +66,8 @@ func (r Report) lacks(known Record) bool {
 	return missedStart || r.Base < known.Applied
 }
 
-// latestStart equals Start unless the process could not write its start to disk.
+// latestStart returns the last start number that the process's directory records. It equals r.Start unless
+// the process could not write its start to disk.
 func (r Report) latestStart() int64 { return r.Starts[len(r.Starts)-1] }
 
 // outranks reports whether r takes precedence over another process of the same member. Every node must

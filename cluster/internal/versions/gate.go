@@ -46,11 +46,12 @@ type Gate struct {
 // New returns a gate.
 func New(cfg Config) *Gate { return &Gate{cfg: cfg} }
 
-// adopted returns the version that the cluster has adopted. A restarted follower forwards commands
-// before it has replayed the adoption entry, so it also believes its peers.
+// adopted returns the version that the cluster has adopted. It also uses the version that peers report,
+// because a restarted follower forwards commands before it has replayed the adoption entry.
 func (g *Gate) adopted() fsm.Version { return max(g.cfg.Applied(), fsm.Version(g.reported.Load())) }
 
-// LogVersion returns the version that the log may need. No older binary starts on the data directory.
+// LogVersion returns the highest version that entries in the log may need. A binary that does not know
+// this version refuses to start on the data directory.
 func (g *Gate) LogVersion() fsm.Version {
 	return max(mesh.FirstVersion, g.cfg.Identity.Current().LogVersion, fsm.Version(g.unsaved.Load()))
 }
@@ -70,9 +71,9 @@ func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 }
 
 // dropUnsupportedTrace removes a command's trace context if the cluster's version cannot store it yet,
-// because tracing must not cause a message to be rejected. A follower cannot tell whether that is the
-// case until it has a conclusive status of the leader. Until then it returns [fsm.ErrNoLeader], so that
-// the command is retried.
+// because tracing must not cause a message to be rejected. A follower knows the cluster's version only
+// once it has a conclusive status from the leader (see [isConclusive]). Until then, the function returns
+// [fsm.ErrNoLeader], so that the command is retried.
 func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	if c.Trace == (fsm.TraceContext{}) {
 		return nil
@@ -86,14 +87,15 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	case informed:
 		c.Trace = fsm.TraceContext{}
 	default:
-		g.cfg.Mesh.LeaderLink() // This dials the leader.
+		g.cfg.Mesh.LeaderLink() // Dial the leader, so that its status arrives.
 		return fsm.ErrNoLeader
 	}
 	return nil
 }
 
-// isConclusive reports whether a leader's status would show it if the cluster had adopted trace contexts.
-// After a restart, a node has recorded that version but reports no adoption until it has replayed its log.
+// isConclusive reports whether the leader's status v reliably shows whether the cluster has adopted
+// [fsm.TraceContexts]. The status is unreliable while a restarted leader replays its log: the leader has
+// recorded that version, but does not report the adoption yet.
 func isConclusive(v *mesh.View) bool {
 	return v != nil && (v.Noted < fsm.TraceContexts || v.Commit > 0 && v.Applied >= v.Commit)
 }
@@ -106,7 +108,7 @@ func (g *Gate) Check(c *fsm.Command) error {
 		return nil
 	}
 	if c.Op == fsm.OpAdoptRules && v <= g.LogVersion() {
-		return nil // All members have recorded the version; see adopt.
+		return nil // All members have recorded the version; see [Gate.adopt].
 	}
 	behind := g.Behind(v)
 	if len(behind) == 0 && v <= fsm.BaseVersion {
@@ -121,8 +123,8 @@ func (g *Gate) Check(c *fsm.Command) error {
 	return propose.VersionUndecided{BehindError: err}
 }
 
-// Behind names the members that may not know a version. For a version up to [fsm.BaseVersion], an
-// unreachable member counts with the version that it last reported. For a later version, it always
+// Behind names the members that may not know version v. If v is at most [fsm.BaseVersion], an unreachable
+// member is judged by the version that it last reported. If v is later, an unreachable member always
 // counts as behind.
 func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 	for _, id := range g.cfg.Raft.Peers() {
@@ -137,11 +139,11 @@ func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 // Run makes the cluster adopt a new version once all members know it, until stop is closed.
 func (g *Gate) Run(stop <-chan struct{}) { lifecycle.Every(g.cfg.Interval, stop, g.adopt) }
 
-// adopt takes the leader's next step toward the last version that all members know.
+// adopt takes the leader's next step toward adopting the highest version that all members know.
 //
-// Older binaries cannot read the adoption entry, so rollback is ruled out first. The leader
-// records the version in its data directory, the others do so when they see it in the leader's
-// status, and only then does the leader propose the entry.
+// Older binaries cannot read the adoption entry, so every node must first make a rollback impossible. The
+// leader records the version in its data directory. The other members record it when they see it in the
+// leader's status. Only then does the leader propose the entry.
 func (g *Gate) adopt() {
 	if !g.cfg.Raft.Serving() {
 		return
@@ -159,8 +161,8 @@ func (g *Gate) adopt() {
 	}
 }
 
-// shared returns the last version that all members know, and the last that all have recorded.
-// Both are 0 while a member is unreachable.
+// shared returns the highest version that all members know, and the highest version that all members have
+// recorded. Both are 0 while a member is unreachable.
 func (g *Gate) shared() (v, recorded fsm.Version) {
 	v, recorded = g.cfg.Supported, g.LogVersion()
 	for _, id := range g.cfg.Raft.Peers() {
@@ -173,7 +175,8 @@ func (g *Gate) shared() (v, recorded fsm.Version) {
 	return v, recorded
 }
 
-// Follow processes a member's status. It records that member's log version in the background.
+// Follow processes a member's status. If that member has recorded a later log version, Follow records the
+// same version in this node's data directory, in the background.
 func (g *Gate) Follow(s *mesh.Status) {
 	if seen := g.reported.Load(); uint32(s.Adopted) > seen {
 		g.reported.CompareAndSwap(seen, uint32(s.Adopted))
@@ -205,9 +208,10 @@ func (g *Gate) record(v fsm.Version) error {
 	return g.cfg.Identity.Update(func(id *storage.Identity) { id.Format, id.LogVersion = storage.LastFormat, max(v, id.LogVersion) })
 }
 
-// PreambleVersion returns the version that this node sends when it connects. A Raft connection carries
-// the log, so it states the log's version if that is later than [mesh.FirstVersion]. A node that does
-// not know the version rejects the connection, so it gets no entries and can never lead.
+// PreambleVersion returns the version that this node sends when it opens a connection. A Raft connection
+// carries log entries, so its preamble states the log's version if that is later than [mesh.FirstVersion].
+// A node that does not know the version rejects the connection. Such a node therefore gets no entries and
+// can never lead.
 func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
 		return uint8(v)
@@ -215,8 +219,8 @@ func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	return peer.ProtocolVersion
 }
 
-// AcceptsPreamble reports whether this node can accept a connection of the preamble's version.
-// It records a later log version only if a member states it.
+// AcceptsPreamble reports whether this node can accept a connection of the preamble's version. If the
+// preamble states a later log version, the node records that version, but only if the sender is a member.
 func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
 	own := g.PreambleVersion(p.Kind)
 	if p.Version == own {

@@ -22,7 +22,7 @@ import (
 // search is a series of runs with consecutive seeds.
 type search struct {
 	schedule  func(seed uint64) sim.Schedule
-	limit     int // of runs; 0 means none
+	limit     int // the maximum number of runs; 0 means no limit
 	end       time.Time
 	keepGoing bool
 	out       string

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Gossip includes a node of another cluster. A new node still joins the cluster at its join
-// address, and no member saves the foreign node's address.
+// The gossip membership includes a node of another cluster. A new node must still join the cluster at its
+// join address, and no member may save the foreign node's address.
 func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

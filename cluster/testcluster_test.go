@@ -30,7 +30,7 @@ type testCluster struct {
 	names  []string
 	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
-	slow   sync.Map                     // holds the *overlapping of each node, by name; see [testCluster.overlapAt]
+	slow   sync.Map                     // maps each node's name to its *overlapping value; see [testCluster.overlapAt]
 	change func(name string, c *Config) // adjusts each node's configuration
 }
 
@@ -59,8 +59,8 @@ func newUnstartedCluster(t testing.TB, n int, change func(string, *Config)) *tes
 	return c
 }
 
-// elect starts an election as soon as all nodes have bootstrapped and are linked, because the
-// tests' election timeout is long.
+// elect starts an election as soon as all nodes have bootstrapped and connected to each other. Otherwise
+// each test would have to wait for the long election timeout.
 func (c *testCluster) elect() {
 	c.t.Helper()
 	await.Until(c.t, "all have founded the cluster and hear of each other", func() bool {
@@ -119,8 +119,8 @@ func (c *testCluster) config(name string) Config {
 	return cfg
 }
 
-// withoutTimeouts keeps a pause of the whole process from causing an election or a repeated request.
-// It suits a cluster that keeps its first leader.
+// withoutTimeouts makes the timeouts so long that a pause of the whole process causes no election and no
+// repeated request. Use it only in tests that keep their first leader.
 func withoutTimeouts(cfg *Config) {
 	t := &cfg.tuning
 	t.heartbeat, t.lease, t.rpcTimeout, t.peerTimeout, t.confirmTimeout = testTimeout, testTimeout/2, testTimeout, testTimeout, testTimeout
@@ -154,7 +154,7 @@ func (c *testCluster) stop(name string) {
 	}
 }
 
-// stopAll stops the nodes at once, so that none looks for another leader.
+// stopAll stops all nodes concurrently, so that no node waits for a new leader.
 func (c *testCluster) stopAll() {
 	done := make(chan string)
 	nodes := c.nodes

@@ -8,9 +8,9 @@ import (
 const (
 	timeStep = 100 * time.Millisecond
 
-	// One entry processes about a thousand expiries. If some have been overdue for backlogAge,
-	// the leader proposes an entry every backlogStep, which frees their memory ten times as
-	// fast.
+	// The state machine processes about a thousand expiries per log entry. If some expiries have been overdue
+	// for backlogAge, the leader proposes an entry every backlogStep instead of every timeStep. The expired
+	// state is then freed ten times as fast.
 	backlogAge  = time.Second
 	backlogStep = 10 * time.Millisecond
 )

@@ -28,8 +28,8 @@ var (
 	}
 )
 
-// maxTopicsReported bounds the number of topics that have their own series, and separately the
-// number of subscriptions.
+// maxTopicsReported is the maximum number of topics that have their own metric series. The same limit
+// applies separately to subscriptions.
 const maxTopicsReported = 1000
 
 // topicSample is a topic at the moment of a scrape.
@@ -71,9 +71,10 @@ func reportTopics(topics []*topicSample, limit int, ch series) {
 	ch.gauge(descSubscriptionsOmitted, float64(max(0, len(subscriptions)-limit)))
 }
 
-// subscriptionsByUrgency returns first the subscriptions that are skipping publishes, then those
-// that have skipped some, and then the others, each in the order of the topics. The alert on
-// skipped publishes therefore also works if some subscriptions are omitted.
+// subscriptionsByUrgency returns the subscriptions of all topics. Those that are currently skipping
+// publishes come first, followed by those that have skipped publishes in the past. Within each class, the
+// order of the topics is kept. reportTopics omits subscriptions from the end of this list, so the alert on
+// skipped publishes still works if the list is too long.
 func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	var skipping, skipped, others []subscriptionSample
 	for _, t := range topics {
@@ -91,12 +92,13 @@ func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	return slices.Concat(skipping, skipped, others)
 }
 
-// copyMemoryBytes is roughly the memory that a copy needs once its payload is on disk.
+// copyMemoryBytes is roughly how much memory one message in a subscribed queue needs once its payload is
+// on disk.
 const copyMemoryBytes = 120
 
-// reportSubscribers reports the subscribed queues that use at least a tenth of a quota, or of the
-// node's memory or disk. If a spool exceeds its quota, a queue must hold a tenth of what the spool
-// uses, so that no quota has more than ten series.
+// reportSubscribers reports each subscribed queue that uses at least a tenth of its spool's quota, or of
+// the node's memory or disk. If a spool exceeds its quota, the threshold is a tenth of the spool's actual
+// usage instead. No quota therefore has more than ten metric series.
 func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, ch series) {
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {

@@ -40,7 +40,7 @@ func TestTopicMetrics(t *testing.T) {
 	}
 }
 
-// The subscriptions that skip publishes come first, even if their topic is the last.
+// Subscriptions that skip publishes are reported first, even if their topic is the last in the list.
 func TestSkippingSubscriptionsAreReportedFirst(t *testing.T) {
 	t.Parallel()
 	subscription := func(queue string, state fsm.SubscriptionState, skipped uint64) fsm.SubscriptionInfo {

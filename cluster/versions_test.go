@@ -21,8 +21,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// One of three nodes runs the first version and is then upgraded. Afterwards, a node of the
-// first version asks to join.
+// One of three nodes runs the first release and is then upgraded. Afterwards, another node that runs the
+// first release asks to join.
 func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	t.Parallel()
 	old := map[string]bool{"c": true, "d": true}
@@ -62,8 +62,8 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 		t.Errorf("with a node down that knows the command: %v", err)
 	}
 
-	// If an earlier version now starts on that directory, it receives no entries and cannot
-	// lead.
+	// If an earlier release now starts on c's directory, that node receives no entries and cannot become the
+	// leader.
 	old["c"] = true
 	earlier, a := c.start("c"), c.nodes["a"]
 	for _, pair := range [][2]*Node{{a, earlier}, {earlier, a}} {
@@ -92,9 +92,9 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	})
 }
 
-// A command that an older member does not know must be rejected at once. Workers try new options first
-// and then fall back, so their leases would expire if the node kept retrying. With this test's
-// settings, the node would retry for an hour.
+// A node must reject a command at once if an older member does not support it. Workers try new options
+// first and fall back after a rejection, so their leases would expire if the node kept retrying. With this
+// test's settings, such retries would last an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -118,8 +118,8 @@ func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	wantBehind("with that member down")
 }
 
-// The last node of a cluster is upgraded. The cluster adopts the new version once every node
-// has recorded it, and keeps its existing defaults.
+// The last old node of a cluster is upgraded. The cluster adopts the new log version once every node has
+// recorded that version. The cluster keeps its existing default settings.
 func TestAdoption(t *testing.T) {
 	t.Parallel()
 	old := true
@@ -225,8 +225,9 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 	})
 }
 
-// A node that is not a member connects with a later log version. The member must not record that
-// version, because that would prevent a rollback, and only members know which version the log needs.
+// A node that is not a member connects to a member and announces a later log version. The member must not
+// record that version, because recording it would prevent a rollback. Only members know which version the
+// log needs.
 func TestANonMemberCannotPreventRollback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })
@@ -248,8 +249,8 @@ func TestANonMemberCannotPreventRollback(t *testing.T) {
 	}
 }
 
-// An older program starts on an older copy of a member's directory. That member must count as
-// lost and be named in the status.
+// An older release starts on an older copy of a member's directory, so the member cannot read the log. The
+// status must count that member as unhealthy and mark it as outdated.
 func TestAMemberThatCantReadTheLog(t *testing.T) {
 	t.Parallel()
 	old := false
@@ -276,7 +277,8 @@ func TestAMemberThatCantReadTheLog(t *testing.T) {
 	})
 }
 
-// An unknown field may restrict a request, so the node rejects the request and says why.
+// A node must reject a request that contains something it does not know, and must say why. Ignoring an
+// unknown field would be unsafe, because the field may restrict the request.
 func TestRequestsOfALaterVersion(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 200 * time.Millisecond })
@@ -315,8 +317,8 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 	}
 }
 
-// Each new request must state its version, because a released node ignores fields that it does
-// not know.
+// Each new kind of request must declare the version that it needs, because nodes of earlier releases
+// silently ignore unknown fields.
 func TestEachRequestNeedsItsVersion(t *testing.T) {
 	released := []adminOp{adminOverview, adminFind, adminRemove, adminTransfer}
 	for op, v := range adminOps {

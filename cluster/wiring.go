@@ -25,10 +25,10 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 )
 
-// wire builds the parts from the lowest layer to the highest. Nothing runs yet.
+// wire builds the node's components, from the lowest layer to the highest. It starts none of them.
 //
-// A part receives the parts below it directly. It reaches a part above it, or the transport, only
-// through a function, which must not be called before the node is open.
+// A component gets direct references to the components below it. It can reach a higher component, or the
+// transport, only through a callback. No such callback may be called before the node is open.
 func (n *Node) wire(payloads *backlog.Store) {
 	n.wireState(payloads)
 	n.wirePeers()
@@ -72,8 +72,8 @@ func (n *Node) wirePeers() {
 	n.checker = n.mesh.Checker()
 }
 
-// wireLimits builds the parts that watch the cluster's clocks, versions and capacity, and the part
-// that schedules snapshots.
+// wireLimits builds the components that monitor the cluster's clocks, versions and capacity, and the
+// component that schedules snapshots.
 func (n *Node) wireLimits() {
 	t, compactor := &n.cfg.tuning, backlog.NewCompactor(n.replica.Payloads())
 	n.clock = logtime.NewMonitor(logtime.Config{

@@ -10,8 +10,8 @@ import (
 //go:embed files
 var files embed.FS
 
-// policy is the Content-Security-Policy. It allows the page only to load its own files and to
-// send requests to its own node. The browser never runs text, such as a payload, as a script.
+// policy is the Content-Security-Policy. It lets the page load only its own files and send requests only
+// to its own node. It also keeps the browser from running text, such as a payload, as a script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 

@@ -37,8 +37,8 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// The page must load only its own files, and its scripts must not insert markup. In a browser,
-// the Content-Security-Policy would block both.
+// The page must load no external files, and its scripts must not insert markup. In a browser, the
+// Content-Security-Policy would block either action.
 func TestNoExternalResourcesOrMarkup(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// SyncDir does nothing. Windows cannot fsync a directory, and journals its changes instead.
+// SyncDir does nothing. Windows cannot fsync a directory, but its file system journals directory changes.
 func SyncDir(string) error { return nil }
 
 // Rename closes a file and renames it, because Windows cannot rename an open file.
@@ -24,8 +24,8 @@ func Remove(f *os.File, name string) error {
 	return os.Remove(name)
 }
 
-// lock locks a byte far beyond the end of the file, because other processes cannot read locked
-// bytes.
+// lock locks a single byte far beyond the end of the file. It does not lock the file's contents, because
+// Windows would then keep other processes from reading them.
 func lock(f *os.File, shared bool) error {
 	flags := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)
 	if !shared {

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// An abandoned read stops at the next name, because matching a name can be expensive.
+// A read that its caller has abandoned must stop before it examines the next name, because matching names
+// can be expensive.
 func TestAbandonedReadsStop(t *testing.T) {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}, {Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"}}})

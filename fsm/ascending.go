@@ -5,14 +5,16 @@ import (
 	"sort"
 )
 
-// ascending is a list of pointers sorted by number. Most entries are added at the end and removed from the
-// front.
+// ascending is a list of pointers, sorted by a number that each entry has. Most entries are added at the
+// end and removed from the front.
 //
-// It is a single slice, which a fork copies before its first change. That is cheap, because one entry stands
-// for a few hundred messages. The B-tree library is not suitable here: the halves of a split node share an
-// array, so removed payloads would stay in memory for a long time.
+// The list is a single slice. A fork shares that slice, and copies it before the fork's first change. The
+// copy is cheap, because one entry stands for a few hundred messages.
+//
+// The B-tree library is not suitable here. When it splits a node, both halves share one array, so removed
+// payloads would stay in memory for a long time.
 type ascending[T any] struct {
-	shared  bool // entries is still shared with the original of this fork
+	shared  bool // whether this list is a fork that still shares its entries with the original
 	entries []entry[T]
 }
 
@@ -21,7 +23,7 @@ type entry[T any] struct {
 	value  *T
 }
 
-// fork returns a copy that can change while a stays as it is.
+// fork returns a copy that can be changed without affecting the original.
 func (a *ascending[T]) fork() ascending[T] { return ascending[T]{true, a.entries} }
 
 func (a *ascending[T]) own() {
@@ -30,13 +32,15 @@ func (a *ascending[T]) own() {
 	}
 }
 
-// find returns the index of a number, or of the next higher one.
+// find returns the index of the entry with the given number, and true. If there is no such entry, it
+// returns the index of the next higher number, and false.
 func (a *ascending[T]) find(number uint64) (i int, ok bool) {
 	i = sort.Search(len(a.entries), func(i int) bool { return a.entries[i].number >= number })
 	return i, i < len(a.entries) && a.entries[i].number == number
 }
 
-// floor returns the value with the highest number that is at most number, or nil.
+// floor returns the value of the last entry whose number does not exceed the given number, or nil if there
+// is none.
 func (a *ascending[T]) floor(number uint64) *T {
 	if len(a.entries) > 1 && a.entries[0].number <= number && number < a.entries[1].number {
 		return a.entries[0].value // the usual case
@@ -72,7 +76,7 @@ func (a *ascending[T]) remove(number uint64) {
 	a.own()
 	switch i, ok := a.find(number); {
 	case !ok:
-	case i <= len(a.entries)/2: // Consumers remove near the front, and millions of messages can follow.
+	case i <= len(a.entries)/2: // Shift the shorter front part. Consumers remove near the front of lists with millions of messages.
 		copy(a.entries[1:], a.entries[:i])
 		a.entries[0].value = nil // Let the garbage collector free the value.
 		a.entries = a.entries[1:]

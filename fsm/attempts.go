@@ -3,29 +3,31 @@ package fsm
 // Limits of [Command.Attempt].
 const (
 	MaxAttempt = 16
-	// AttemptWindowSeconds is the longest time for which the key of an attempt is remembered.
+	// AttemptWindowSeconds is the longest time for which a queue remembers the key of a send that has an
+	// attempt number.
 	AttemptWindowSeconds = 300
 )
 
-// attemptSet has bit n−1 for each attempt n that was applied under a key.
+// attemptSet is a bit set of the attempt numbers that were applied under one key. Attempt n is bit n−1.
 type attemptSet uint32
 
 const (
 	firstAttempt attemptSet = 1
-	collided     attemptSet = 1 << MaxAttempt // two calls have used the key
+	collided     attemptSet = 1 << MaxAttempt // set once two different calls have used the key
 )
 
 func (c *Command) attempt() attemptSet { return 1 << (c.Attempt - 1) }
 
 func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attempt > 0 }
 
-// invocations holds the keys of a queue whose sends carried an attempt number (see [Command.Attempt]). They are
-// listed apart from the other keys, because their window can be shorter.
+// invocations holds a queue's deduplication keys that came from sends with an attempt number (see
+// [Command.Attempt]). These keys are stored apart from the queue's other keys, because their window can be
+// shorter.
 type invocations struct {
 	claims claims
-	// seen holds the attempts that were applied under each key, by the number of the key's message. A key with only
-	// its first attempt has no entry. The sets change, so they cannot be stored in the chunks of claims, which
-	// images share.
+	// seen holds the set of attempts that were applied under each key. It is indexed by the number of the
+	// message that was stored under the key. A key that has seen only attempt 1 has no entry. The sets cannot
+	// be stored in the claim chunks, because the sets change and the chunks are shared with images.
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }
@@ -34,7 +36,7 @@ func newInvocations() invocations {
 	return invocations{claims: newClaims(), seen: newTreeMap[uint64, attemptSet]()}
 }
 
-// fork returns a copy that can change while v stays as it is.
+// fork returns a copy that can be changed without affecting the original.
 func (v *invocations) fork(image bool) invocations {
 	return invocations{v.claims.fork(image), v.seen.Copy(), v.content}
 }
@@ -74,8 +76,9 @@ func (v *invocations) pop() {
 
 func (q *queue) attemptWindowMs() int64 { return min(q.windowMs(), AttemptWindowSeconds*1000) }
 
-// invoked returns the first message that was stored under the key of an attempt, or 0, and
-// whether the attempt is a retry of the call that stored it.
+// invoked looks up the key of c, which is a send with an attempt number. It returns the number of the
+// first message that was stored under that key, or 0 if there is none. It also reports whether c is a
+// retry of the call that stored that message.
 func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	x, ok := q.invocations.claims.get(c.Key)
 	if !ok || nowMs >= x.atMs+q.attemptWindowMs() {
@@ -84,8 +87,9 @@ func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	return x.message, q.invocations.get(x.message)&(collided|c.attempt()) == 0
 }
 
-// sendAttempt applies a send with an attempt number. Unless the send is clearly a retry, it stores the message,
-// because a client library chose the key and two different calls may share it.
+// sendAttempt applies a send that has an attempt number. It stores the message unless the send is clearly
+// a retry. A repeated key alone does not prove a retry, because a client library chose the key and two
+// different calls may share it.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {
@@ -98,8 +102,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		return Result{Code: CodeDuplicate, ID: MessageID{q.number, first}}
 	}
 	if first != 0 {
-		// Record the collision even if the send is rejected. Otherwise its retry would look
-		// like a retry of the first call.
+		// Record the collision even if this send is rejected below. Otherwise a retry of this send would look like
+		// a retry of the first call.
 		q.invocations.set(first, q.invocations.get(first)|collided)
 		m.done(sp, q)
 	}

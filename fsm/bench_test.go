@@ -91,8 +91,8 @@ func BenchmarkSend(b *testing.B) {
 
 var payload = strings.Repeat("x", 256)
 
-// stock sends count keyed messages from number n on, and returns the next number. If keysOnly
-// is set, only their keys remain.
+// stock sends count keyed messages, numbered from n, and returns the next unused number. If keysOnly is
+// set, it discards the messages again, so that only their keys remain.
 func stock(m *fsm.Machine, n uint64, count int, keysOnly bool) uint64 {
 	for end := n + uint64(count); n < end; {
 		var sends, discards []fsm.Command
@@ -242,8 +242,8 @@ func BenchmarkListFailed(b *testing.B) {
 	}
 }
 
-// BenchmarkBatch measures decoding and applying the entries that clients cause when they send,
-// and later receive and ack, 1,000 messages at a time.
+// BenchmarkBatch measures how long it takes to decode and apply the log entries of clients that send,
+// receive and ack 1,000 messages at a time.
 func BenchmarkBatch(b *testing.B) {
 	const size, clients = 1000, 8
 	var (
@@ -310,8 +310,8 @@ func BenchmarkBatch(b *testing.B) {
 	})
 }
 
-// BenchmarkBundles measures one message while a backlog is filled and then drained in batches of 1,000,
-// including the decoding of the log entries.
+// BenchmarkBundles measures the cost per message of filling a backlog and then draining it, in batches of
+// 1,000. The cost includes decoding the log entries.
 func BenchmarkBundles(b *testing.B) {
 	const backlog, leasedAtOnce = 2_000, 8 // in batches
 	var m *fsm.Machine

@@ -2,18 +2,21 @@ package fsm
 
 import "iter"
 
-// Birth is the id and creation time that a message had when it was sent. It identifies the
-// message's payload for its whole life, because a move changes neither.
+// Birth is the id and creation time that a message had when it was first sent. A move to another queue
+// gives the message a new id but keeps its birth. The birth therefore identifies the message's payload for
+// its whole life.
 //
-// A move before [PayloadIdentity] recorded only the [Origin]. Such a message counts as born in
-// the queue where it last failed, or else in the queue that it was moved to.
+// Before the log version [PayloadIdentity], a move recorded only the [Origin]. A message that was moved in
+// that way counts as born in the queue where it last failed. If no such queue is recorded, it counts as
+// born in the queue that it was moved to.
 type Birth struct {
 	ID   MessageID
 	AtMs int64
 }
 
-// impliedBirth derives the birth of a message that has none recorded, from its id and origin. Messages that
-// were never moved, and most dead letters, therefore need no memory for their birth.
+// impliedBirth derives a message's birth from its id and origin. It is used if no birth is recorded. The
+// derived birth is correct for messages that were never moved and for most dead letters, so these messages
+// need no memory for a recorded birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -21,7 +24,7 @@ func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	return Birth{id, createdAtMs}
 }
 
-// BirthIn returns the birth of a message of the given queue.
+// BirthIn returns the birth of the message r, given the number of the queue that holds it.
 func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	if r.Birth != (Birth{}) {
 		return r.Birth
@@ -32,7 +35,8 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 // births holds the births that impliedBirth cannot derive, by the message's number.
 type births = table[[4]uint64, struct{}]
 
-// recordedBirth returns the zero value if the message's birth is implied.
+// recordedBirth returns the birth that is stored for a message. It returns the zero value if none is
+// stored, in which case [impliedBirth] derives the birth.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
 	q.births.get(rowKey{first: number}, &r)
@@ -81,15 +85,17 @@ func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 // Locator finds the messages of an image by the ids that they were born with.
 type Locator struct {
 	image *Image
-	// moved has one table for each queue that moved messages were first sent to. A row holds a message's original
-	// number and its current id. The first search that needs the tables builds them.
+	// moved indexes the messages that have been moved. It has one table for each queue that such messages were
+	// first sent to, keyed by queue number. Each row holds a message's original number and its current id.
+	// [Locator.Find] builds the index when it first needs it.
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 
-// Locator returns a locator for the image. It must be used by one goroutine.
+// Locator returns a locator for the image. The locator is not safe for concurrent use.
 func (i *Image) Locator() *Locator { return &Locator{image: i} }
 
-// Find returns the id that a message has in the image. It reports false if the message is not there.
+// Find returns the current id of the message that was first sent with the id born. It reports false if the
+// image does not contain that message.
 func (l *Locator) Find(born MessageID) (MessageID, bool) {
 	if q, ok := l.image.m.queues.Get(born.Queue); ok && q.messages.has(born.Message) {
 		return born, true
@@ -125,8 +131,9 @@ func (l *Locator) index() {
 	})
 }
 
-// Texts yields the texts that the batch's commands store for their messages if they are
-// accepted. It may also yield the texts of other commands.
+// Texts yields the stored text of each message that the batch would add. A stored text consists of the
+// trace context, the envelope and the payload. Texts may also yield the payloads of commands that add no
+// message.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		yieldText := func(c *Command) bool {

@@ -16,7 +16,7 @@ type Builder struct {
 	queue     *queue // the queue that is being built, or nil
 	channel   *channel
 
-	topicNames treeMap[string, *string] // lets the copies from one topic share its name
+	topicNames treeMap[string, *string] // interns topic names, so that all messages from one topic share one string
 
 	lastNumber      uint64 // the number of the queue's latest message
 	lastCreatedAtMs int64
@@ -36,7 +36,7 @@ func NewBuilder(h HeaderRecord) *Builder {
 	return &Builder{m: m, hash: h.Hash, topicNames: newTreeMap[string, *string]()}
 }
 
-// AddSpool adds a spool. Names must ascend.
+// AddSpool adds a spool. Spools must be added in ascending order of name.
 func (b *Builder) AddSpool(r SpoolRecord) error {
 	if !ValidName(r.Name) || r.Name <= b.lastSpool {
 		return fmt.Errorf("spool %q has an invalid name or is out of order", r.Name)
@@ -48,7 +48,7 @@ func (b *Builder) AddSpool(r SpoolRecord) error {
 	return nil
 }
 
-// AddQueue adds a queue. Numbers must ascend, and the queue's spool must exist.
+// AddQueue adds a queue. Queues must be added in ascending order of number, and after their spool.
 func (b *Builder) AddQueue(r QueueRecord) error {
 	if err := b.endQueue(); err != nil {
 		return err
@@ -88,7 +88,8 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	return nil
 }
 
-// AddMessage adds a message to the last queue. Numbers must ascend. It does not keep r.Placed.
+// AddMessage adds a message to the queue that was added last. Messages must be added in ascending order of
+// number. AddMessage does not retain the pointer r.Placed.
 func (b *Builder) AddMessage(r MessageRecord) error {
 	q := b.queue
 	if q == nil || q.topic != nil {
@@ -145,7 +146,7 @@ func (b *Builder) topicName(name string) *string {
 	return shared
 }
 
-// AddReceipt adds a receipt. Times must not decrease.
+// AddReceipt adds a receipt. Receipts must be added in chronological order.
 func (b *Builder) AddReceipt(r ReceiptRecord) error {
 	if r.AtMs < b.m.receipts.claims.newestMs || r.AtMs > b.m.nowMs {
 		return errors.New("a receipt is out of order")
@@ -235,7 +236,8 @@ func (b *Builder) endQueue() error {
 	b.countQueue(q)
 	windowMs := q.windowMs()
 	if q.rules < SparingSweeps {
-		// Under the old rules, a key was removed before it was claimed again, so no key may appear twice.
+		// Before the log version SparingSweeps, an expired key was always removed before it was claimed again. No
+		// key may therefore appear twice, however far apart its claims are.
 		windowMs = never
 	}
 	if !q.claims.index(windowMs) || !q.invocations.claims.index(q.attemptWindowMs()) {

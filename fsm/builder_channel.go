@@ -7,7 +7,7 @@ import (
 
 var errNoChannel = errors.New("a claim or source position comes before the first channel")
 
-// AddChannel adds a channel. Names must ascend.
+// AddChannel adds a channel. Channels must be added in ascending order of name.
 func (b *Builder) AddChannel(r ChannelRecord) error {
 	if err := b.endQueue(); err != nil {
 		return err
@@ -53,13 +53,13 @@ func (b *Builder) AddMark(r MarkRecord) error {
 	return nil
 }
 
-// AddConnector adds a connector. Names must ascend.
+// AddConnector adds a connector. Connectors must be added in ascending order of name.
 func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(ConnectorDocument, r) }
 
-// AddAPIKey adds an API key. Names must ascend.
+// AddAPIKey adds an API key. Keys must be added in ascending order of name.
 func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDocument, r) }
 
-// AddKeyStores adds the list of a channel's key stores. Names must ascend.
+// AddKeyStores adds the list of a channel's key stores. Lists must be added in ascending order of name.
 func (b *Builder) AddKeyStores(r DocumentRecord) error { return b.addPlain(KeyStoresDocument, r) }
 
 func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {

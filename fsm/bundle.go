@@ -9,28 +9,34 @@ import (
 // MaxBundled is the number of commands that one [Bundle] can carry.
 const MaxBundled = 1_000
 
-// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. They stay encoded until they are needed, and
-// are then decoded a few at a time. Most of a node thus handles one command instead of a thousand.
+// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. The commands stay encoded until they are
+// needed, and are then decoded a few at a time. Most components of a node therefore handle one command
+// instead of up to a thousand.
 type Bundle struct {
 	count int
-	bytes int // the size of data, or an estimate of it
+	bytes int // the size of the encoded commands, or an estimate if they are not encoded yet
 
-	commands []Command // set by [Bundled]
-	data     []byte    // otherwise the encoded commands, without the fields in bundledFields
-	text     string    // equals data if payloads may point into it, and is empty otherwise
+	commands []Command // the commands, if [Bundled] created the bundle
+	data     []byte    // the encoded commands, if the bundle was decoded; they omit the fields in bundledFields
+	text     string    // the same bytes as the data field, for decoded payloads to point into; may be empty
 }
 
-// bundledFields are the fields that the commands of a bundle share, and therefore omit.
+// bundledFields are the fields that all commands of a bundle share. They are omitted from the encoding of
+// each command.
 const bundledFields = hasSpool | hasQueue
 
-// bundledOverheadBytes is about what a keyed send takes in a bundle, besides its data.
+// bundledOverheadBytes is the approximate encoded size of a keyed send in a bundle, not counting its data.
 const bundledOverheadBytes = 22
 
-// Bundled returns one command that has exactly the effect of the given ones, and refers to them. Use
-// [Result.Unbundle] for their results.
+// Bundled returns a single command that has exactly the same effect as the given commands. The returned
+// command retains the slice. Use [Result.Unbundle] to get the result of each command.
 //
-// It reports false unless there are 2 to [MaxBundled] commands that are either acks in one queue, or
-// sends to one queue without groups, tenants or attempt numbers. They may have maxBytes of data.
+// Bundled reports false unless all of these conditions hold:
+//
+//   - There are 2 to [MaxBundled] commands.
+//   - The commands are all acks in one queue, or all sends to one queue.
+//   - No send has a group, a tenant or an attempt number.
+//   - The commands hold at most maxBytes of data in total.
 func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if len(commands) < 2 || len(commands) > MaxBundled {
 		return Command{}, false
@@ -48,9 +54,10 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle}, true
 }
 
-// bundlesWith reports whether a command may be in the bundle that begins with first. The bundle's
-// own fields and size must say which queue it changes, and how much memory it adds. [Command.Needs]
-// does not look inside a bundle, so an option of a version after [Bundles] must be excluded here.
+// bundlesWith reports whether c may be in the same bundle as the command first. Other code must be able to
+// tell, without decoding a bundle, which queue it changes and how much memory it adds. Commands that would
+// prevent that are excluded. [Command.Needs] does not look inside a bundle either, so any option that
+// needs a later version than [Bundles] must be excluded here too.
 func (c *Command) bundlesWith(first *Command) bool {
 	switch {
 	case c.Op != first.Op || c.Spool != first.Spool:
@@ -74,8 +81,8 @@ var noBundle Bundle
 // Len returns the number of commands that c stands for, which is 1 unless it has a bundle.
 func (c *Command) Len() int { return max(c.bundle().count, 1) }
 
-// Unbundle yields the commands in the command's bundle, if it has one. Each is valid only until the
-// next. A command that cannot be decoded is yielded without an operation, which makes it invalid.
+// Unbundle yields the commands in c's bundle, if c has one. Each yielded pointer is valid only until the
+// next iteration. A command that cannot be decoded is yielded with a zero Op, which makes it invalid.
 func (c *Command) Unbundle() iter.Seq[*Command] {
 	return func(yield func(*Command) bool) {
 		for commands := range c.unbundleParts {
@@ -135,8 +142,9 @@ func (b Batch) Unbundled() Batch {
 	return Batch{b.NowMs, commands}
 }
 
-// Unbundle reads the result of each command of a bundle into one of the outcomes, which must be
-// zero. Call it only if r has CodeOK. With any other code, none of the commands was applied.
+// Unbundle decodes the results of a bundle's commands into outcomes. The caller must pass one zero element
+// per command, and may call Unbundle only if r.Code is CodeOK. Any other code means that none of the
+// commands was applied.
 func (r *Result) Unbundle(outcomes []Outcome) error {
 	d := decoder{b: []byte(r.Payload)}
 	for i := range outcomes {
@@ -145,14 +153,16 @@ func (r *Result) Unbundle(outcomes []Outcome) error {
 	return d.end()
 }
 
-// applyBundle applies a bundle's commands, and encodes their results as the payload of its own.
+// applyBundle applies a bundle's commands. It returns one result, whose Payload holds the encoded results
+// of all the commands.
 func (m *Machine) applyBundle(sp *spool, bundle *Command) (all Result) {
 	encoded := make([]byte, 0, 8*bundle.Len())
 	for commands := range bundle.unbundleParts {
 		m.prefetchKeys(commands)
 		for i := range commands {
 			var r Result
-			// The names are valid, because they are the bundle's. A plain command has little else to check.
+			// Sends and acks without options skip the general validation in m.apply. Their spool and queue names come
+			// from the bundle and are already validated, and little else remains to check.
 			switch c := &commands[i]; {
 			case c.Op == OpSend && c.options() == 0 && c.DelaySeconds <= MaxDelaySeconds:
 				r = m.send(sp, c)
@@ -170,7 +180,8 @@ func (m *Machine) applyBundle(sp *spool, bundle *Command) (all Result) {
 	return all
 }
 
-// appendBundle encodes a bundle as its number of commands, their length in four bytes, and the commands.
+// appendBundle encodes a bundle as three parts: the number of commands, the total size of the encoded
+// commands as a four-byte integer, and the encoded commands.
 func appendBundle(dst []byte, b *Bundle) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(b.count)), 0, 0, 0, 0)
 	start := len(dst)

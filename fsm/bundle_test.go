@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// bundleCommands need version 28. Applied after tenantCommands, they take effect.
+// bundleCommands returns commands that need log version 28. They take effect only if they are applied
+// after tenantCommands.
 func bundleCommands() []namedCommand {
 	plain := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "wide", Payload: "p"}
 	full := plain
@@ -60,7 +61,8 @@ func resultsOfBundle(t rapid.TB, r fsm.Result, n int) (results []fsm.Result) {
 	return results
 }
 
-// One machine gets bundles, and another their commands. The other tests compare the latter with the model.
+// One machine applies bundles, and a second machine applies the same commands one by one. Both must give
+// the same results. Other tests compare single commands with the reference model.
 func TestABundleIsLikeItsCommands(t *testing.T) {
 	setup := fsm.Batch{NowMs: startMs, Commands: []fsm.Command{
 		{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, true),
@@ -161,7 +163,8 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 	return []fsm.Command{c}
 }
 
-// Long polls, the memory budget and topics rely on what a bundle cannot contain.
+// Some commands must never be bundled, because long polls, the memory budget and topics assume that a
+// bundle does not contain them.
 func TestWhatFormsNoBundle(t *testing.T) {
 	first := fsm.Command{Op: fsm.OpSend, Spool: "s", Queue: "q", Payload: "p"}
 	for name, change := range map[string]func(*fsm.Command){

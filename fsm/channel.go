@@ -2,8 +2,8 @@ package fsm
 
 import "cmp"
 
-// channel holds a channel's document, claims and marks. An image may share a channel of an earlier epoch, so
-// the machine copies such a channel before it changes it (see Machine.own).
+// channel holds a channel's document, claims and marks. A channel whose epoch is older than the machine's
+// may be shared with an image, so the machine copies it before changing it (see [Machine.own]).
 type channel struct {
 	epoch    uint64
 	document document
@@ -12,10 +12,10 @@ type channel struct {
 	counted  channelCounts
 }
 
-// channelCounts is what a channel last contributed to the machine's sums and indexes.
+// channelCounts holds a channel's values as of the last update of the machine's sums and indexes.
 type channelCounts struct {
 	digest uint64
-	endMs  int64 // the earliest end of a claim
+	endMs  int64 // the earliest time at which one of the channel's claims ends
 }
 
 // dueChannel pairs a channel with the time at which its first claim ends.
@@ -43,7 +43,8 @@ func (ch *channel) digest() uint64 {
 	return uint64(ch.document.identity.word(t.Claimed).word(t.Settled).word(t.Released).word(t.Lapsed).word(ch.claims.content + ch.marks.content))
 }
 
-// findChannel returns the channel of that name, ready to be changed.
+// findChannel returns the named channel. The caller may change it, because findChannel first copies a
+// channel that an image may share.
 func (m *Machine) findChannel(name string) (*channel, bool) {
 	ch, ok := m.channels.Get(name)
 	if !ok {
@@ -87,7 +88,7 @@ func (m *Machine) countChannel(ch *channel, now channelCounts) {
 	ch.counted = now
 }
 
-// claim gives a key to the command's owner, unless another owner holds it or it is settled.
+// claim gives the key c.Key to c.Owner, unless another owner holds the key or the key is already settled.
 func (m *Machine) claim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -104,7 +105,7 @@ func (m *Machine) claim(c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// withHolder adds the key's current owner to a result that reports the key as settled or in flight.
+// withHolder sets r.Holder to the key's current owner if r reports that the key is settled or in flight.
 func (m *Machine) withHolder(r Result, ch *channel, c *Command) Result {
 	if m.rules >= ChannelOptions && (r.Code == CodeDuplicate || r.Code == CodeClaimInFlight) {
 		x, _ := ch.claims.byKey.Get(channelClaim{key: c.Key})
@@ -128,8 +129,8 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// settleClaim turns the owner's claim into a remembered key and restarts its window. A repeat
-// changes nothing.
+// settleClaim marks the claim of c.Owner as settled and restarts its window, during which the key counts
+// as a duplicate. Repeating the command changes nothing.
 func (m *Machine) settleClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -165,8 +166,9 @@ func (m *Machine) releaseClaim(c *Command) Result {
 	return Result{}
 }
 
-// claimAndSend atomically claims a key, appends a message and settles the claim. It checks the
-// key first, so that a repeat is reported as a duplicate even if the queue has changed since.
+// claimAndSend atomically claims a key, appends a message and settles the claim. It checks the key before
+// the queue, so that a repeated command is reported as a duplicate even if the queue has changed in the
+// meantime.
 func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -177,7 +179,8 @@ func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// sendOnce appends a message and settles its key. A command without a window has no key.
+// sendOnce appends a message and records c.Key as settled in the channel. If c.WindowSeconds is 0, the
+// command has no key, and sendOnce only appends the message.
 func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {
 		if r := ch.claims.admit(c, m.nowMs); r.Code != CodeOK {

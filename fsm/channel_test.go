@@ -100,8 +100,7 @@ func TestAReleasedKeyIsFree(t *testing.T) {
 	r.ok(by(bob, fsm.OpClaim))
 }
 
-// A late settle or release by an owner that lost its claim changes nothing, however the claim
-// was lost.
+// An owner that has lost its claim can no longer settle or release it, no matter how the claim was lost.
 func TestAnOwnerThatLostItsClaimChangesNothing(t *testing.T) {
 	taken := func(r *rig) {
 		r.nowMs += lapseMs

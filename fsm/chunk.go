@@ -6,27 +6,28 @@ import (
 )
 
 const (
-	chunkMessages = 256 // With this many, the columns match the allocator's size classes.
+	chunkMessages = 256 // At this capacity, each column exactly fills one of the allocator's size classes.
 	minCapacity   = 4
 )
 
-// chunk stores messages in columns, as offsets from its first message. The index i in its
-// methods counts from the first remaining message.
+// chunk stores messages in columns, with one slice per field. Message numbers and creation times are
+// stored as offsets from those of the chunk's first message. In its methods, the index i counts from the
+// first message that has not been removed.
 type chunk struct {
-	epoch          uint64 // an image may share a chunk of an earlier epoch; see Machine.own
-	number         uint64 // the number from which the offsets in the numbers column count
-	createdAtMs    int64  // the time from which the offsets in createdAfterMs count
+	epoch          uint64 // a chunk from an earlier epoch than the machine's may be shared with an image; see [Machine.own]
+	number         uint64 // the base for the offsets in the numbers column
+	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
 	dated          bool   // whether the messages have a firstVisibleMs
 	gone           int    // how many messages at the front have been removed
 	payloads       []stored
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
-	tenants        []tenantID     // nil in a chunk of the unnamed tenant's messages
+	tenants        []tenantID     // nil in a chunk of messages without a tenant
 }
 
-// noChunk is the empty chunk that all queues share. Its epoch is that of no machine, so it is always copied
-// instead of changed.
+// noChunk is the empty chunk that all queues share. No machine has epoch 0, so a machine always copies
+// noChunk instead of changing it.
 var noChunk = new(chunk)
 
 func (k *chunk) len() int { return len(k.numbers) - k.gone }
@@ -37,7 +38,8 @@ func (k *chunk) takes(number uint64, x *message) bool {
 		x.createdAtMs-k.createdAtMs <= math.MaxUint32 && (x.firstVisibleMs != 0) == k.dated
 }
 
-// push appends a message. The chunk must accept it (see takes) and have spare capacity.
+// push appends a message. The caller must ensure that [chunk.takes] reports true and that the chunk has
+// spare capacity.
 func (k *chunk) push(number uint64, x *message) {
 	if k.len() == 0 {
 		k.number, k.createdAtMs, k.dated = number, x.createdAtMs, x.firstVisibleMs != 0
@@ -53,8 +55,9 @@ func (k *chunk) push(number uint64, x *message) {
 	}
 }
 
-// withCapacity returns a chunk of the given epoch with capacity for another message. That is k
-// itself if possible, and otherwise a copy.
+// withCapacity returns a chunk that holds the messages of k, belongs to the given epoch, and has capacity
+// for one more message. It returns k itself if possible. Otherwise it returns a copy whose capacity is the
+// parameter room.
 func (k *chunk) withCapacity(epoch uint64, room int) *chunk {
 	switch full := len(k.numbers) == cap(k.numbers); {
 	case k.epoch != epoch, full && k.gone < k.len():
@@ -95,7 +98,7 @@ func (k *chunk) remove(i int) {
 		k.cut(0, len(k.numbers))
 		k.gone = 0
 	case i == k.gone:
-		k.payloads[i] = stored{} // Clear the removed entry.
+		k.payloads[i] = stored{}
 		k.gone++
 	default:
 		k.cut(i, i+1)
@@ -115,7 +118,8 @@ func (k *chunk) cut(from, to int) {
 	}
 }
 
-// find returns the index of a number, or of the next higher one.
+// find returns the index of the message with the given number, and true. If there is no such message, it
+// returns the index of the next higher number, and false.
 func (k *chunk) find(number uint64) (i int, ok bool) {
 	left := k.numbers[k.gone:]
 	switch distance := number - k.number; {
@@ -146,7 +150,8 @@ func (k *chunk) at(i int) (uint64, message) {
 	return k.number + uint64(k.numbers[i]), x
 }
 
-// ascend yields the messages from a number on. It reports whether it reached the end.
+// ascend yields, in order, the messages whose numbers are at least the parameter from. It reports false if
+// yield stopped the iteration.
 func (k *chunk) ascend(from uint64, yield func(uint64, message) bool) bool {
 	for i, _ := k.find(from); i < k.len(); i++ {
 		if !yield(k.at(i)) {

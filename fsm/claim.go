@@ -2,14 +2,14 @@ package fsm
 
 import "encoding/binary"
 
-// Bounds of a claim, inclusive.
+// The inclusive upper bounds on a claim's lapse time and window.
 const (
 	MaxClaimLapseMs       = 86_400_000
 	MaxClaimWindowSeconds = 604_800
 )
 
-// Owner identifies the holder of a claim. A caller that presents the same owner again is
-// recognized as the holder.
+// Owner identifies the holder of a claim. Any later command with the same Owner value is treated as coming
+// from that holder.
 type Owner [16]byte
 
 // ClaimTotals count what has happened to a channel's claims. Every claim is either still open,
@@ -24,23 +24,23 @@ type ClaimTotals struct {
 // ClaimStats describe the current claims of a channel.
 type ClaimStats struct {
 	Open    uint64 // neither settled nor released; includes lapsed claims that were not taken over
-	Settled uint64 // keys whose repeats are rejected
+	Settled uint64 // settled keys, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
 
-// channelClaim is an owner's claim on a key, or the record that it was settled. It is an
-// immutable value.
+// channelClaim is an owner's claim on a key. After settlement, it remains as the record that the key was
+// settled. It is an immutable value.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
 	claimedAtMs  int64
-	lapsesAtMs   int64 // when other owners may take the key; 0 once it is settled
+	lapsesAtMs   int64 // when other owners may take the key; 0 once the claim is settled
 	windowEndsMs int64
 	settled      bool
 }
 
-// endMs returns when the claim is forgotten. A lapsed claim is kept for its window, because its
-// owner may still settle it until another owner takes the key.
+// endMs returns the time at which the claim is forgotten. A lapsed claim is kept until its window ends,
+// because its owner may still settle it as long as no other owner has taken the key.
 func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
 
 func (x channelClaim) digest() uint64 {
@@ -52,7 +52,7 @@ func (x channelClaim) digest() uint64 {
 	return uint64(h)
 }
 
-// claimEnd orders claims by their ends.
+// claimEnd is an entry in the index that orders claims by the time at which they are forgotten.
 type claimEnd struct {
 	atMs int64
 	key  Fingerprint
@@ -73,8 +73,9 @@ func lessKey(a, b Fingerprint) bool {
 	return binary.BigEndian.Uint64(a[8:]) < binary.BigEndian.Uint64(b[8:])
 }
 
-// channelClaims holds the claims of a channel. Their windows differ and restart at settlement,
-// so a separate tree orders them by their ends.
+// channelClaims holds the claims of a channel. Claims do not expire in the order in which they were made,
+// because their windows differ and restart at settlement. The tree byEnd therefore orders them by expiry
+// time.
 type channelClaims struct {
 	byKey   tree[channelClaim]
 	byEnd   tree[claimEnd]
@@ -107,7 +108,7 @@ func (s *channelClaims) firstEndMs() int64 {
 	return never
 }
 
-// admit checks whether the command's owner may claim its key.
+// admit checks whether c.Owner may claim c.Key.
 func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	x, known := s.live(c.Key, nowMs)
 	switch {
@@ -125,15 +126,15 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether the command would leave the number of claims as it is. That is so if its key is settled,
-// or has a claim that the command would keep or replace.
+// has reports whether c.Key already has a claim, so that c would not increase the number of claims. A
+// lapsed, unsettled claim counts only if c is an OpClaim, which would replace it.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
-// take stores an admitted claim. It replaces an earlier claim of the same owner, or a lapsed
-// claim of another.
+// take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of
+// the same owner, or a lapsed claim of another owner.
 func (s *channelClaims) take(x channelClaim) {
 	was, replaced := s.byKey.Get(x)
 	if replaced {
@@ -161,7 +162,8 @@ func (s *channelClaims) heldBy(c *Command, nowMs int64) (channelClaim, bool) {
 	return x, known && x.owner == c.Owner
 }
 
-// live returns the claim on a key as of nowMs. It first forgets the claim if that has expired.
+// live returns the unexpired claim on a key as of nowMs. If the claim has expired, live removes it and
+// reports false.
 func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) {
 	x, ok := s.byKey.Get(channelClaim{key: key})
 	if ok && x.endMs() <= nowMs {
@@ -193,8 +195,8 @@ func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	return done
 }
 
-// Every change of a claim goes through insert and remove, which maintain the order of ends, the
-// counts and the content digest.
+// Every change to a claim goes through the methods insert and remove. They keep byEnd, the count of open
+// claims and the content digest up to date.
 
 func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)

@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// Limits of the log format. Decoding rejects anything beyond them, so that hostile input cannot
-// make a node allocate much more memory than its length.
+// Limits of the log format. Decoding rejects anything beyond these limits, so that hostile input cannot
+// make a node allocate much more memory than the size of that input.
 const (
-	MaxPayloadBytes  = 32 << 20                     // the limit regardless of configuration; it fits into an entry of every log store
+	MaxPayloadBytes  = 32 << 20                     // the upper bound for any configured limit; such a payload fits into one entry of every log store
 	MaxTextBytes     = MaxPayloadBytes + traceBytes // a payload and its trace context
 	MaxBatchCommands = 1 << 16
 
-	maxTimeMs         = 1 << 50 // far from overflowing in any unit that is used
+	maxTimeMs         = 1 << 50 // small enough not to overflow when converted to any time unit in use
 	maxClusterIDBytes = 64
 	maxUIDBytes       = 64
 )
@@ -34,22 +34,24 @@ func (e LaterError) Error() string {
 type decoder struct {
 	b       []byte
 	err     error
-	nested  bool     // it is reading the items of an OpSendInOrder
-	omitted fieldSet // the fields that the commands of a bundle lack
+	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
+	omitted fieldSet // the fields that are not encoded, because the commands are part of a bundle
 	shared  string   // if not empty, a copy of the whole input; b holds the unread rest of that input
 }
 
-// minSharedBytes is the length from which a payload points into its entry instead of being
-// copied. An entry of shorter payloads consists mostly of other fields, which need not stay alive.
+// minSharedBytes is the minimum size at which a decoded payload points into its log entry instead of being
+// copied. Shorter payloads are copied, because their entry consists mostly of other fields, and sharing
+// would keep those bytes in memory too.
 const minSharedBytes = 128
 
-// DecodeShared is like [Batch.Decode], but all but the shortest payloads are substrings of text, which must
-// equal data. All of text stays in memory for as long as one of those payloads does.
+// DecodeShared is like [Batch.Decode], but avoids copying payloads. The string text must have the same
+// content as data. Decoded payloads, except for very short ones, are substrings of that string. The whole
+// string therefore stays in memory for as long as any of those payloads does.
 func (b *Batch) DecodeShared(data []byte, text string) error {
 	return b.decode(decoder{b: data, shared: text})
 }
 
-// DecodeSharedCommands is like [Batch.DecodeShared], for what [AppendCommands] wrote.
+// DecodeSharedCommands is like [Batch.DecodeShared], but decodes the output of [AppendCommands].
 func (b *Batch) DecodeSharedCommands(data []byte, text string) error {
 	d := decoder{b: data, shared: text}
 	b.Commands = d.commands(b.Commands[:0])
@@ -63,7 +65,7 @@ func (d *decoder) fail() {
 	d.b = nil
 }
 
-// later fails the decoder with a LaterError.
+// later sets d.err to a [LaterError], unless the decoder has already failed.
 func (d *decoder) later(what string) {
 	if d.err == nil {
 		d.fail()
@@ -89,8 +91,8 @@ func (d *decoder) bool() bool {
 	return c == 1
 }
 
-// uvarint accepts the shortest encoding only, so that equal values have equal
-// bytes.
+// uvarint reads an unsigned varint. It accepts only the shortest encoding, so that each value has exactly
+// one encoding.
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 || (n > 1 && d.b[n-1] == 0) {
@@ -140,7 +142,7 @@ func (d *decoder) fixed(n int) []byte {
 	return b
 }
 
-// sized returns the bytes that follow their length, without copying them.
+// sized reads a length-prefixed byte string without copying it.
 func (d *decoder) sized(maxBytes int) []byte {
 	n := d.uvarint()
 	if n > uint64(maxBytes) {
@@ -160,13 +162,13 @@ func (d *decoder) payload() string {
 	return d.justRead(len(b))
 }
 
-// justRead returns the last n bytes that were read, as a part of the shared copy.
+// justRead returns the last n bytes that were read, as a substring of d.shared.
 func (d *decoder) justRead(n int) string {
 	end := len(d.shared) - len(d.b)
 	return d.shared[end-n : end]
 }
 
-// end returns the first error. Leftover bytes are an error too.
+// end returns the first decoding error. It also returns an error if unread bytes remain.
 func (d *decoder) end() error {
 	if len(d.b) > 0 {
 		d.fail()

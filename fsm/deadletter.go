@@ -1,7 +1,7 @@
 package fsm
 
-// deadLetter moves a queue's failed messages to its dead-letter queue. The result's ID has the
-// number of that queue.
+// deadLetter moves a queue's failed messages to its dead-letter queue. On success, Result.ID.Queue is the
+// number of the dead-letter queue.
 func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {
@@ -23,9 +23,11 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	return Result{ID: MessageID{Queue: to.number}}
 }
 
-// moveFailures dead-letters at most count messages in the order in which they failed, and reports whether there
-// were any. Only a command does this. If the sweep moved messages, their new ids would depend on how far it had
-// got.
+// moveFailures moves at most count failed messages from q to the dead-letter queue, in the order in which
+// they failed. It reports whether it moved any.
+//
+// Only commands move messages, and the sweep of due expiries never does. Otherwise the new ids of moved
+// messages would depend on how far the sweep had progressed.
 func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
 	moved := uint32(0)
 	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
@@ -43,9 +45,10 @@ func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int)
 	return moved > 0
 }
 
-// noticeFailures applies the overdue expiries that can fail a message, because such a message may have failed
-// earlier than those that are already listed as failed. It subtracts one from *work for each, and reports false
-// if *work reaches zero.
+// noticeFailures applies the overdue lease and retention expiries that can make a message fail. Such a
+// message may have failed earlier than the messages that are already indexed as failed, so it must be
+// indexed before any are moved. Each expiry decrements *work. noticeFailures reports false if *work
+// reaches zero.
 func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -59,8 +62,9 @@ func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	return false
 }
 
-// clearFailures is the first step of a receive with [Command.NoFailedState], and dead-letters or retries the
-// failed messages. It returns the number of the queue in which it has made messages visible, or 0.
+// clearFailures dead-letters or retries the failed messages of q. It is the first step of a receive with
+// [Command.NoFailedState]. It returns the number of the queue in which it made messages visible, or 0 if
+// it made none visible.
 func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
 	work := m.workOfReceive()
 	if !q.noticeFailures(m.nowMs, work) || !m.hasFailuresToClear(q) {
@@ -88,14 +92,15 @@ func (m *Machine) hasFailuresToClear(q *queue) bool {
 	return q.exhausted.Len() > 0 || q.failures.Len() > 0 && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
 
-// retriesForever reports whether a lease that the command grants or renews has unlimited retries. Its message
-// then becomes visible when the lease ends, which wakes waiting consumers. If the message failed instead,
-// nothing would wake them.
+// retriesForever reports whether a lease that c grants or renews has unlimited retries. When such a lease
+// ends, the message becomes visible again, which wakes waiting consumers. With limited retries the message
+// could fail instead, and nothing would wake those consumers.
 func (m *Machine) retriesForever(q *queue, c *Command) bool {
 	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
 
-// findTarget returns a queue that messages can be moved to, or the reason why they cannot.
+// findTarget returns the named queue if messages can be moved to it. Otherwise it returns a code that
+// gives the reason.
 func (m *Machine) findTarget(sp *spool, name string) (*queue, Code) {
 	switch to, ok := m.find(sp, name); {
 	case !ok:
@@ -107,16 +112,17 @@ func (m *Machine) findTarget(sp *spool, name string) (*queue, Code) {
 	}
 }
 
-// indexFailure lists a failed message as ready for the dead-letter queue. A grouped message that failed by
-// expiry is listed only once it is the head of its group. It could otherwise overtake an earlier message whose
-// retention ends later.
+// indexFailure adds a failed message to the index of messages that are ready for the dead-letter queue. If
+// a grouped message failed because its retention expired, it is added only once it is the first message of
+// its group. Otherwise it could overtake an earlier message of the group whose retention ends later.
 func (q *queue) indexFailure(number uint64, x *message) {
 	if x.failure() != FailedByExpiry || x.group == nil || q.groups.members.head(x.group) == number {
 		q.failuresLike(x).Set(timed{x.dueMs, number})
 	}
 }
 
-// failuresLike returns the index that a failed message belongs in.
+// failuresLike returns the index for the failed message x: q.exhausted if x failed because a lease
+// expired, and otherwise q.failures.
 func (q *queue) failuresLike(x *message) *timeline {
 	if x.failure() == FailedByLease {
 		return &q.exhausted

@@ -39,7 +39,7 @@ func TestADeadLetterSaysWhereAndWhyItFailed(t *testing.T) {
 	if got := r.wantBatch(recvMany("dead", 1), "a1")[0]; *got.Origin != want || got.Envelope.Group() != "a" || got.Reason != "" {
 		t.Errorf("received %s", show(got))
 	}
-	r.wantBatch(recvMany("q", 1), "a2") // the group continues
+	r.wantBatch(recvMany("q", 1), "a2") // The group's next message is now available.
 }
 
 func TestDeadLettersMoveInTheOrderOfFailure(t *testing.T) {
@@ -64,7 +64,7 @@ func TestDeadLettersWaitForTheirQueue(t *testing.T) {
 	r.create("dead", nil)
 	r.lead()
 	r.wantStates("dead", "1:visible/0 ")
-	r.want(fsm.CodeQueueNotFound, recv("q")) // the move completed the drain
+	r.want(fsm.CodeQueueNotFound, recv("q")) // The move emptied the draining queue, which deleted it.
 }
 
 func TestRedriveIsPacedAndDoesNotLoop(t *testing.T) {

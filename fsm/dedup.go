@@ -13,12 +13,12 @@ func (c claim) digest() uint64 {
 	return uint64(digest(2).fingerprint(&c.key).word(c.message).word(uint64(c.atMs)))
 }
 
-// claims holds the deduplication keys of a queue. All keys of a queue have the same window, so
-// they expire in the order in which they were claimed. A FIFO log of them is therefore the
-// whole state. Only the live machine has the index from keys to log positions.
+// claims holds the deduplication keys of a queue. All keys of a queue have the same window, so they expire
+// in the order in which they were claimed. A FIFO log is therefore enough to store them. The live machine
+// also keeps an index from each key to its position in that log, but images do not.
 type claims struct {
 	log    claimLog
-	places *places // nil in an image, and while a [Builder] adds claims
+	places *places // the index from keys to log positions; nil in an image, and while a [Builder] adds claims
 	// oldestMs and newestMs are the times of the first and the last claim in the log.
 	oldestMs, newestMs int64
 	content            uint64 // sum of the claims' digests
@@ -28,8 +28,8 @@ func newClaims() claims {
 	return claims{log: claimLog{chunks: newTreeMap[uint64, *claimChunk]()}, places: newPlaces(0)}
 }
 
-// fork returns a copy that can change while c stays as it is. The copy for an image has no
-// index.
+// fork returns a copy that can be changed without affecting the original. If image is true, the copy has
+// no index.
 func (c *claims) fork(image bool) claims {
 	d := *c
 	d.log.chunks = c.log.chunks.Copy()
@@ -116,16 +116,16 @@ func (c *claims) restamp(fromMs, toMs int64) {
 	}
 }
 
-// claimLog is a FIFO list of claims, stored in chunks at 24 bytes per claim. A copy shares the
-// chunks. That is safe because each copy reads only up to its own tail, and only one of them
-// may push.
+// claimLog is a FIFO list of claims, stored in chunks at 24 bytes per claim. Copies of a log share its
+// chunks. Sharing is safe because each copy reads only up to its own tail, and only one copy may append.
 type claimLog struct {
 	chunks     treeMap[uint64, *claimChunk] // keyed by the position of their first claim
 	last       *claimChunk
 	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }
 
-// claimChunk stores claims, with their numbers and times as offsets from its first claim.
+// claimChunk stores consecutive claims. Their message numbers and times are stored as offsets from those
+// of the chunk's first claim.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -135,7 +135,7 @@ type claimChunk struct {
 	millis   [chunkClaims]uint32
 }
 
-const chunkClaims = 169 // This many fill 4 KiB.
+const chunkClaims = 169 // With this many claims, a claimChunk fills 4 KiB.
 
 // put stores a claim at a position, and reports false if it does not fit into the chunk.
 func (k *claimChunk) put(place uint64, x claim) bool {
@@ -161,8 +161,8 @@ func (l *claimLog) push(x claim) {
 	l.tail++
 }
 
-// cut removes the claims from a position on. It does not modify chunks, which copies may still
-// read.
+// cut removes the claim at the given position and all later claims. It does not modify any chunk, because
+// copies of the log may still read the chunks.
 func (l *claimLog) cut(place uint64) {
 	l.tail, l.last = place, nil
 	for last, _, ok := l.chunks.Max(); ok && last >= place; last, _, ok = l.chunks.Max() {
@@ -178,7 +178,7 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near returns the claim at a position of which only the lower 32 bits are given.
+// near is like [claimLog.at], but takes only the lower 32 bits of the position.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }

@@ -124,7 +124,7 @@ func TestASweepAfterANewClaimLeavesIt(t *testing.T) {
 		r.ok(keyedSend("q", key))
 	}
 	r.nowMs += 10_000
-	holder := r.ok(keyedSend("q", "k")) // claimed again before any sweep
+	holder := r.ok(keyedSend("q", "k")) // The key is claimed again before a sweep has removed its expired claim.
 	fsm.SetSweepLimit(r.m, 1000)
 	if hit := r.want(fsm.CodeDuplicate, keyedSend("q", "k")); hit.ID != holder.ID {
 		t.Fatalf("hit names %v, holder is %v", hit.ID, holder.ID)

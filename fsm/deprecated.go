@@ -2,8 +2,8 @@ package fsm
 
 import "fmt"
 
-// UnknownOpError says that a batch carries a command of a later version. errors.As finds
-// one in the [LaterError] that decoding such a batch returns.
+// UnknownOpError reports that a batch contains a command of a later version. Decoding such a batch returns
+// a [LaterError], from which errors.As can extract an UnknownOpError.
 //
 // Deprecated: Use [LaterError], which also covers unknown fields.
 type UnknownOpError struct{ Op Op }

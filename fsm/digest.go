@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// digest is a running 64-bit hash of words and strings, which is the same on every platform. It
-// detects divergence and damage, but does not resist an attacker.
+// digest is a running 64-bit hash of integers and strings. Its value is the same on every platform. It
+// detects diverged or damaged state, but does not resist an attacker.
 type digest uint64
 
 func (h digest) word(w uint64) digest {
@@ -41,8 +41,8 @@ func (h digest) flag(set bool) digest {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksummer computes the checksums of payloads. It copies them piece by piece into its own
-// buffer, because converting a whole payload to bytes would allocate a copy.
+// checksummer is a buffer for computing the checksums of payloads. A payload is copied into the buffer
+// piece by piece, because converting the whole string to a byte slice would allocate.
 type checksummer [1 << 10]byte
 
 func (c *checksummer) of(payload string) (sum uint32) {

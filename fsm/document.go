@@ -9,12 +9,12 @@ const (
 // DocumentKind says what a document configures.
 type DocumentKind uint8
 
-// The kinds. Numbers are part of the log format.
+// The kinds of document. Their numbers are part of the log format.
 const (
 	ChannelDocument   DocumentKind = 1 // a channel, which remembers claims
 	ConnectorDocument DocumentKind = 2
 	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
-	KeyStoresDocument DocumentKind = 4 // the stores that have the keys of the channel with the same name
+	KeyStoresDocument DocumentKind = 4 // the list of stores that hold a channel's deduplication keys, named after that channel
 )
 
 func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= KeyStoresDocument }
@@ -26,7 +26,7 @@ type document struct {
 	version     uint64
 	changedAtMs int64
 	text        string
-	identity    digest // of the fields above
+	identity    digest // the digest of the fields above
 }
 
 func newDocument(kind DocumentKind, name, text string, version uint64, changedAtMs int64) document {
@@ -36,8 +36,9 @@ func newDocument(kind DocumentKind, name, text string, version uint64, changedAt
 	}
 }
 
-// putDocument creates or replaces a document. A document's version is the machine-wide number
-// of the change that wrote it, so no version repeats even if a name is reused.
+// putDocument creates or replaces a document. The new version is the next value of m.revision, which
+// counts the changes to all documents. A version is therefore never repeated, even if a document is
+// deleted and its name is reused.
 func (m *Machine) putDocument(c *Command) Result {
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
@@ -80,7 +81,8 @@ func (m *Machine) deleteDocument(c *Command) Result {
 	return Result{}
 }
 
-// plain returns the map of documents for any kind except channels, which have more state.
+// plain returns the map that holds the documents of the given kind. The kind must not be ChannelDocument,
+// because channels have additional state and are stored separately.
 func (m *Machine) plain(kind DocumentKind) treeMap[string, document] {
 	switch kind {
 	case APIKeyDocument:
@@ -114,8 +116,8 @@ func (m *Machine) documentCount(kind DocumentKind) int {
 	return m.channels.Len()
 }
 
-// Revision returns a number that increases with every change of a document, so that a node
-// knows when to reload them. It is 0 if there has never been a document.
+// Revision returns a number that increases whenever any document changes, so that a node knows when to
+// reload the documents. It is 0 if no document has ever existed.
 func (m *Machine) Revision() uint64 { return m.revision }
 
 // readDocuments serves a query for one document, or for a page of documents with their claim

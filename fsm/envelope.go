@@ -19,19 +19,24 @@ const (
 	MaxAttributeNameChars = 256
 )
 
-// Envelope holds a message's group or tenant, its attributes and its protocol data. The zero
-// value holds none.
+// Envelope holds a message's group or tenant, its attributes and its protocol data. The zero value is an
+// empty envelope.
 //
-// It is stored in front of the payload, so it is checksummed, spilled to disk and moved
-// with it. Its [Envelope.Len] counts toward the size of the message.
+// An envelope is stored in front of its message's payload. It is therefore checksummed, spilled to disk
+// and moved together with the payload. [Envelope.Len] counts toward the size of the message.
 type Envelope struct {
-	// binary is the length of the rest, the label, the number of attributes, and their names and
-	// values, sorted by name. Any bytes after these are opaque protocol data. The label is empty,
-	// the name of a group, or tenantMark and the name of a tenant.
+	// binary is the encoded envelope. It consists of these parts, in order:
+	//
+	//   - The total length of the remaining parts.
+	//   - The label, which is empty, a group's name, or tenantMark followed by a tenant's name.
+	//   - The number of attributes.
+	//   - The name and value of each attribute, sorted by name.
+	//   - Opaque protocol data, which takes up any remaining bytes.
 	binary string
 }
 
-// tenantMark distinguishes a tenant from a group, whose name cannot contain a space.
+// tenantMark is the prefix that marks a label as a tenant's name. It is unambiguous, because a group's
+// name cannot contain a space.
 const tenantMark = " "
 
 // emptyBody is the content of an envelope that has no label and no attributes.
@@ -48,7 +53,7 @@ func ValidGroup(s string) bool {
 	return s != "" && len(s) <= MaxGroupBytes
 }
 
-// ValidTenant reports whether s can name a tenant. The rule is that of [ValidGroup].
+// ValidTenant reports whether s can name a tenant. The rule is the same as for [ValidGroup].
 func ValidTenant(s string) bool { return ValidGroup(s) }
 
 // NewEnvelope returns the envelope for a group ("" for none) and attributes. Equal
@@ -103,8 +108,8 @@ func (e Envelope) label() string {
 	return label
 }
 
-// WithTenant returns the envelope with the given tenant. An empty name changes nothing. The error
-// says why the message cannot have that tenant.
+// WithTenant returns a copy of e with the given tenant. If name is empty, it returns e unchanged. It
+// returns an error if the name is invalid or e has a group.
 func (e Envelope) WithTenant(name string) (Envelope, error) {
 	switch {
 	case name == "":
@@ -149,8 +154,9 @@ func (e Envelope) ProtocolData() string {
 	return rest
 }
 
-// ProtocolFields yields the tags and values of the protocol data, which adapters write as a
-// sequence of a tag byte and a length-prefixed value. It stops at the first incomplete field.
+// ProtocolFields yields the tag and value of each field in the protocol data. Protocol adapters write each
+// field as a tag byte followed by a length-prefixed value. The iteration stops at the first incomplete
+// field.
 func (e Envelope) ProtocolFields() iter.Seq2[byte, string] {
 	return func(yield func(byte, string) bool) {
 		for data := e.ProtocolData(); data != ""; {
@@ -163,8 +169,8 @@ func (e Envelope) ProtocolFields() iter.Seq2[byte, string] {
 	}
 }
 
-// WithProtocolData returns the envelope with opaque bytes that a protocol adapter keeps with
-// the message, in place of any earlier ones.
+// WithProtocolData returns a copy of e whose protocol data is replaced by data. Protocol data is opaque
+// bytes that a protocol adapter stores with the message.
 func (e Envelope) WithProtocolData(data string) Envelope {
 	body, _ := cutString(e.binary)
 	body = cmp.Or(body[:len(body)-len(e.ProtocolData())], emptyBody) + data
@@ -190,14 +196,15 @@ func (e *Envelope) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// wellFormed reports whether the envelope can be separated from a payload again.
+// wellFormed reports whether the envelope's length prefix matches its size. If it does not, the envelope
+// could not be separated from a payload that is stored after it.
 func (e Envelope) wellFormed() bool {
 	body, rest := cutString(e.binary)
 	return rest == "" && (body != "" || e.binary == "")
 }
 
-// cutString splits a length-prefixed string off the front of s without copying it. If there
-// is none, all of s is the rest.
+// cutString splits a length-prefixed string off the front of s without copying it. If s does not start
+// with such a string, cutString returns "" and all of s.
 func cutString(s string) (value, rest string) {
 	length, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen32)]))
 	if n <= 0 || length > uint64(len(s)-n) {

@@ -1,14 +1,14 @@
 package fsm
 
-// Found is the result of a search for a message. If the message existed but is gone, it has no
-// State and no times, except for CreatedAtMs in a search by key.
+// Found is the result of a search for a message. If the message existed but is gone, State and all of the
+// message's times are zero. The exception is CreatedAtMs, which a search by key still sets.
 type Found struct {
 	Queue string // the queue's name
 	MessageInfo
 	KeyFreeAtMs int64 `json:",omitempty"` // in a search by key: when the key's window ends
 }
 
-// findMessage finds the message of an id.
+// findMessage looks up the message with the id query.Message.
 func (m *Machine) findMessage(nowMs int64, query *Query, a *Answer) {
 	id := query.Message
 	q, ok := m.queues.Get(id.Queue)

@@ -1,21 +1,21 @@
 package fsm
 
-// What each kind of state adds to the heap, rounded up. TestFootprintCoversTheHeap compares
-// these figures with measurements.
+// These constants estimate how many bytes each kind of state adds to the heap, rounded up.
+// TestFootprintCoversTheHeap compares them with measurements.
 const (
-	messageBytes    = 120 // an untouched record, its payload's entry and a dedup key
+	messageBytes    = 120 // a newly sent message's record, its payload's entry and its deduplication key
 	groupBytes      = 240
-	tenantBytes     = 120 // without the name
+	tenantBytes     = 120 // not including the tenant's name
 	keyedLeaseBytes = 200
 	receiptBytes    = 128
 	reasonBytes     = 64
 	movedBytes      = 240
 )
 
-// Footprint estimates how many bytes of memory the command adds to the state if it succeeds
-// completely. It does not subtract what the command frees, and does not include what
-// [Machine.Reserve] covers. A node uses the estimate to decide when to measure its heap again,
-// so it errs on the high side. For a publish, it is the estimate for each of [Result.Targets].
+// Footprint estimates how many bytes of memory the command adds to the state if it succeeds completely.
+// The estimate ignores memory that the command frees, and memory that [Machine.Reserve] covers. It errs on
+// the high side, because a node uses it to decide when to measure its heap again. For a publish, the
+// estimate applies to each queue in [Result.Targets].
 func (c *Command) Footprint() int {
 	size := 0
 	switch {

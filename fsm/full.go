@@ -8,16 +8,16 @@ const (
 	OnDisk   = "disk"
 )
 
-// FullNode identifies a node that is out of memory or disk space. A follower cannot reject
-// entries, so the leader rejects on its behalf every command that would grow the state (see
-// [Machine.Grows]), before proposing it.
+// FullNode identifies a node that is out of memory or disk space. A follower cannot reject log entries, so
+// the leader protects it: while any node is full, the leader rejects every command that would grow the
+// state instead of proposing it. See [Machine.Grows].
 type FullNode struct {
 	Name string
 	On   string // OnMemory or OnDisk
 }
 
-// Refusal returns the result for a command that was not proposed because the node is full. It
-// is encoded as [CodeSpoolFull], which nodes of every version can forward.
+// Refusal returns the result for a command that was not proposed because the node f is full. The result
+// uses [CodeSpoolFull], so that nodes of every version can forward it.
 func (f *FullNode) Refusal() Result {
 	return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
 }
@@ -34,9 +34,9 @@ func (r *Result) FullNode() *FullNode {
 
 func (f *FullNode) String() string { return "the node " + f.Name + " has too little " + f.On + " left" }
 
-// Adds reports whether the command's purpose is to add state. It is false for a command that
-// also removes something, and for writing an API key, which an operator may need in order to
-// free space.
+// Adds reports whether the command's purpose is to add state. It reports false for a command that also
+// removes something. It also reports false for writing an API key, because an operator may need a new key
+// in order to free space.
 func (c *Command) Adds() bool {
 	switch c.Op {
 	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
@@ -49,10 +49,12 @@ func (c *Command) Adds() bool {
 	return false
 }
 
-// Grows reports whether a command would make the state larger. It is for OpAckAndSend and the commands for
-// which [Command.Adds] is true. A command does not grow the state if it is a repeat, replaces something at
-// least as large, or will be rejected anyway. For an OpSendInOrder only the first send counts, because
-// rejecting the command rejects that send.
+// Grows reports whether c would make the state larger. Call it only for an OpAckAndSend, or for a command
+// for which [Command.Adds] is true.
+//
+// A command does not grow the state if it is a repeat, if it replaces something at least as large, or if
+// it will be rejected anyway. For an OpSendInOrder, Grows examines only the first send, because rejecting
+// the command is equivalent to rejecting that send.
 func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	nowMs = max(nowMs, m.nowMs)
 	there := false
@@ -98,7 +100,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		// The command need not match the mark yet, because earlier records in flight may still advance it.
+		// Do not compare c.After with the mark's position, because earlier records in flight may still advance the
+		// mark.
 		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:
@@ -111,7 +114,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	return !there
 }
 
-// receivers returns how many queues would get the command's message, and one of them.
+// receivers returns the number of queues that would get the command's message. It also returns one of
+// those queues.
 func (m *Machine) receivers(c *Command, nowMs int64) (count uint64, one *queue) {
 	switch q, ok := m.peekDestination(c, nowMs); {
 	case !ok:

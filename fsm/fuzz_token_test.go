@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// FuzzOpen expects only sealed strings to open.
+// FuzzOpen checks that Open accepts only strings that Seal produces.
 func FuzzOpen(f *testing.F) {
 	sealer := fsm.NewSealer(aSecret())
 	f.Add(uint8(fsm.Lease), sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}))

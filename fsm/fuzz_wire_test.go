@@ -136,8 +136,9 @@ func TestDecodersBoundTheirAllocations(t *testing.T) {
 	}
 }
 
-// checkAllocations checks that decoding allocates at most a multiple of the input's size. A command
-// of four bytes takes a few hundred when decoded.
+// checkAllocations checks that decoding allocates at most a fixed multiple of the input's size. The
+// multiple is large, because a command that is encoded in four bytes takes a few hundred bytes once
+// decoded.
 func checkAllocations(t *testing.T, name string, data []byte) {
 	t.Helper()
 	bound := uint64(200*len(data) + 16<<10)

@@ -6,21 +6,22 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// receiveKey is a receive key with its scope.
+// receiveKey is a receive key together with the queue that it applies to.
 type receiveKey struct {
 	queue queueKey
 	key   fsm.Fingerprint
 }
 
-// keyWaiters holds this node's long polls that have a receive key. Every node applies every
-// grant, so a follower needs no message from the leader to wake them.
+// keyWaiters holds this node's long polls that have a receive key. They are woken when a receive with
+// their key succeeds. Every node applies that receive, so a follower can wake its own long polls without a
+// message from the leader.
 type keyWaiters struct {
 	mu    sync.Mutex
 	byKey map[receiveKey]map[*func()]struct{}
 }
 
-// OnGrant calls wake whenever this node applies a successful receive with the key, until
-// cancel is called. Unlike [List.Add], it also works on a follower.
+// OnGrant calls wake each time this node applies a successful receive that has the given key. The calls
+// stop once the caller calls cancel. Unlike [List.Add], OnGrant also works on a follower.
 func (w *List) OnGrant(spool, queue string, key fsm.Fingerprint, wake func()) (cancel func()) {
 	k, s := receiveKey{queueKey{spool, queue}, key}, &w.keyed
 	s.mu.Lock()

@@ -1,9 +1,9 @@
 // Package waits tracks long polls on the leader.
 //
-// Waiting changes no state and reserves no message. A woken waiter makes an ordinary receive,
-// but the list wakes only as many waiters as there are messages within the rate limit. Each
-// woken waiter holds a turn until it has made its receive, has left, or has exceeded the turn's
-// timeout.
+// Waiting changes no state and reserves no message. When a waiter is woken, it makes an ordinary receive.
+// The [List] wakes only as many waiters as there are messages that the queue's rate limit allows to be
+// received. Each woken waiter holds a turn, which counts against that number. The turn ends when the
+// waiter has made its receive or has left, or when the turn times out.
 package waits
 
 import (
@@ -24,7 +24,7 @@ type List struct {
 	mu      sync.Mutex
 	open    bool
 	queues  map[queueKey]*waitQueue
-	numbers map[uint64]*waitQueue // the same queues by number, which is how tokens name them
+	numbers map[uint64]*waitQueue // the same queues by queue number, because tokens identify a queue by its number
 	events  eventHeap             // queues ordered by the time of their next scheduled check
 	kick    chan struct{}
 
@@ -39,15 +39,15 @@ type waitQueue struct {
 	number uint64    // the queue's number at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
-	wakeAt time.Time // when a message becomes visible without a command; zero if none will
+	wakeAt time.Time // when the next message becomes receivable through time alone; zero if none will
 	nextAt time.Time // the sort key in List.events
 	heapAt int       // the index in List.events
 }
 
 // Waiter is a long poll that is waiting or holds a turn.
 type Waiter struct {
-	// wake is called once, with no lock held. If lost is true, the caller must wait at the next
-	// leader.
+	// wake is called once, with no lock held. If its argument is true, leadership has changed, and the long
+	// poll must wait again at the new leader.
 	wake func(lost bool)
 
 	q     *waitQueue
@@ -64,8 +64,8 @@ func New(receivable func(spool, queue string) (fsm.Prospect, int64), turn time.D
 	}
 }
 
-// Serve opens the list when this node becomes the leader, and closes it when the leadership
-// ends. In both cases it wakes all current waiters with lost set to true.
+// Serve opens the list when this node becomes the leader, and closes it when this node loses leadership.
+// In both cases it calls wake(true) for every waiter that has not been woken yet.
 func (w *List) Serve(open bool) {
 	w.mu.Lock()
 	w.open = open
@@ -153,8 +153,8 @@ func wakeAll(woken []*Waiter) {
 	}
 }
 
-// check ends expired turns, returns the waiters that get a turn now, and schedules the queue's
-// next check. The caller must wake them after releasing the lock.
+// check ends the expired turns of q, gives new turns to waiters, and schedules the next check of q. It
+// returns the waiters that got a turn. The caller must wake those waiters after releasing the lock.
 func (w *List) check(q *waitQueue) (woken []*Waiter) {
 	now := time.Now()
 	for e := q.turns.Front(); e != nil && now.Sub(e.Value.(*Waiter).since) >= w.turn; e = q.turns.Front() {
@@ -175,7 +175,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		case fsm.CodeRateLimited:
 			q.wakeAt = now.Add(time.Duration(p.RetryAfterMs) * time.Millisecond)
 		default:
-			visible = math.MaxInt // Every waiter must receive the error.
+			visible = math.MaxInt // Wake all waiters, because each must receive the error.
 		}
 		for q.turns.Len() < visible && q.fifo.Len() > 0 {
 			x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
@@ -198,11 +198,12 @@ func (w *List) renumber(q *waitQueue, number uint64) {
 	}
 }
 
-// maxCheckInterval bounds how long a forward step of the clock can go unnoticed.
+// maxCheckInterval is the longest time between two checks of a queue that has a wakeAt time. It bounds how
+// late waiters are woken if the clock jumps forward.
 const maxCheckInterval = 250 * time.Millisecond
 
-// schedule records when the queue must be checked even if no command arrives. It removes a
-// queue that has no waiters.
+// schedule records when q must be checked again if no command triggers a check earlier. If q has no
+// waiters left, schedule removes it from the list.
 func (w *List) schedule(q *waitQueue, now time.Time) {
 	next := time.Time{}
 	if q.fifo.Len() > 0 {
@@ -237,8 +238,8 @@ func (w *List) schedule(q *waitQueue, now time.Time) {
 	}
 }
 
-// Applied checks the queues in which a batch may have made a message visible, or may have made
-// receives fail.
+// Applied checks each queue in which the batch b may have made a message visible. It also checks each
+// queue in which b may have caused receives to fail.
 func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	w.keyed.applied(b, results)
 	w.mu.Lock()
@@ -262,7 +263,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		switch c.Op {
-		case fsm.OpReceive, fsm.OpReceiveMany: // A receive causes a check anyway, when its waiter ends its turn.
+		case fsm.OpReceive, fsm.OpReceiveMany: // A plain receive needs no check here, because [List.End] checks the queue.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])
@@ -270,9 +271,9 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		case fsm.OpSetCaps, fsm.OpUpdateSpool:
 			touchSpool(c.Spool)
 		case fsm.OpWork, fsm.OpDeadLetter:
-			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Removing the head of a group unblocks the group.
+			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Moving a group's first message away unblocks the rest of the group.
 			if r := &results[i]; r.Code == fsm.CodeOK && r.ID.Queue == 0 {
-				touchSpool(c.Spool) // A redrive can reach any queue.
+				touchSpool(c.Spool) // A redrive can move messages to any queue of the spool.
 			} else {
 				touch(w.numbers[r.ID.Queue])
 			}

@@ -101,8 +101,8 @@ func (r *waitsRig) tokens(state fsm.MessageState, sort fsm.TokenSort) (all []fsm
 	return all
 }
 
-// command returns a random command that eventually makes a message visible, or that ends a
-// queue.
+// command returns a random command that eventually makes a message visible, or that makes a queue's
+// receives fail.
 func (r *waitsRig) command() fsm.Command {
 	c := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: pick(r, rigQueues...)}
 	op := pick(r, fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpReceive, fsm.OpReceive, fsm.OpReceive, fsm.OpAck, fsm.OpNack, fsm.OpNack, fsm.OpRelease,
@@ -145,8 +145,8 @@ func (r *waitsRig) command() fsm.Command {
 	return c
 }
 
-// sleeper returns a queue in which no waiter has a turn, although a receive would return a
-// message or an error.
+// sleeper looks for a missed wake-up: a queue whose waiters are all still waiting, although a receive
+// would return a message or an error. It describes that queue, or returns "" if there is none.
 func (r *waitsRig) sleeper() string {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
@@ -158,7 +158,8 @@ func (r *waitsRig) sleeper() string {
 	return ""
 }
 
-// Every command that makes a message visible or ends a queue must wake a waiter of that queue.
+// Every command that makes a message visible, or that makes a queue's receives fail, must wake a waiter of
+// that queue.
 func TestEveryVisibleMessageWakesAWaiter(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {

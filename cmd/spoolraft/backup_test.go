@@ -162,7 +162,7 @@ func TestBackupsInADirectory(t *testing.T) {
 	if r := runCLI(t, env, "backup", dir); err != nil || r.code != 1 || !strings.Contains(r.stderr, "another backup is being written") {
 		t.Errorf("beside another backup: %v, %+v", err, r)
 	}
-	part.Close() // This is what a killed command leaves behind. Later backups replace the file.
+	part.Close() // A killed command leaves such an unlocked file behind. Later backups replace it.
 	for _, want := range []int{1, 2, 2} {
 		if r := runCLI(t, env, "backup", dir, "--keep", "2"); r.code != 0 || count() != want {
 			t.Fatalf("%d backups, want %d: %+v", count(), want, r)

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// release is a released version that today's build must work with.
+// release is a released version that the current build must work with.
 type release struct {
 	name    string
 	version fsm.Version // the latest log version that the release supports

@@ -13,8 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// A channel may call its own cluster only if --channel-allow lists it. Otherwise a client that
-// may only send could act with the API key in the channel's steps.
+// A channel may call its own cluster only if --channel-allow lists the cluster's address. Otherwise a
+// client with only the send scope could trigger the channel, and so use the API key that is configured in
+// the channel's steps.
 func TestAChannelCallsItsOwnCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -61,7 +62,7 @@ func TestAGracefulShutdownFinishesASlowDelivery(t *testing.T) {
 	go func() {
 		q, _ := http.NewRequestWithContext(t.Context(), "POST", "http://"+m.http+"/v1/channels/slow/deliver", nil)
 		q.Header = http.Header{"Authorization": {"Bearer any"}, "K": {"k"}}
-		response, err := http.DefaultClient.Do(q) // the usual client's timeout is too short
+		response, err := http.DefaultClient.Do(q) // The tests' shared client has too short a timeout.
 		if err == nil {
 			if response.Body.Close(); response.StatusCode != http.StatusOK {
 				err = fmt.Errorf("status %d", response.StatusCode)

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Any node of dev can be removed, including the leader and the node that gets the request. The
-// others keep running.
+// Any node of a dev cluster can be removed, including the leader and the node that handles the removal
+// request. The remaining nodes keep running.
 func TestDevRemove(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -38,7 +38,8 @@ type caller struct {
 	m *member
 }
 
-// want repeats a request until its outcome is known, and expects one of the given statuses.
+// want repeats a request until its outcome is known. It fails the test unless the response has one of the
+// given statuses.
 func (c caller) want(method, path, body string, statuses []int, headers ...string) response {
 	c.t.Helper()
 	var a response

@@ -79,7 +79,8 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// pasteCurl runs the printed lines: create, send, and the same send again.
+// pasteCurl runs the curl commands that dev has printed. They create a queue, send a message, and repeat
+// that send.
 func pasteCurl(t *testing.T, printed string, env []string) {
 	t.Helper()
 	env = append(env, "PATH="+os.Getenv("PATH")+":"+testtool.Dir(t, testtool.Curl))
@@ -164,8 +165,8 @@ func TestDevCreatesQueuesFromFiles(t *testing.T) {
 	}
 }
 
-// dev creates topics and subscriptions after the queues that they refer to. A missing queue does
-// not keep the others from subscribing, and a restart changes nothing that exists.
+// dev creates topics and subscriptions after the queues that they refer to. If one queue is missing, the
+// other queues are still subscribed. A restart does not change existing subscriptions.
 func TestDevCreatesTopicsFromFiles(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -39,8 +39,8 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// openings are valid beginnings of the protocols. Garbage that follows one of them gets past the
-// server's first check.
+// openings holds valid first bytes for each protocol that a node accepts. Garbage that follows such a
+// prefix gets past the server's first check.
 var openings = []string{"", "GET / HTTP/1.1\r\n", "POST " + queuePath + "/send HTTP/1.1\r\nHost: x\r\n", "SPLR\x01\x01", "SPLR\x01\x02", "\x00", "\x16\x03\x01"}
 
 // throw sends garbage, and then either closes the connection or waits for the server to close

@@ -34,7 +34,8 @@ func testKafkaPositions(t *testing.T) {
 	}
 	r.kafka.PurgeTopicsFromClient(b.topic)
 	r.create(b.topic, 1)
-	// Until the new topic is empty, the broker may still write to the deleted one.
+	// Wait until the broker reports the new, empty topic. Until then, it may still write records to the
+	// deleted topic.
 	await.UntilState(t, "an empty topic", func() (bool, error) {
 		ends, err := r.admin.ListEndOffsets(t.Context(), b.topic)
 		end, listed := ends.Lookup(b.topic, 0)
@@ -101,9 +102,9 @@ func (r *kafkaRig) restore(t *testing.T, backup string) {
 	}
 }
 
-// backlog is a Kafka topic that two rate-limited channels read. One channel stores each record
-// exactly once, and the other passes it through two steps. Each channel has a queue and a consumer
-// group with the channel's name.
+// backlog is a Kafka topic that two rate-limited channels read. One channel stores each record exactly
+// once. The other channel passes each record through two steps. Each channel has its own queue and
+// consumer group, both named after the channel.
 type backlog struct {
 	*kafkaRig
 	topic, once, steps string
@@ -168,8 +169,8 @@ func (b *backlog) awaitMembers(want int) {
 	})
 }
 
-// check waits until both queues have received every wanted value. A repeated value is an error,
-// except in the queue of the two-step channel after the cluster had a fault.
+// check waits until both queues have received every value in want. A repeated value fails the test, with
+// one exception: if healthy is false, the queue of the two-step channel may contain repeats.
 func (b *backlog) check(want []string, healthy bool) {
 	b.Helper()
 	for _, queue := range []string{b.once, b.steps} {

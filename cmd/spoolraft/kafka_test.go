@@ -69,8 +69,8 @@ func (r *kafkaRig) create(topic string, partitions int32) {
 	}
 }
 
-// plain returns the broker settings for a plaintext connection. Its counterpart secured uses
-// TLS and SASL.
+// plain returns the broker settings for a plaintext connection. [kafkaRig.secured] returns the settings
+// for TLS and SASL.
 func (r *kafkaRig) plain() string {
 	return r.list(func(b *kafkatest.Broker) string { return b.Plain })
 }
@@ -121,7 +121,7 @@ func (r *kafkaRig) awaitStored(queue string, least int64) {
 type events struct {
 	*kafkaRig
 	topic  string
-	repeat int          // About one in repeat records duplicates an earlier event. If repeat is 0, there are no duplicates and no keys.
+	repeat int          // About 1/repeat of the records duplicate an earlier event. If it is 0, there are no duplicates and no keys.
 	next   []int        // the next sequence number in each partition
 	n      atomic.Int64 // the number of distinct events in Kafka
 }
@@ -133,8 +133,9 @@ func (r *kafkaRig) newEvents(topic string, partitions int32, repeat int) *events
 	return &events{kafkaRig: r, topic: topic, repeat: repeat, next: make([]int, partitions)}
 }
 
-// newPublishedEvents is like newEvents, but the channel publishes to a topic with two subscribers.
-// One is the queue with the name of the Kafka topic. The filter of the other matches nothing.
+// newPublishedEvents is like newEvents, but the channel publishes each record to a spoolraft topic with
+// two subscribed queues. The first queue is named after the Kafka topic and gets every record. The second
+// queue has a filter that matches nothing.
 func (r *kafkaRig) newPublishedEvents(topic string) *events {
 	r.Helper()
 	const spool = "/v1/spools/default"
@@ -241,8 +242,8 @@ func (e *events) check() {
 	}
 }
 
-// fail takes down a node and a broker until the other nodes have consumed the records produced
-// in the meantime.
+// fail takes down one node and one broker. It brings them back once the other nodes have consumed the
+// records that were produced during the outage.
 func (r *kafkaRig) fail(n int, topics []*events) {
 	r.Helper()
 	broker, node := r.brokers[n%len(r.brokers)], r.nodes[n%len(r.nodes)]
@@ -277,7 +278,7 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 func TestKafka(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	if *soak > 0 { // Package channel/kafka has quick tests of the same faults.
+	if *soak > 0 { // Only soak runs include this subtest, because package channel/kafka has quick tests of the same faults.
 		t.Run("positions", testKafkaPositions)
 	}
 	t.Run("failures", testKafkaFailures)

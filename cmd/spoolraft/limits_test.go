@@ -26,7 +26,7 @@ import (
 // statedLimit is a line of the table in docs/reference/limits.md.
 type statedLimit struct {
 	input  string
-	most   int // 0 if the limit is configurable
+	most   int // the limit itself; 0 if it is configurable
 	status int // the status for exceeding the limit; 0 if the server closes the connection
 	kind   string
 }
@@ -242,8 +242,8 @@ func keyPath(n int) string { return fmt.Sprintf("/v1/keys/%064x", n) }
 // capped is the value to which the test sets each configurable limit.
 const capped = 3
 
-// counted describes each limit on a number of items. An entry has a function that builds the
-// request for the nth item, and the number of items that exist before the test.
+// counted describes each limit on a number of items. In each entry, the field before is the number of
+// items that exist before the test, and nth builds the request that adds the nth item.
 var counted = map[string]struct {
 	before int
 	nth    func(n int) request
@@ -304,7 +304,7 @@ func TestLimits(t *testing.T) {
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)
 	m.put("/v1/spools/default/queues/settings", "")
 	m.put(topicPath, "")
-	for i := range 120 { // Concurrent requests also name some queues beyond the limit.
+	for i := range 120 { // Create more queues than the limit, because concurrent requests go beyond it.
 		m.put(fmt.Sprint("/v1/spools/default/queues/subscriber", i), "")
 	}
 	m.put("/v1/spools/maxRetentionSeconds", fmt.Sprintf(`{"maxRetentionSeconds":%d}`, 60*capped))
@@ -368,7 +368,8 @@ func (m *member) sendUntil(stop <-chan struct{}) {
 	}
 }
 
-// size tries an input at its limit, just above it, and at ten times the limit.
+// size checks a size limit with three inputs: one at the limit, one just above it, and one of ten times
+// the limit.
 func (m *member) size(l statedLimit, of func(n int) request) {
 	m.t.Helper()
 	if l.most == 0 {
@@ -392,7 +393,7 @@ func (m *member) size(l statedLimit, of func(n int) request) {
 	m.t.Logf("%s, ten times: %d after %v", l.input, a.status, time.Since(start))
 }
 
-// count sends requests until one is rejected.
+// count checks a limit on a number of items by adding items until a request is rejected.
 func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 	m.t.Helper()
 	most := l.most
@@ -420,7 +421,8 @@ func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 	m.t.Logf("%s: %d in %v", l.input, most, time.Since(start))
 }
 
-// starts runs a node with a setting at its limit, and another with the setting above it.
+// starts checks a limit on a setting. It starts one node with the setting at the limit, and another with
+// the setting above the limit.
 func starts(t *testing.T, l statedLimit, with func(t *testing.T, n int) []string) {
 	t.Helper()
 	node := func(n int) (*process, string) {

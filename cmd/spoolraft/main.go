@@ -4,7 +4,8 @@ import (
 	"context"
 	"os"
 
-	// The container image has no CA certificates. These are used only if the system has none.
+	// This package embeds root CA certificates, because the container image has none. Go uses them only if the
+	// system has no certificates.
 	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"

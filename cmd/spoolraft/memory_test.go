@@ -23,7 +23,7 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 		senders = 6
 		most    = 1_000_000 // This many messages would need several times the budget.
 	)
-	members := newClusterFrom(t, parts.Build(t), limit) // The race detector would make filling them several times slower.
+	members := newClusterFrom(t, parts.Build(t), limit) // Build without the race detector, which would make filling the nodes several times slower.
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 	first := members[0].sendUntilStored("first")
 	var stored atomic.Int64
@@ -84,8 +84,8 @@ func (m *member) batch(path, body string) (got batchResponse) {
 	return got
 }
 
-// fill sends until the cluster is full. It uses delays and keys, because they take the most
-// memory per message.
+// fill sends messages until the cluster is full. The messages have delays and deduplication keys, because
+// such messages take the most memory.
 func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 	for n := 0; stored.Load() < most; n++ {
 		items := make([]string, 1000)
@@ -114,9 +114,9 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 	return fmt.Errorf("%d messages are stored, and none was refused", stored.Load())
 }
 
-// sendUntilKnown repeats a batch of keyed sends until every item has an outcome. On a busy machine,
-// a link between nodes can time out. It gives up after 30 seconds, because a cluster that keeps
-// failing instead of rejecting the sends is broken.
+// sendUntilKnown repeats a batch of keyed sends until every item has a known outcome. The retries are
+// needed because a connection between nodes can time out on a busy machine. sendUntilKnown gives up after
+// 30 seconds, because a full cluster must reject sends rather than keep failing them.
 func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
 	deadline := time.Now().Add(30 * time.Second)
 	transient := func(status int) bool {

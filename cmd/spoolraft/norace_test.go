@@ -2,5 +2,5 @@
 
 package main
 
-// buildFlags makes the program's build match that of the tests.
+// buildFlags is empty, so that the program under test is built without the race detector, like the tests.
 var buildFlags []string

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// waitLimit bounds the wait for anything that must eventually happen. It only keeps a
-	// broken test from hanging.
+	// waitLimit bounds the wait for anything that must eventually happen. Its only purpose is to keep a broken
+	// test from hanging.
 	waitLimit = 3 * time.Minute
 	poll      = 20 * time.Millisecond
 )
@@ -274,8 +274,8 @@ func (m *member) put(path, body string) {
 	})
 }
 
-// remembers checks that this node reports the key as a duplicate of the given id, once there is
-// a leader.
+// remembers waits for a leader and then repeats a send with the given key. This node must report the send
+// as a duplicate of the message with the given id.
 func (m *member) remembers(key, id string) {
 	m.t.Helper()
 	var a response

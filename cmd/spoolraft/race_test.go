@@ -2,5 +2,5 @@
 
 package main
 
-// buildFlags makes the program's build match that of the tests.
+// buildFlags builds the program under test with the race detector, like the tests.
 var buildFlags = []string{"-race"}

@@ -41,8 +41,8 @@ func runReleasedPrograms(t *testing.T, from release) {
 	run(old, "stats", "jobs")
 	run(old, "queue", "delete", "jobs", "--force")
 
-	// The release's tests start their own server. Here, the examples must use the current one
-	// instead.
+	// The tests of the release's Go client start their own server. Replace that setup, so that the client's
+	// examples run against the current server.
 	client := filepath.Join(filepath.Dir(old), "client")
 	tests, err := filepath.Glob(filepath.Join(client, "*_test.go"))
 	if err != nil {

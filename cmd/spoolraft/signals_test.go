@@ -57,8 +57,8 @@ func TestClosedLogAndHangupDoNotStopANode(t *testing.T) {
 	}
 }
 
-// A stopping node transfers leadership before it waits for requests, because a supervisor may
-// kill it during that wait.
+// A stopping node transfers leadership before it waits for requests to finish, because a supervisor may
+// kill the node during that wait.
 func TestStopWithAHungRequest(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestStopWithAHungRequest(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST %s/send HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer any\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n", queuePath)
-	if _, err := conn.Read(make([]byte, 100)); err != nil { // After this response, the server waits for the request body.
+	if _, err := conn.Read(make([]byte, 100)); err != nil { // Read "100 Continue". The server then waits for a body that never arrives.
 		t.Fatal(err)
 	}
 	if err := m.proc.cmd.Process.Signal(syscall.SIGTERM); err != nil {

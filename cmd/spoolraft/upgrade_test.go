@@ -17,10 +17,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. It
-// tests every release in a cluster with one upgraded node and with two. It tests the latest release
-// in every combination of old and new nodes. Once all nodes are upgraded, the new features must
-// work and a rollback must be refused.
+// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. For every
+// release, it tests a cluster with one upgraded node and a cluster with two. For the latest release, it
+// tests every combination of old and new nodes. Once all nodes are upgraded, the new features must work
+// and a rollback must be refused.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, upgradeFrom)
@@ -156,8 +156,8 @@ func (r *rollout) replace(m *member, program string) {
 	m.awaitReady()
 }
 
-// works makes a node of each running version the leader in turn, and checks that every node
-// serves requests.
+// works transfers leadership to one node of each running version in turn. Under each leader, it checks
+// that every node serves requests.
 func (r *rollout) works(state string) {
 	r.t.Helper()
 	leaders := map[string]*member{}
@@ -301,9 +301,9 @@ var featuresOf26 = features{
 	},
 }
 
-// featuresOf27 omits receive keys, repeatable settlements and failure reasons. They cause no error
-// in an older cluster, because the client then falls back to plain requests. The method
-// keepsReceipts checks all three after the upgrade.
+// featuresOf27 lists the features of log version 27, except for receive keys, repeatable settlements and
+// failure reasons. These three cause no error in an older cluster, because the client falls back to plain
+// requests. [rollout.keepsReceipts] checks them after the upgrade.
 var featuresOf27 = features{
 	"channel that forwards headers": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "forwarding", []byte(`{"steps": [{"enqueue": {"queue": "steps"}}], "forward_headers": ["X-Tenant"]}`))
@@ -406,8 +406,8 @@ func (r *rollout) keepsReceipts() {
 	}
 }
 
-// lacksFeatures checks that upgraded nodes reject features that the old nodes lack, and that
-// the error names the old nodes.
+// lacksFeatures checks that upgraded nodes reject the added features while some nodes still run the old
+// program. Each error must name those old nodes.
 func (r *rollout) lacksFeatures(old string, added features) {
 	r.t.Helper()
 	var want []string

@@ -90,12 +90,12 @@ func try(ctx context.Context, url, key, order string) (again bool, wait time.Dur
 	req.Header.Set("Spooler-Dedup-String", key)
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return true, 0, err // No response arrived, so the order may have been stored.
+		return true, 0, err // No response arrived, so retry. The key prevents a duplicate if the order was stored.
 	}
 	defer res.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10)) // The body only supplies details, so a read error is harmless.
 	var problem struct{ Kind, Message string }
-	_ = json.Unmarshal(body, &problem) // a proxy's error page is not JSON
+	_ = json.Unmarshal(body, &problem) // Ignore the error, because a proxy's error page is not JSON.
 	err = fmt.Errorf("answered %s: %s", res.Status, problem.Message)
 	seconds, _ := strconv.Atoi(res.Header.Get("Retry-After"))
 	wait = time.Duration(seconds) * time.Second

@@ -1,5 +1,5 @@
-// Command producer-wrong is producer-right with the two most common mistakes. It has retries
-// and keys, and it works until a request fails:
+// Command producer-wrong is a variant of producer-right that makes the two most common mistakes. It uses
+// retries and deduplication keys, and works correctly as long as no request fails:
 //
 //	producer-wrong QUEUE < orders.txt
 package main
@@ -36,8 +36,8 @@ func send(url, order string) error {
 			return err
 		}
 		req.Header.Set("Authorization", "Bearer "+os.Getenv("SPOOLER_KEY"))
-		// The first mistake: the key belongs to the attempt, not to the order.
-		// If only the response was lost, the next attempt stores it again.
+		// The first mistake: each attempt gets a new key, although the key should identify the order. If only the
+		// response was lost, the next attempt stores the order again.
 		req.Header.Set("Spooler-Dedup-String", rand.Text())
 		res, err := http.DefaultClient.Do(req)
 		if err != nil {

@@ -79,9 +79,9 @@ func (c *client) countResults(due time.Time, body []byte) (stored int) {
 
 var storedInJSON = []byte(`{"status":201,`)
 
-// countJSONResults returns the number of stored items. It parses the JSON only if a byte search
-// does not show that all were stored. The search cannot match inside a string, because quotes
-// are escaped there.
+// countJSONResults returns the number of stored items, and calls failed for each other item. To save time,
+// it first counts the occurrences of storedInJSON, and parses the JSON only if that count differs from the
+// number of items. The pattern cannot match inside a JSON string, because quotes are escaped there.
 func countJSONResults(body []byte, items int, failed func(status int, kind string)) (stored int) {
 	if stored = bytes.Count(body, storedInJSON); stored == items {
 		return stored

@@ -48,8 +48,8 @@ func (s scale) at(v float64) float64 {
 	return s.from + (v-least)/(most-least)*(s.to-s.from)
 }
 
-// roundNumbers returns evenly spaced round numbers. They start at 0, and end with the first one
-// that is at least the argument.
+// roundNumbers returns evenly spaced round numbers, starting at 0. It stops at the first number that is
+// greater than or equal to its argument.
 func roundNumbers(most float64) (values []float64) {
 	if most <= 0 {
 		most = 1
@@ -64,14 +64,15 @@ func roundNumbers(most float64) (values []float64) {
 	return values
 }
 
-// linear returns a linear scale that starts at 0. It ends at the largest value, rounded up.
+// linear returns a linear scale and its ticks. The scale starts at 0 and ends at the first argument,
+// rounded up.
 func linear(most, from, to float64) (scale, []tick) {
 	values := roundNumbers(most)
 	s := scale{least: 0, most: values[len(values)-1], from: from, to: to}
 	return s, ticksAt(s, values)
 }
 
-// exact is like linear, but ends at the largest value without rounding it.
+// exact is like [linear], but does not round the end of the scale up.
 func exact(most, from, to float64) (scale, []tick) {
 	s := scale{least: 0, most: most, from: from, to: to}
 	values := roundNumbers(most)

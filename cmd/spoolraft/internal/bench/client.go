@@ -71,8 +71,7 @@ func (c *client) appendKey(b []byte) []byte {
 	return strconv.AppendInt(append(b, '-'), int64(c.sends), 10)
 }
 
-// measured sends the prepared request as the method try does. It also records the latency in the
-// given series.
+// measured calls [client.try], and also records the request's latency in the given series.
 func (c *client) measured(series int, due time.Time, wait time.Duration, want int) (response, bool) {
 	begun := time.Now()
 	res, ok := c.try(due, wait, want)
@@ -82,8 +81,8 @@ func (c *client) measured(series int, due time.Time, wait time.Duration, want in
 	return res, ok
 }
 
-// try sends the prepared request and reports whether the response had the wanted status. It
-// records any other result as a failure, unless the end of the run interrupted the request.
+// try sends the prepared request and reports whether the response has the status want. It records any
+// other result as a failure, unless the end of the run interrupted the request.
 func (c *client) try(due time.Time, wait time.Duration, want int) (response, bool) {
 	res, err := c.call(c.request, wait)
 	switch {
@@ -101,7 +100,8 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 	return res, false
 }
 
-// reconnectPause keeps the clients of an unreachable node from spinning.
+// reconnectPause is how long a client sleeps after it fails to connect, so that it does not spin while its
+// node is unreachable.
 const reconnectPause = 100 * time.Millisecond
 
 // responseKind returns the label under which an unexpected response is counted.
@@ -131,8 +131,8 @@ func (c *client) prepareSend() {
 	c.finish(c.payload)
 }
 
-// randomHeader adds a header line that starts with prefix and ends with a random number. The number
-// has n possible values. If n is 0, no header is added.
+// randomHeader adds a header line that consists of prefix and a random number below n. If n is 0, it adds
+// no header.
 func (c *client) randomHeader(prefix string, n int) {
 	if n > 0 {
 		c.request = append(c.request, prefix...)
@@ -167,8 +167,8 @@ func (c *client) send(due time.Time) {
 	c.ended(due, ok, 1)
 }
 
-// receiveWait is how long the receive in a cycle waits. Each cycle sends first, so a message is
-// always available.
+// receiveWait is the long-poll timeout of the receive in [ModeCycle]. Each cycle sends first, so a message
+// is always available.
 const receiveWait = 5 * time.Second
 
 func (c *client) cycle(due time.Time) {

@@ -32,7 +32,7 @@ var series = map[Mode][]string{
 type Config struct {
 	Mode   Mode
 	Nodes  []string       // API addresses, over which the clients are spread
-	Roots  *x509.CertPool // the CAs to trust, or nil for the system's
+	Roots  *x509.CertPool // the CAs to trust; nil selects the system's CAs
 	Key    string
 	Spool  string
 	Queues []string // existing queues, over which the clients are spread
@@ -54,7 +54,8 @@ type Config struct {
 	// Progress, if set, is called every second.
 	Progress func(Progress)
 
-	// Once Stop is closed, clients finish their operations and start no more. It may be nil.
+	// Stop ends the run early. Once it is closed, clients finish their current operations and start no new
+	// ones. It may be nil.
 	Stop <-chan struct{}
 
 	dial dialFunc // TCP if nil

@@ -51,7 +51,7 @@ type dialFunc func(ctx context.Context, address string) (net.Conn, error)
 // conn is a client's connection, which carries one request at a time. It implements only the
 // part of HTTP/1.1 that the API needs: a response has a length, is chunked, or has no body.
 type conn struct {
-	ctx     context.Context // cancels the current request when it ends
+	ctx     context.Context // canceling it aborts the current request
 	node    node
 	dial    dialFunc
 	timeout time.Duration
@@ -111,16 +111,16 @@ func (c *conn) close() {
 	}
 }
 
-// call writes a request and reads its response. The timeout is extended by wait, for long
-// polls.
+// call writes a request and reads its response. For a long poll, the parameter wait is added to the
+// timeout.
 func (c *conn) call(request []byte, wait time.Duration) (response, error) {
 	if c.nc == nil {
 		if c.open() != nil {
 			return response{}, callError{notConnected}
 		}
 	}
-	// Check the context after setting the deadline, which could overwrite the deadline that a
-	// cancellation sets.
+	// Canceling c.ctx interrupts a request by setting a deadline on the connection. SetDeadline could
+	// overwrite that deadline, so check c.ctx afterwards.
 	if err := c.nc.SetDeadline(time.Now().Add(c.timeout + wait)); err != nil || c.ctx.Err() != nil {
 		c.close()
 		return response{}, callError{lost}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// canned returns a dialer whose connections respond with the given texts in order. A connection
-// closes at an empty text, or when the texts run out.
+// canned returns a dialer whose connections respond with the given texts in order. A connection closes
+// when the next text is empty, or when no text is left.
 func canned(texts ...string) dialFunc {
 	left := make(chan string, len(texts))
 	for _, text := range texts {

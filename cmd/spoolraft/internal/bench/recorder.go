@@ -8,8 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Histograms record latencies of up to ten minutes in microseconds, with three significant
-// digits.
+// The histograms record latencies in microseconds, up to ten minutes, with three significant digits.
 const (
 	lowestMicros  = 1
 	highestMicros = int64(10 * time.Minute / time.Microsecond)
@@ -62,8 +61,8 @@ func (t *tally) failed() (n int64) {
 	return n
 }
 
-// recorder collects the clients' measurements. It is sharded so that clients rarely contend for
-// a lock. It has few shards, so that their histograms stay in the CPU cache.
+// recorder collects the clients' measurements. It is sharded so that clients rarely contend for a lock.
+// The number of shards is small, so that all histograms fit in the CPU cache.
 type recorder struct {
 	shards []*shard
 	series int
@@ -96,7 +95,8 @@ func (r *recorder) collect(t *tally) {
 	}
 }
 
-// latency records a duration for an operation that was scheduled at start.
+// latency records the duration took in the given series. It ignores the operation if its scheduled time,
+// start, is within the warm-up.
 func (s *shard) latency(series int, start time.Time, took time.Duration) {
 	if start.Before(s.from) {
 		return

@@ -22,7 +22,7 @@ type Result struct {
 	Batch         int       `json:"batch,omitempty"`
 	Encoding      string    `json:"encoding,omitempty"`
 	StartedAt     time.Time `json:"startedAt"`
-	Seconds       float64   `json:"seconds"` // from the end of the warm-up to the last response
+	Seconds       float64   `json:"seconds"` // the time from the end of the warm-up to the last response
 
 	Messages            int64            `json:"messages"`
 	MessagesPerSecond   float64          `json:"messagesPerSecond"`
@@ -72,8 +72,8 @@ func newLatency(name string, h *hdrhistogram.Histogram) Latency {
 	}
 }
 
-// curveOf returns a histogram's latency curve. The points are evenly spaced on an axis of
-// nines: 90, 99, 99.9 and so on.
+// curveOf returns a histogram's latency curve. The points are evenly spaced on a logarithmic axis, on
+// which the percentiles 90, 99 and 99.9 are equally far apart.
 func curveOf(h *hdrhistogram.Histogram) (curve []percentile) {
 	if h.TotalCount() == 0 {
 		return nil

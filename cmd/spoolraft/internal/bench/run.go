@@ -13,7 +13,7 @@ import (
 // run is the state of one benchmark run.
 type run struct {
 	config   *Config
-	ctx      context.Context // cancels all requests when it ends
+	ctx      context.Context // canceling it aborts all requests
 	nodes    []node
 	seed     uint64 // distinguishes this run's keys and messages from those of other runs
 	recorder *recorder
@@ -69,8 +69,8 @@ func (r *run) seriesCount() int {
 	return n
 }
 
-// hasUncorrected reports whether the run has an extra series, which measures operations from
-// their actual start instead of their scheduled one.
+// hasUncorrected reports whether the run has an extra latency series that is not corrected for coordinated
+// omission. That series measures each operation from its actual start instead of its scheduled start.
 func (r *run) hasUncorrected() bool { return r.config.RatePerSecond > 0 && r.config.Mode != ModeWait }
 
 // generate runs the clients and waits for them to finish.

@@ -95,9 +95,8 @@ func CreateAuthority(dir, name string) (*Authority, error) {
 	return OpenAuthority(dir)
 }
 
-// Issue writes a new private key, its certificate and the trusted CAs into a directory. The
-// certificate names the node and the hosts, so that it works for both peers and clients. It is
-// valid for a year.
+// Issue writes a new private key, its certificate and the trusted CAs into dir. The certificate is valid
+// for a year. It names both the node and the given hosts, so that peers and clients can each verify it.
 func (ca *Authority) Issue(dir, node string, hosts []string) error {
 	key, keyPEM, err := newKey()
 	if err != nil {
@@ -150,11 +149,11 @@ func (ca *Authority) sign(key crypto.Signer, node string, hosts []string) ([]byt
 	return encodeCertificate(der), nil
 }
 
-// newTemplate returns a template with the fields that all certificates share. The library
-// chooses a random serial number.
+// newTemplate returns a template with the fields that all certificates share. It sets no serial number, so
+// crypto/x509 chooses a random one.
 func newTemplate(name string, life time.Duration) *x509.Certificate {
 	now := time.Now()
-	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(life)} // NotBefore allows for clock skew.
+	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(life)} // NotBefore is in the past, to allow for clock skew.
 }
 
 func newKey() (key crypto.Signer, keyPEM []byte, err error) {
@@ -170,12 +169,12 @@ func encodeCertificate(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// writePublic writes a file that is no secret. It keeps the owner and mode of an existing file.
+// writePublic writes a file that everyone may read. If the file exists, it keeps its owner and mode.
 func writePublic(path string, data []byte) error { return os.WriteFile(path, data, 0o644) }
 
-// NewMasterKey returns a line for a file of gossip keys or SQS master keys.
+// NewMasterKey returns a new random key, as one line for a gossip key file or an SQS master key file.
 func NewMasterKey() []byte {
 	key := make([]byte, 32)
-	_, _ = rand.Read(key) // It never fails.
+	_, _ = rand.Read(key) // rand.Read never fails.
 	return []byte(base64.StdEncoding.EncodeToString(key) + "\n")
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// firstToExpire returns the certificate that expires first in the chain of c, which consists of c,
-// its intermediates and its CA. While a CA is being renewed, c can have several chains. The
-// function then uses the chain that stays valid longest.
+// firstToExpire returns the certificate that expires first in the chain of c. A chain consists of c, its
+// intermediates and its CA. While a CA is being renewed, c can have several chains. firstToExpire then
+// uses the chain that stays valid longest.
 func firstToExpire(c *x509.Certificate, intermediates, authorities []*x509.Certificate) *x509.Certificate {
 	if slices.ContainsFunc(authorities, c.Equal) || bytes.Equal(c.RawIssuer, c.RawSubject) && signedBy(c, c) {
 		return c

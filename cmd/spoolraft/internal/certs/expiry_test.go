@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// The expiry covers the intermediates and the CA, but no certificate outside the chain.
+// The reported expiry is the earliest in the chain, including the intermediates and the CA. Certificates
+// outside the chain do not count.
 func TestExpiryOfTheChain(t *testing.T) {
 	keys := make(map[string]*ecdsa.PrivateKey)
 	for _, name := range []string{"n1", "middle", "root", "other"} {

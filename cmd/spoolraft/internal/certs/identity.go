@@ -18,11 +18,11 @@ const (
 	AuthorityFile   = "ca.crt"
 )
 
-// Identity holds the certificate in a directory. For peer TLS, it also holds the CAs that
-// verify other nodes. It is safe for concurrent use.
+// Identity holds the certificate and private key that were loaded from a directory. For peer TLS, it also
+// holds the CAs that verify other nodes. It is safe for concurrent use.
 type Identity struct {
 	dir    string
-	keyDir string // the same as dir, unless the private key is kept apart
+	keyDir string // the directory of the private key; usually the same as dir
 	node   string
 	now    atomic.Pointer[identity]
 }
@@ -41,13 +41,13 @@ type identity struct {
 // certificate.
 func New(dir, node string) *Identity { return NewApart(dir, dir, node) }
 
-// NewApart is like [New], but the private key is in another directory than the certificates.
+// NewApart is like [New], but reads the private key from keyDir and only the certificates from dir.
 func NewApart(dir, keyDir, node string) *Identity {
 	return &Identity{dir: dir, keyDir: keyDir, node: node}
 }
 
-// Files returns the paths that Reload reads. An API certificate needs no CA file, but if there is
-// one, its expiry counts.
+// Files returns the paths that [Identity.Reload] reads. For an API certificate, the CA file is optional.
+// If it exists, [Identity.FirstToExpire] takes the CA into account.
 func (i *Identity) Files() []string {
 	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.keyDir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }

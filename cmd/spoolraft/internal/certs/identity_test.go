@@ -48,14 +48,15 @@ func newAuthority(t *testing.T) *Authority {
 	return ca
 }
 
-// A certificate that would fail verification is rejected with the reason, and the previous one
-// stays in use. A lenient load accepts it with a warning, and so does the next reload.
+// Reload rejects a certificate that would fail verification, gives the reason, and keeps the previous
+// certificate. A lenient load accepts the same certificate with a warning, and so does the reload that
+// follows it.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {
 		by            *Authority
 		differ        func(*x509.Certificate)
-		peer, clients string // the expected error for each use; empty if the certificate is valid
+		peer, clients string // the expected error as a peer certificate and as an API certificate; empty if valid
 	}{
 		"good":              {ca, func(*x509.Certificate) {}, "", ""},
 		"of another node":   {ca, func(c *x509.Certificate) { c.DNSNames = []string{"n2"} }, "valid for n2, not n1", ""},

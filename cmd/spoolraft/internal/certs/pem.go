@@ -12,12 +12,13 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// joined matches the seam between two concatenated PEM files if the first lacks a final
-// newline. The second may start with a byte-order mark.
+// joined matches the boundary between two concatenated PEM files if the first file lacks a final newline.
+// The second file may start with a byte-order mark.
 var joined = regexp.MustCompile(`(-----END [A-Z0-9 ]+-----)\x{feff}?(-----BEGIN )`)
 
-// appendedUTF16 recovers a PEM block that Windows PowerShell appended with >>. The PEM decoder
-// would skip it silently.
+// appendedUTF16 converts UTF-16 text to ASCII by removing its zero bytes and its byte-order mark. Windows
+// PowerShell writes UTF-16 when it appends a PEM block with >>, and the PEM decoder would silently skip
+// that block.
 var appendedUTF16 = strings.NewReplacer("\x00", "", "\xff\xfe", "")
 
 func readPEM(path string) ([]byte, error) {
@@ -45,8 +46,8 @@ func readPair(certificate, key string) (*tls.Certificate, error) {
 	return &pair, err
 }
 
-// readAuthorities returns the CA certificates in a file. If only some of them can be parsed, it
-// returns those and describes the problem in unread.
+// readAuthorities returns the CA certificates in a file. If some cannot be parsed, it returns the
+// remaining certificates, and describes the problem in the result unread.
 func readAuthorities(path string) (found []*x509.Certificate, unread, err error) {
 	data, err := readPEM(path)
 	if err != nil {

@@ -94,10 +94,10 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 	return c
 }
 
-// retryBackupAfter is how long a schedule waits after a failure.
+// retryBackupAfter is the longest wait before a failed scheduled backup is retried.
 const retryBackupAfter = time.Minute
 
-// backUpInto makes one backup in a directory, or repeats it on the schedule in f.
+// backUpInto writes a backup into dir. If f.every is set, it keeps writing backups at that interval.
 func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f backupFlags) error {
 	ctx := c.Context()
 	for {
@@ -133,14 +133,15 @@ const (
 	partSuffix = ".part" // marks a backup file that is still being written
 )
 
-// isBackupName reports whether the command could have generated a file name.
+// isBackupName reports whether name has the format of the file names that the backup command generates.
 func isBackupName(name string) bool {
 	at, err := time.Parse(backupName, name)
 	return err == nil && at.Format(backupName) == name
 }
 
-// prune removes the oldest backups until keep remain. It always keeps the backup just made,
-// even if the clock was set back. It ignores files whose names this command did not generate.
+// prune removes the oldest backups in dir until the number given by keep remains. It never removes the
+// backup that was just made, even if the clock was set back. It ignores files whose names the backup
+// command did not generate.
 func prune(dir, made string, keep int) error {
 	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {
@@ -162,7 +163,7 @@ func (r *remote) backUp(c *cobra.Command, api *client.Client, part, path string)
 	return r.summarize(c, c.OutOrStdout(), path, s, lost)
 }
 
-// summarize prints the contents of a complete backup. It fails if the backup lacks payloads.
+// summarize prints a summary of a finished backup. It returns an error if the backup lacks some payloads.
 func (r *remote) summarize(c *cobra.Command, to io.Writer, path string, s snapshot.Summary, lost snapshot.Losses) (err error) {
 	warnOfLosses(c.ErrOrStderr(), lost)
 	if r.json {
@@ -189,8 +190,9 @@ func warnOfLosses(stderr io.Writer, lost snapshot.Losses) {
 	}
 }
 
-// download writes a backup to part, and renames it to path once it is complete and fsynced. The
-// timeout limits each pause in the stream, not the whole download.
+// download writes a backup to the temporary file named by the parameter part. Once the file is complete
+// and fsynced, download renames it to path. The timeout limits each pause in the stream, not the whole
+// download.
 func download(ctx context.Context, api *client.Client, timeout time.Duration, part, path string, progress io.Writer) (s snapshot.Summary, lost snapshot.Losses, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -223,8 +225,9 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, pa
 	return s, lost, durable.SyncDir(filepath.Dir(path))
 }
 
-// openPart creates or truncates the temporary file of a backup. It locks the file, because two
-// commands that wrote to it concurrently would each report the mixed result as a valid backup.
+// openPart creates or truncates the temporary file of a backup, and locks it. Without the lock, two
+// commands could write to the file concurrently, and each would report the mixed content as a valid
+// backup.
 func openPart(name string) (*os.File, error) {
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -233,7 +236,8 @@ func openPart(name string) (*os.File, error) {
 	locked := durable.Lock(file, false) // Errors other than ErrLocked are ignored, because some file systems have no locks.
 	ours, _ := file.Stat()
 	there, _ := os.Stat(name)
-	// Another command may just have renamed the file to its final name.
+	// Another command may have renamed the file to its final name since it was opened here. Truncating it
+	// would then destroy a finished backup, so check that name still refers to this file.
 	if errors.Is(locked, durable.ErrLocked) || !os.SameFile(ours, there) {
 		err = fmt.Errorf("another backup is being written to %s", name)
 	} else {

@@ -29,8 +29,8 @@ func wholeBackup(t *testing.T) reply {
 	return reply{status: 200, header: map[string]string{"Content-Type": "application/octet-stream"}, body: file.String()}
 }
 
-// --keep never removes the backup just made, even if the clock was set back, nor a file that a
-// user named.
+// --keep never removes the backup that was just made, even if the clock was set back. It also never
+// removes a file whose name a user chose.
 func TestKeepRemovesOlderBackupsOnly(t *testing.T) {
 	dir := t.TempDir()
 	const old, future = "spoolraft-20200102T030405.678Z.backup", "spoolraft-29990102T030405.678Z.backup"
@@ -54,7 +54,7 @@ func TestKeepRemovesOlderBackupsOnly(t *testing.T) {
 	}
 }
 
-// watched is an output that cancels the command once it has printed a given text.
+// watched is a writer that cancels the command once the command has printed a given text.
 type watched struct {
 	bytes.Buffer
 	enough string

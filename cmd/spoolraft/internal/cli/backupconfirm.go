@@ -63,8 +63,8 @@ func checkNewestBackup(dir string) error {
 	return nil
 }
 
-// confirmIfSupported confirms a scheduled backup. Nodes of earlier releases do not record
-// backups, which is not an error.
+// confirmIfSupported tells the cluster that a scheduled backup was saved. Nodes of earlier releases do not
+// record backups and respond with 404, which confirmIfSupported ignores.
 func confirmIfSupported(ctx context.Context, api *client.Client) error {
 	err := api.ConfirmBackup(ctx)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusNotFound {

@@ -31,8 +31,9 @@ func isFile(w io.Writer, info fs.FileInfo) bool {
 	return err == nil && os.SameFile(own, info)
 }
 
-// mixesWith reports whether both writers lead to one file or pipe, as they do after 2>&1 and under
-// nohup. They may share a device such as /dev/null.
+// mixesWith reports whether both writers write to the same file or pipe, as standard output and standard
+// error do after 2>&1 and under nohup. It reports false if they share a character device such as
+// /dev/null.
 func mixesWith(w, other io.Writer) bool {
 	file, ok := w.(*os.File)
 	if !ok {
@@ -42,7 +43,8 @@ func mixesWith(w, other io.Writer) bool {
 	return err == nil && info.Mode()&fs.ModeCharDevice == 0 && isFile(other, info)
 }
 
-// streamToFile streams a backup to a named pipe or a device, which a rename would replace.
+// streamToFile writes a backup directly to a named pipe or a device. It uses no temporary file, because
+// renaming that file to path would replace the pipe or device.
 func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -85,7 +87,8 @@ func incompleteStream(err error) error {
 	return Failure{fmt.Errorf("the backup is incomplete, so discard what was written: %w", err)}
 }
 
-// wrappers lists the formats into which backups are commonly piped, by their first bytes.
+// wrappers lists the compression and encryption formats that backups are commonly piped into. Each format
+// is recognized by its first bytes.
 var wrappers = []struct{ prefix, what, undo string }{
 	{"\x1f\x8b", "compressed with gzip", "gzip -dc"},
 	{"\x28\xb5\x2f\xfd", "compressed with zstd", "zstd -dc"},
@@ -98,8 +101,8 @@ var wrappers = []struct{ prefix, what, undo string }{
 	{"RCLONE\x00\x00", "encrypted with rclone", "rclone cat of its crypt remote"},
 }
 
-// checkUnwrapped rejects input that is empty, compressed or encrypted, which would otherwise be
-// reported as a damaged backup.
+// checkUnwrapped returns a specific error if the input is empty, compressed or encrypted. Without this
+// check, such input would be reported as a damaged backup.
 func checkUnwrapped(r *bufio.Reader) error {
 	start, err := r.Peek(32)
 	switch {

@@ -60,7 +60,7 @@ func TestBackupKeepsSpecialFiles(t *testing.T) {
 		t.Errorf("a backup to a named pipe: %+v, %v", got, err)
 	}
 
-	// The link stands for /dev/stdout, with the output redirected to a file.
+	// The symbolic link simulates /dev/stdout while standard output is redirected to a file.
 	out, err := os.Create(filepath.Join(dir, "redirected"))
 	if err != nil {
 		t.Fatal(err)

@@ -105,7 +105,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 func (f *benchFlags) complete(c *cobra.Command) error {
 	r := &f.remote
 	switch r.api = strings.Join(f.config.Nodes, ","); {
-	case r.api == "" && r.context == "": // The current context may be a cluster that nobody wants to load.
+	case r.api == "" && r.context == "": // Do not fall back to the current context, whose cluster may not be meant for load tests.
 		return usagef("no nodes to measure: pass --context, or start some with spoolraft dev --nodes 3, then pass " +
 			"--nodes http://127.0.0.1:8080,http://127.0.0.1:8081,http://127.0.0.1:8082")
 	case r.api != "" && r.context != "":
@@ -140,7 +140,7 @@ func (f *benchFlags) run(c *cobra.Command) error {
 	if err := f.complete(c); err != nil {
 		return err
 	}
-	// After a signal, cycles in progress finish so that no message stays leased.
+	// After a signal, let the operations in progress finish, so that no message stays leased.
 	stopping, stop := untilSignal(c.Context())
 	defer stop()
 	ctx, cancel := outlive(stopping, stopGrace)
@@ -185,15 +185,15 @@ func (f *benchFlags) print(c *cobra.Command, result *bench.Result) error {
 	return err
 }
 
-// These are the settings of the queues that bench creates. If bench is killed, its messages
-// expire within an hour.
+// These are the settings of the queues that bench creates. The retention is short, so that the messages
+// expire within an hour if bench is killed before it deletes the queues.
 var (
 	benchWindowSeconds    = 300
 	benchRetentionSeconds = 3600
 )
 
-// prepare creates the queues and the topic that the run needs. It returns a function that deletes
-// them, which the caller must call even after an error.
+// prepare creates the queues and the topic that the run needs. It returns a function that deletes them.
+// The caller must call that function even if prepare returns an error.
 func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 	prefix := "bench-" + strconv.FormatUint(rand.Uint64(), 36)
 	var queues []string // the queues to create

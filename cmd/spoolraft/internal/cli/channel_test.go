@@ -56,7 +56,7 @@ func TestReplaysEnd(t *testing.T) {
 	}
 }
 
-// put accepts the output of get --json.
+// The put command accepts the output of "get --json".
 func TestPutAcceptsTheOutputOfGet(t *testing.T) {
 	for text, want := range map[string]string{
 		channelJSON: `{"steps":[{"enqueue":{"queue":"q"}}]}`, `{"steps":[],"config":1}`: `{"steps":[],"config":1}`,

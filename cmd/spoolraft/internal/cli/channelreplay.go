@@ -42,8 +42,8 @@ the replay stopped early.`,
 	})
 }
 
-// replayAll repeats the replay request until it has handled as many dead letters as existed at
-// the start. Without that limit, records that fail again would make it loop forever.
+// replayAll repeats the replay request until the server has replayed as many dead letters as existed at
+// the start. Without that limit, records that fail again would be replayed forever.
 func replayAll(replay func() (client.Replay, error)) (all client.Replay, err error) {
 	for first := int64(-1); ; {
 		r, err := replay()

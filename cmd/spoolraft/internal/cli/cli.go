@@ -44,11 +44,12 @@ func usagef(format string, args ...any) error {
 // errNothing means that no message was available.
 var errNothing = errors.New("nothing received")
 
-// Tree returns the root command. The caller passes in the additional commands that run servers.
+// Tree returns the root command. The parameter further holds the commands that run servers, which another
+// package implements.
 func Tree(further ...*cobra.Command) *cobra.Command {
 	root := newRoot()
-	// The server commands are exempt, because for them an empty flag overrides the environment
-	// and the configuration file.
+	// Call rejectEmpty before adding the server commands. They accept an empty flag, which overrides the
+	// environment and the configuration file.
 	rejectEmpty(root)
 	for _, c := range further {
 		c.GroupID = groupServer
@@ -170,9 +171,8 @@ func (u unfinished) Error() string { return u.text }
 // ExitCode reports that something may have changed.
 func (unfinished) ExitCode() int { return ExitUnknown }
 
-// partly wraps an error that occurred after the command had changed something, so that the exit
-// code does not claim that nothing happened. The text describes what has changed. A nil error
-// stays nil.
+// partly wraps an error that occurred after the command had already changed something, so that the command
+// exits with [ExitUnknown]. format and args describe what has changed. If err is nil, partly returns nil.
 func partly(err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -189,8 +189,8 @@ func afterSome(err error, n int, what string) error {
 	return partly(err, "%s: %d. The next step failed", what, n)
 }
 
-// advise appends advice to an error whose outcome is unknown. It returns other errors
-// unchanged.
+// advise appends text to the message of err if err is a request error with an unknown outcome. It returns
+// other errors unchanged.
 func advise(err error, text string) error {
 	var e *client.Error
 	if !errors.As(err, &e) || e.Outcome != client.Unknown {

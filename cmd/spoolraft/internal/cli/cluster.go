@@ -212,7 +212,7 @@ cannot be forced.`,
 			return err
 		}
 		o, err := w.once()
-		if err != nil { // The request may have gone to the node that was just removed.
+		if err != nil { // The removal succeeded. This status request may have failed because it went to the removed node.
 			fmt.Fprintf(c.OutOrStdout(), "%s was removed.\n", name)
 			return nil
 		}
@@ -256,9 +256,9 @@ const watchEvery = 300 * time.Millisecond
 
 func (w watcher) once() (client.Cluster, error) { return w.api.Cluster(w.c.Context()) }
 
-// until polls until done reports true or the timeout passes, and returns the last status. It
-// prints what it is waiting for whenever that changes. It keeps polling if a node temporarily
-// fails to respond.
+// until polls the cluster's status until the function done reports true or the timeout passes. It returns
+// the last status. It prints the text that done returns whenever that text changes. It keeps polling if a
+// node temporarily fails to respond.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
 	var said progressFilter
 	for end := time.Now().Add(w.timeout); ; {
@@ -283,8 +283,8 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 	}
 }
 
-// progressFilter suppresses repeated progress messages. If a message differs from the previous one
-// only in its numbers, it is printed at most once in the interval numbersEvery.
+// progressFilter suppresses repeated progress messages. A message that differs from the previous one only
+// in its numbers is suppressed too, until the interval numbersEvery has passed.
 type progressFilter struct {
 	last string
 	at   time.Time
@@ -310,8 +310,9 @@ func (p *progressFilter) isNews(what string) bool {
 
 func (w watcher) note(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
 
-// instanceOf returns the instance id of the named node. While a replacement shares the name, it
-// selects the unreachable node. It returns "" unless exactly one node matches.
+// instanceOf returns the instance id of the named node. While a node is being replaced, the old and the
+// new node have the same name, and instanceOf selects the unreachable one. It returns "" unless exactly
+// one node matches.
 func (w watcher) instanceOf(name string) (string, error) {
 	o, err := w.once()
 	if err != nil {
@@ -322,7 +323,7 @@ func (w watcher) instanceOf(name string) (string, error) {
 		found = slices.DeleteFunc(found, func(n client.Node) bool { return n.Reachable })
 	}
 	if len(found) != 1 {
-		return "", nil // The server reports the missing or ambiguous name.
+		return "", nil // The removal request then fails, and the server explains that the name is unknown or ambiguous.
 	}
 	return found[0].Instance, nil
 }
@@ -331,8 +332,9 @@ func named(o client.Cluster, name string) (found []client.Node) {
 	return slices.DeleteFunc(slices.Clone(o.Nodes), func(n client.Node) bool { return n.Name != name })
 }
 
-// gone is called after a removal request whose outcome is unknown. It waits until the node has left
-// the cluster, and returns the request's error if the node stays a member.
+// gone waits until the named node has left the cluster. It is called after a removal request has failed
+// with an unknown outcome, and the parameter unknown is that request's error. gone returns that error if
+// the node stays a member.
 func (w watcher) gone(unknown error, name, instance string) error {
 	is := func(n client.Node) bool { return n.Name == name && (instance == "" || n.Instance == instance) }
 	there := true

@@ -21,7 +21,8 @@ func nodeJSON(n int, role string, healthy bool) string {
 		`"memoryBytes":1000,"memoryUsedBytes":%[1]d00,"diskBytes":2000,"diskFreeBytes":500}`, n, role)
 }
 
-// clusterReply returns the status of a cluster whose leader is n1, or that has no leader.
+// clusterReply returns the status of a cluster. If led is true, the leader is n1. Otherwise there is no
+// leader.
 func clusterReply(led bool, voters, healthy int, nodes ...string) reply {
 	leader, mayFail := "", 0
 	if led {
@@ -40,7 +41,7 @@ var (
 	noLeader   = clusterReply(false, 3, 1, nodeJSON(1, "voter", true), nodeJSON(2, "voter", false), nodeJSON(3, "voter", false))
 	joining    = clusterReply(true, 3, 3, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "joining", true))
 	catchingUp = clusterReply(true, 3, 3, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "non-voter", true))
-	// In replaced, a new n3 is replacing the dead one.
+	// replaced is a cluster in which a new node named n3 is replacing the dead n3.
 	replaced = clusterReply(true, 3, 2, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", false),
 		strings.Replace(nodeJSON(4, "non-voter", true), `"n4"`, `"n3"`, 1))
 	four = clusterReply(true, 4, 4, nodeJSON(1, "leader", true), nodeJSON(2, "voter", true), nodeJSON(3, "voter", true), nodeJSON(4, "voter", true))

@@ -34,8 +34,8 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, api, time.Duration(wait)}
 		name := args[0]
-		// The nodes may have just started. The first one to respond may be the new node, which
-		// does not know any other node yet.
+		// Wait for a status that is healthy or lists other nodes. If the nodes have just started, the first
+		// response may come from the new node, which does not know any other node yet.
 		o, err := w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, problems(o) })
 		if err != nil {
 			return err
@@ -113,8 +113,8 @@ it with --advertise set to an address that the other nodes can reach.
 
 `, o.SeenBy)
 	}
-	// The count includes the new node, so that it cannot bootstrap a cluster alone if it finds
-	// no peers.
+	// The value for --expect includes the new node and is therefore at least 2. The new node then cannot
+	// bootstrap a cluster alone if it finds no peers.
 	expect := max(o.Voters, len(join)+1)
 	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, with an empty directory. If the other nodes use --tls, --peer-tls
 or --gossip-keys, it needs them too:

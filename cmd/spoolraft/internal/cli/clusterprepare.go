@@ -77,7 +77,8 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	for _, name := range result.Dropped {
 		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
 	}
-	// The operator may have pointed the context at a load balancer or a forwarded port instead.
+	// Update the context's addresses only if they are still node addresses. The operator may have replaced
+	// them with the address of a load balancer or a forwarded port.
 	previous := savedContext{API: prepare.Layout{Nodes: result.Previous}.API()}
 	if saved.API == "" || previous.lists(splitAddresses(saved.API)) {
 		saved.API = result.API()
@@ -103,7 +104,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 // belongsTo reports whether a context has the admin key or the CAs of a prepared directory.
 func belongsTo(saved savedContext, dir string) bool {
 	if _, err := os.Stat(filepath.Join(dir, prepare.NodesDir)); err != nil {
-		return false // No node was prepared yet, so a context with the same CA is another cluster's.
+		return false // dir has no nodes yet, so the context belongs to another cluster even if it has the same CA.
 	}
 	// If the file is unreadable, only the admin key can match.
 	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile))

@@ -43,8 +43,8 @@ func allFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// prepares runs cluster prepare, checks its exit code and error, and returns the existing files
-// that it changed.
+// prepares runs "cluster prepare" and checks the exit code and the error message. It returns the existing
+// files that the command changed.
 func prepares(t *testing.T, line string, code int, stderr string) (changed []string) {
 	t.Helper()
 	before := allFiles(t)
@@ -175,7 +175,7 @@ func TestPrepareWithMissingNodeDirectories(t *testing.T) {
 	remove("prod/nodes/n2")
 	prepares(t, "prod n4", ExitUsage, "separate cluster")
 
-	// A first run that was interrupted also leaves no directories, and can be repeated.
+	// An interrupted first run also leaves no node directories. Repeating that run must therefore succeed.
 	prepares(t, "prod n1 n2", ExitDone, "")
 }
 

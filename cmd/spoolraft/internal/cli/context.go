@@ -90,9 +90,9 @@ func (all savedContexts) named(name string) (savedContext, error) {
 	return found, nil
 }
 
-// settle fills in the connection settings that no flag gave. It prefers the context named by
-// --context, then the environment, then the current context. A context's API key and CA apply only
-// to that context's addresses.
+// settle fills in the connection settings that were not given as flags. It takes them from the context
+// named by --context, or else from the environment, or else from the current context. It uses a context's
+// API key and CA only for that context's own addresses.
 func (r *remote) settle(f *pflag.FlagSet) error {
 	if r.context != "" && r.api != "" {
 		return usagef("use --context or --api, not both")
@@ -117,15 +117,15 @@ func (r *remote) settle(f *pflag.FlagSet) error {
 	return nil
 }
 
-// savedSettings returns the part of the selected context that applies to the command.
+// savedSettings returns those settings of the selected context that apply to this command.
 func (r *remote) savedSettings() (savedContext, error) {
 	all, err := readContexts()
-	if r.api != "" { // A command with its own address works even if the contexts are unreadable.
+	if r.api != "" { // Ignore err, because a command with its own address needs no context.
 		current := all.Contexts[all.Current]
 		switch {
 		case !current.lists(r.addresses()):
 			return savedContext{}, nil
-		case r.key != "": // The spool goes with the context's key.
+		case r.key != "": // The command has its own API key, so the context's key and spool do not apply.
 			return savedContext{CA: current.CA}, nil
 		}
 		return current, nil
@@ -136,7 +136,7 @@ func (r *remote) savedSettings() (savedContext, error) {
 	return savedContext{}, err
 }
 
-// lists reports whether all the addresses are among the context's.
+// lists reports whether the context contains every one of the given addresses.
 func (s savedContext) lists(addresses []string) bool {
 	bare := func(address string) string { return strings.TrimSuffix(strings.TrimRight(address, "/"), "/v1") }
 	known := splitAddresses(s.API)
@@ -203,8 +203,8 @@ func contextSetCommand() *cobra.Command {
 	return c
 }
 
-// withContext returns a command function that applies change to an existing context and saves
-// the result.
+// withContext returns a cobra RunE function for a command whose argument names an existing context. That
+// function calls the function change and then saves all contexts.
 func withContext(change func(all *savedContexts, name string)) func(*cobra.Command, []string) error {
 	return func(_ *cobra.Command, args []string) error {
 		all, err := readContexts()

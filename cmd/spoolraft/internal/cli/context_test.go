@@ -107,7 +107,7 @@ func TestAContextAppliesToItsOwnAddresses(t *testing.T) {
 		t.Cleanup(server.Close)
 		return server
 	}
-	first, second, foreign := start(), start(), start() // They have the same certificate.
+	first, second, foreign := start(), start(), start() // The three servers have the same certificate.
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}))
 	all := savedContexts{Current: "c", Contexts: map[string]savedContext{"c": {API: first.URL + "," + second.URL, Key: "saved", Spool: "team", CA: ca}}}
 	if err := all.write(); err != nil {

@@ -25,7 +25,7 @@ func debugCommand() *cobra.Command {
 	return c
 }
 
-// debugLogFlags holds the flags of debug log.
+// debugLogFlags holds the flags of the "debug log" command.
 type debugLogFlags struct {
 	from, to uint64
 	replay   bool
@@ -98,7 +98,7 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 		print = f.printLines
 	}
 	line := newProgressLine(c.ErrOrStderr())
-	if !isTerminalWriter(c.OutOrStdout()) { // On a terminal, the rows would overwrite the progress line.
+	if !isTerminalWriter(c.OutOrStdout()) { // Show progress only if the output is redirected, because rows would overwrite the progress line.
 		i.Progress = line.show
 	}
 	err = print(c, i, entries)
@@ -108,8 +108,8 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 	return reportDamage(c.ErrOrStderr(), i.Damages())
 }
 
-// reportDamage prints each part that could not be read, with the reason. It returns an error if
-// there is any such part.
+// reportDamage prints each part of the data directory that could not be read, with the reason. It returns
+// an error unless damages is empty.
 func reportDamage(out io.Writer, damages []storage.Damage) error {
 	damaged, unreadable := false, false
 	for _, d := range damages {
@@ -132,7 +132,7 @@ func reportDamage(out io.Writer, damages []storage.Damage) error {
 	return nil
 }
 
-// summary is the last line of the output of debug log.
+// summary is the last line that the "debug log" command prints.
 type summary struct {
 	NodeID     string   `json:"nodeId"`
 	InstanceID string   `json:"instanceId"`

@@ -15,7 +15,7 @@ type logLine struct {
 	Index      uint64        `json:"index"`
 	Term       uint64        `json:"term,omitempty"`
 	Kind       string        `json:"kind"`
-	AppendedAt *time.Time    `json:"appendedAt,omitempty"` // by the leader's clock
+	AppendedAt *time.Time    `json:"appendedAt,omitempty"` // when the leader appended the entry, by the leader's clock
 	LogTime    *time.Time    `json:"logTime,omitempty"`    // the timestamp that the batch carries
 	Commands   []commandLine `json:"commands,omitempty"`
 	Members    []string      `json:"members,omitempty"`
@@ -92,8 +92,8 @@ var opNames = map[fsm.Op]string{
 	fsm.OpSubscribe: "subscribe", fsm.OpUnsubscribe: "unsubscribe",
 }
 
-// refusalKinds names the state machine's error codes. It uses the API's error kind if there is
-// one.
+// refusalKinds maps the state machine's error codes to the names that are printed. If the API has an error
+// kind for a code, the name is that kind.
 var refusalKinds = map[fsm.Code]string{
 	fsm.CodeQueueNotFound: "queue_not_found", fsm.CodeSpoolNotFound: "spool_not_found", fsm.CodeSpoolSuspended: "spool_suspended",
 	fsm.CodeQueueExists: "queue_exists", fsm.CodeQueueDeleting: "queue_deleting", fsm.CodeQueueReplaced: "queue_replaced",
@@ -129,8 +129,8 @@ func describeEntry(e storage.LogEntry, payloads bool) logLine {
 	return l
 }
 
-// appendCommand describes a command, followed by the sends that it carries. The result is nil
-// if the entry was not replayed.
+// appendCommand appends a line for c to lines, followed by a line for each send that c contains. The
+// parameter result is nil if the entry was not replayed.
 func appendCommand(lines []commandLine, c *fsm.Command, result *fsm.Result, payloads bool) []commandLine {
 	line := describeCommand(c, payloads)
 	if result != nil {
@@ -202,7 +202,7 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	return l
 }
 
-// capsOf returns the quotas in set, by their names in the API.
+// capsOf returns the quotas of c that the mask set selects, keyed by their names in the API.
 func capsOf(c *fsm.Command, set fsm.CapField) map[string]any {
 	caps := map[string]any{}
 	add := func(field fsm.CapField, name string, value any) {

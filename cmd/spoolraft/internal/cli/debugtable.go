@@ -35,8 +35,8 @@ func (w lineWriter) json(v any) error {
 	return err
 }
 
-// rowsAligned is how many rows are aligned together. The limit avoids holding a long table in
-// memory.
+// rowsAligned is how many table rows are buffered and aligned at a time, so that a long table need not be
+// held in memory.
 const rowsAligned = 500
 
 // printTable prints a row for each command.

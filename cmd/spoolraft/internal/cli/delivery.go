@@ -48,7 +48,8 @@ func printDelivery(w io.Writer, rows [][]string, traceparent string, m client.Me
 	return outputError(err)
 }
 
-// deliveryJSON is a message that was received or inspected. send --batch can import it.
+// deliveryJSON is the JSON output for a message that was received or inspected. The command "send --batch"
+// can import this format.
 type deliveryJSON struct {
 	ID                string            `json:"id"`
 	State             string            `json:"state,omitempty"`

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// JSON output has attributes and reasons unchanged. In other output, they cannot control a
-// terminal or forge a table row.
+// JSON output contains attributes and failure reasons unchanged. Other output escapes them, so that they
+// cannot control a terminal or forge a table row.
 func TestMetadataStaysText(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

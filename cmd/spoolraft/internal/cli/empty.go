@@ -19,9 +19,9 @@ var (
 	dataCommands = []string{"send", "publish", "work"}
 )
 
-// rejectEmpty makes empty arguments and flag values usage errors in a command and its
-// subcommands. They usually come from an unset shell variable, and treating them as absent
-// would select every message, every spool or another cluster.
+// rejectEmpty makes c and its subcommands return a usage error for an empty argument or flag value. An
+// empty value usually comes from an unset shell variable. Treating it as absent would make the command act
+// on every message, on every spool or on another cluster.
 func rejectEmpty(c *cobra.Command) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {

@@ -177,7 +177,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// An unset shell variable must not widen an operation, in any command.
+// No command may treat an empty value, such as an unset shell variable, as a request to act on everything.
 func TestEmptyValuesAreRejected(t *testing.T) {
 	f := &fake{t: t, replies: []reply{{status: 204}}}
 	t.Setenv("SPOOLER_API", newServer(t, f))
@@ -216,7 +216,7 @@ func TestNoKey(t *testing.T) {
 	}
 }
 
-// A command fails over to the next node only if that cannot apply a change twice.
+// A command fails over to the next node only if repeating the request cannot apply a change twice.
 func TestSeveralNodes(t *testing.T) {
 	t.Setenv("SPOOLER_KEY", "k")
 	for _, tt := range []struct {

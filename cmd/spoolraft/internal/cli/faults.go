@@ -172,9 +172,9 @@ func faultsClearCommand() *cobra.Command {
 	})
 }
 
-// injectors returns one client for each distinct fault injector among the given nodes, so that
-// a rule can be applied once to all of them. It skips unreachable nodes and nodes that share
-// their rules with an earlier one.
+// injectors returns one client for each distinct fault injector among the configured nodes, so that the
+// caller can add a rule exactly once to each injector. It skips unreachable nodes, and nodes that share an
+// injector with an earlier node.
 func (r *remote) injectors(ctx context.Context) (nodes []*client.Client, err error) {
 	var silent error
 	addresses := r.addresses()

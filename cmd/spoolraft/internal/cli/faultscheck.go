@@ -25,7 +25,7 @@ type verdict struct {
 	Unexpected      []string `json:"unexpected"` // payloads that were stored but never sent
 	Injected        uint64   `json:"injected"`
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
-	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that a client waited out
+	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that a client waited through without giving up
 }
 
 const (
@@ -172,7 +172,7 @@ func payloads(ctx context.Context, api *client.Client, queue string) (all []stri
 
 // compare finds the difference between what was sent and what is stored.
 func (v *verdict) compare(sent, stored []string) {
-	if !slices.ContainsFunc(stored, blank) { // If no stored payload is blank, the file's blank lines are only layout.
+	if !slices.ContainsFunc(stored, blank) { // Blank input lines count as messages only if some stored payload is blank.
 		sent = slices.DeleteFunc(sent, blank)
 	}
 	v.Sent, v.Stored = len(sent), len(stored)

@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// attemptTime is the request timeout of the test producers. The CLI uses a longer one, because
-// it accepts only whole seconds.
+// attemptTime is the request timeout of the test producers. When the CLI is the producer, its timeout is
+// longer, because its flag accepts only whole seconds.
 const attemptTime = 200 * time.Millisecond
 
 // everyFault has a rule for each way in which a send can fail. Each rule affects at least one
@@ -53,7 +53,8 @@ func byTheBook(status int, kind string) step {
 	return done
 }
 
-// unless returns a variant of byTheBook with one mistake.
+// unless returns a variant of byTheBook that wrongly stops retrying whenever the function mistaken reports
+// true.
 func unless(mistaken func(status int, kind string) bool) func(int, string) step {
 	return func(status int, kind string) step {
 		if mistaken(status, kind) {
@@ -67,7 +68,7 @@ func (h habits) produce(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, attemptTime)
 }
 
-// hang is like produce, but without a request timeout.
+// hang is like [habits.produce], but uses no request timeout.
 func (h habits) hang(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, 0)
 }
@@ -122,8 +123,8 @@ func withCommands(t *testing.T, api, queue string, orders []string) {
 	}
 }
 
-// faults check always passes a correct producer, and fails an incorrect one whenever the faults
-// expose its mistake.
+// The "faults check" command always passes a correct producer. It fails an incorrect producer whenever the
+// injected faults expose the mistake.
 func TestVerdicts(t *testing.T) {
 	answered := func(statuses ...int) func(int, string) bool {
 		return func(status int, _ string) bool { return slices.Contains(statuses, status) }

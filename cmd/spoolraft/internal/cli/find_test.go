@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// On a real node, find locates a message by any form of its key. The message shows its trace
-// context and, after a move, the queue in which it failed.
+// The find command locates a message on a real node by any form of its deduplication key. The output shows
+// the message's trace context. After a move, it also shows the queue in which the message failed.
 func TestFollowAMessage(t *testing.T) {
 	api := faultyNode(t, readyNode(t))
 	prints := func(pattern string, args ...string) []string {

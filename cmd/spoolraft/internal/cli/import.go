@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// importFlags are the flags of send and publish that read many messages from one input.
+// importFlags holds the flags that make the send and publish commands read many messages from one input.
 type importFlags struct {
 	lines, batch, raw bool
 	keyBy             string
@@ -60,7 +60,7 @@ const (
 type entry struct {
 	client.Message
 	line int
-	item int // the item's number in a batch file, where items may share a line; 0 for --lines
+	item int // the item's number in a batch file, because several items may be on one line; 0 for --lines
 }
 
 func (e entry) position() string {
@@ -75,13 +75,13 @@ type importer struct {
 	importFlags
 	api      *client.Client
 	to       destination
-	name     string // of the queue or topic
+	name     string // the name of the queue or topic
 	template client.Message
 	keys     importKeys
 	report   importReport
 }
 
-// runImport carries out --lines and --batch.
+// runImport sends many messages from one input, for the flags --lines and --batch.
 func (r *remote) runImport(c *cobra.Command, api *client.Client, to destination, name, file string, flags importFlags, template client.Message) error {
 	im := importer{
 		importFlags: flags, api: api, to: to, name: name, template: template,
@@ -97,7 +97,7 @@ func (r *remote) runImport(c *cobra.Command, api *client.Client, to destination,
 // send sends entries in as few requests as possible. It returns an error if the import must
 // stop, along with the entries that it has not sent.
 func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, stop error) {
-	// After a signal, the request in flight may finish so that its outcome is known.
+	// After a signal, give the request in flight stopGrace to finish, so that its outcome is known.
 	inFlight, cancel := outlive(ctx, stopGrace)
 	defer cancel()
 	for len(entries) > 0 && stop == nil {
@@ -133,8 +133,9 @@ func nextRequest(entries []entry) []client.Message {
 	return messages
 }
 
-// affectsOnly reports whether the import can continue after a message was rejected. It cannot
-// after a grouped message, because later messages of the group would overtake it.
+// affectsOnly reports whether the rejection err affects only the message m, so that the import can
+// continue. That is never true of a message in a group, because later messages of the group would overtake
+// it.
 func affectsOnly(m client.Message, err error) bool {
 	return m.Group == "" && errors.Is(err, client.PayloadTooLarge)
 }

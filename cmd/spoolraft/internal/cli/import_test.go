@@ -62,7 +62,7 @@ func TestSendMany(t *testing.T) {
 		}
 	}
 
-	// After a partial failure, the exit code never claims that nothing happened.
+	// After a partial failure, the exit code must not be one that means that nothing changed.
 	large := strings.Repeat("x", 2_000_000)
 	for _, tt := range []struct {
 		queue, input, stderr string
@@ -118,7 +118,7 @@ func TestImportThatCannotBeComparedIsRejected(t *testing.T) {
 	s.holds("q", "b")
 }
 
-// The error for a legacy encoding suggests --raw, and says that the import can be repeated.
+// If the input has a legacy encoding, the error suggests --raw and says that the import can be repeated.
 func TestImportRepeatedWithRaw(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -174,7 +174,7 @@ func TestImportSaysWhatWasNotSent(t *testing.T) {
 		t.Errorf("%d messages are stored", c.Total)
 	}
 
-	// The rest of a group must not overtake the line that failed.
+	// After a line of a group fails, no later line of that group may be stored.
 	s.ok("queue create grouped --dedup-window 1h")
 	const grouped = "send grouped --lines --group g --dedup-key k"
 	s.exits(ExitUnknown, "nothing after line", "a\n"+large+"\n"+many, grouped)
@@ -241,7 +241,7 @@ func TestLinesShareRequests(t *testing.T) {
 		requests, lines := 0, 0
 		err := im.eachAvailable(t.Context(), input, func(some []textfile.Line) error {
 			requests, lines = requests+1, lines+len(some)
-			synctest.Wait() // A request takes longer than reading the input.
+			synctest.Wait() // Simulate a request that takes longer than reading the input.
 			return nil
 		})
 		if err != nil || lines != 2000 || requests > 2 {

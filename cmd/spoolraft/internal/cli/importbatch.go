@@ -78,14 +78,14 @@ func (item batchItem) message() client.Message {
 	}
 }
 
-// identity returns the content from which --dedup-key derives the item's key. It does not
-// depend on the layout of the JSON.
+// identity returns the bytes from which the item's deduplication key is derived if --dedup-key is given.
+// They do not depend on how the JSON is formatted.
 func (item batchItem) identity() (content []byte) {
 	parts := []string{item.ID, item.Group, string(item.payload())}
 	for _, name := range slices.Sorted(maps.Keys(item.Attributes)) {
 		parts = append(parts, name, item.Attributes[name])
 	}
-	if item.Tenant != "" { // An item without a tenant keeps the key that earlier releases gave it.
+	if item.Tenant != "" { // Omit an empty tenant, so that such an item gets the same key as in earlier releases.
 		parts = append(parts, item.Tenant)
 	}
 	for _, part := range parts {
@@ -94,11 +94,12 @@ func (item batchItem) identity() (content []byte) {
 	return content
 }
 
-// listStart matches a batch or a bare array up to its opening bracket.
+// listStart matches the start of a batch object or of a bare array, up to and including the opening
+// bracket.
 var listStart = regexp.MustCompile(`^\s*(\{\s*"items"\s*:\s*)?\[`)
 
-// parseBatch validates the items of a batch, of an array or of a sequence of objects (JSON
-// Lines), and passes each to add.
+// parseBatch validates each item in text and passes it to the function add. The text may be a batch
+// object, a bare array, or a sequence of objects (JSON Lines).
 func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 	base, closing := 0, "" // where the decoder starts, and what must follow the last item
 	if start := listStart.FindSubmatch(text.Data); start != nil {
@@ -117,7 +118,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 		before := offset()
 		start := len(text.Data) - len(bytes.TrimLeft(text.Data[before:], ", \t\n"))
 		err := d.Decode(&item)
-		if offset() <= start { // This is a syntax error. Decode again to find its position.
+		if offset() <= start { // The decoder made no progress, which means a syntax error. Decode again to find its position.
 			if closing != "" {
 				before = 0
 			}
@@ -133,7 +134,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 	case string(rest) == closing:
 		return nil
 	case closing == "]}" && string(rest) == "],}":
-		return text.JSON(new(json.RawMessage)) // This error names the trailing comma.
+		return text.JSON(new(json.RawMessage)) // Decoding the whole text gives an error that names the trailing comma.
 	}
 	return text.ErrorAt(offset(), "the items end here, but the input is truncated or has more text; expected %s", batchExample)
 }
@@ -141,8 +142,9 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 // deliveryFields describe an exported message's state in its old queue. An import ignores them.
 var deliveryFields = []string{"id", "state", "retries", "createdAt", "visibleAt", "expiresAt", "lease", "leaseExpiresAt", "reason", "movedFrom", "topic", "publishId"}
 
-// checkItem applies the API's rules with two additions: an exported message may carry its
-// delivery fields, and a deduplication key may be any text because the command hashes it.
+// checkItem validates an item by the API's rules, with two exceptions. An exported message may have the
+// fields in deliveryFields. A deduplication key may be any text, because [hashKey] hashes a key that the
+// API would reject.
 func checkItem(raw []byte, item batchItem) error {
 	if err := httpapi.CheckSendItem(raw); err == nil || raw[0] != '{' {
 		return err

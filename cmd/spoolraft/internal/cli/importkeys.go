@@ -29,14 +29,15 @@ func idOf(content []byte) contentID {
 	return contentID(sum[:])
 }
 
-// lineContent returns the bytes that identify a line. It leaves out what decoding removes, so
-// that an import that is repeated with --raw gets the same keys.
+// lineContent returns the bytes of a line that its deduplication key is derived from. It strips carriage
+// returns at the end and byte-order marks at the start, as decoding does. An import therefore gets the
+// same keys if it is repeated with --raw.
 func lineContent(line []byte) []byte {
 	return bytes.TrimLeft(bytes.TrimRight(line, "\r"), "\ufeff")
 }
 
-// importKeys derives the deduplication keys of an import from its --dedup-key. The formats
-// must never change: a repeated import relies on getting the same keys.
+// importKeys derives a deduplication key for each message of an import from the value of --dedup-key. The
+// key formats must never change, because a repeated import relies on getting the same keys.
 type importKeys struct {
 	prefix  string
 	seen    map[contentID]int   // how often each content has occurred
@@ -62,16 +63,16 @@ func (k importKeys) ofContent(content []byte) string {
 	return k.prefix + ":" + hex.EncodeToString(id[:]) + ":" + strconv.Itoa(n+1)
 }
 
-// probeLines is how many leading messages are checked for an earlier import. More than one is
-// needed because that import may have failed on its first lines.
+// probeLines is how many messages at the start of the input are looked up to detect an earlier import. One
+// message is not enough, because the earlier import may have failed to store its first lines.
 const probeLines = 4
 
 var errConsumed = errors.New("some of its messages have already left the queue")
 
-// adoptPositionKeys continues an import that an earlier release began. Those releases built
-// deduplication keys from the prefix and the line number. The function reads the messages that are
-// stored under such keys, so that each content keeps its key even if its line has moved. firstLine
-// is the line number of the input's first message.
+// adoptPositionKeys lets this import continue one that an earlier release began. Earlier releases built
+// each deduplication key from the prefix and the line number. adoptPositionKeys reads the messages that
+// are stored under such keys and records them in im.keys.earlier. A line then gets its old key even if it
+// has moved within the input. firstLine is the line number of the input's first message.
 func (im *importer) adoptPositionKeys(ctx context.Context, firstLine int) error {
 	for from, count := 1, firstLine-1+probeLines; ; from, count = from+count, batchItems {
 		var found atomic.Bool
@@ -106,9 +107,9 @@ func (im *importer) adoptPositionKeys(ctx context.Context, firstLine int) error 
 	}
 }
 
-// lookupFailed handles a failed lookup of a deduplication key. If the API key lacks permission or
-// the server lacks the route, it prints a note and returns nil, so that the import continues. It
-// returns any other error.
+// lookupFailed handles the error of a deduplication key lookup. If the API key lacks permission or the
+// server does not support lookups, it prints a note and returns nil, so that the import continues. It
+// returns any other error unchanged.
 func (im *importer) lookupFailed(err error) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.Kind == client.SpoolNotFound || !slices.Contains([]int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}, e.Status) {
@@ -119,7 +120,8 @@ func (im *importer) lookupFailed(err error) error {
 	return nil
 }
 
-// findKey returns the message of the import's queue that holds a key, or nil.
+// findKey returns the message that was sent to the import's queue with the given deduplication key, or nil
+// if there is none.
 func (im *importer) findKey(ctx context.Context, key string) (*client.Found, error) {
 	found, err := im.api.FindKeyHash(ctx, keyHash(key))
 	if i := slices.IndexFunc(found, func(m client.Found) bool { return m.Queue == im.name }); i >= 0 {

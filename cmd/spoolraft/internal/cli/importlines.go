@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// blockBytes is the size of one read, and the capacity of a pipe on Linux.
+	// blockBytes is the size of one read. It equals the capacity of a pipe on Linux.
 	blockBytes = 64 << 10
-	// cutLineWait is how long a pipe's last line is held back if it has no line ending. Ctrl-C
-	// also stops the pipe's writer, possibly in the middle of a line, and the end of the input
-	// can arrive before the signal does.
+	// cutLineWait is how long the import waits for a signal before it sends a pipe's last line, if that line
+	// has no line ending. The line may be incomplete, because Ctrl-C also stops the program that writes to the
+	// pipe. The end of the input can then arrive before this process sees the signal.
 	cutLineWait = 250 * time.Millisecond
 )
 
@@ -45,7 +45,8 @@ func (im *importer) importLines(ctx context.Context, stdin io.Reader, file strin
 	return lineHint(im.report.finish(err), err)
 }
 
-// lineHint adds a suggestion to use --raw if the cause of err is the file's encoding.
+// lineHint returns err with a suggestion to use --raw if cause is an encoding error. Otherwise it returns
+// err unchanged.
 func lineHint(err, cause error) error {
 	if _, ok := errors.AsType[*textfile.Error](cause); ok {
 		return fmt.Errorf("%w, or use --raw to send the bytes as they are", err)
@@ -87,7 +88,8 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 			im.report.whitespace += min(1, len(line.Text))
 			continue
 		}
-		// Releases that used line numbers as keys had no topics.
+		// Before the first message, look for an earlier import that used line numbers as keys. Skip this for a
+		// topic, because the releases that used such keys had no topics.
 		if im.template.Key != "" && im.keyBy == "" && !im.to.isTopic && im.report.sent+len(entries) == 0 {
 			if err := im.adoptPositionKeys(ctx, line.Number); err != nil {
 				return nil, err
@@ -113,8 +115,9 @@ type lineBlock struct {
 	err   error // io.EOF at the end of the input
 }
 
-// eachAvailable calls use with all lines that have been read since its last call. Reading
-// continues meanwhile, so a fast input fills whole requests and a slow one is never held back.
+// eachAvailable reads the input and repeatedly calls the function use with the lines that have arrived
+// since the previous call. Reading continues during each call. A fast input therefore fills whole
+// requests, and the lines of a slow input are sent without delay.
 func (im *importer) eachAvailable(ctx context.Context, in input, use func([]textfile.Line) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -24,7 +24,8 @@ type importReport struct {
 	progressShown                     bool
 }
 
-// record counts and prints the results of one request, which belong to the leading entries.
+// record counts and prints the results of one request. results[i] belongs to entries[i], and entries may
+// be longer than results.
 func (p *importReport) record(entries []entry, results []client.Result) (err error) {
 	p.clearProgress()
 	for i, result := range results {
@@ -61,7 +62,8 @@ func (p *importReport) printResult(e entry, result client.Result) error {
 	return printJSON(p.stdout, sentJSON(result.Sent))
 }
 
-// printFailures names every failed message. Neighbors with the same error share one line.
+// printFailures prints the position and the error of every failed message. Consecutive messages with the
+// same error share one line.
 func (p *importReport) printFailures(entries []entry, results []client.Result) {
 	for i := 0; i < len(results); i++ {
 		if results[i].Err == nil {
@@ -104,8 +106,8 @@ func (p *importReport) clearProgress() {
 	p.progressShown = false
 }
 
-// finish prints the summary and returns the command's error. stop is the reason why the import
-// ended early, if it did.
+// finish prints the summary and returns the command's error. The parameter stop is the error that ended
+// the import early, or nil.
 func (p *importReport) finish(stop error) error {
 	p.clearProgress()
 	if p.whitespace > 0 {

@@ -52,7 +52,7 @@ func readText(stdin io.Reader, path string) (textfile.Text, error) {
 	return textfile.Decode(in.name, data)
 }
 
-// readJSON reads one JSON value from the file in an optional argument, or from standard input.
+// readJSON reads one JSON value from the named file. If the slice file is empty, it reads standard input.
 func readJSON(stdin io.Reader, file []string) (json.RawMessage, error) {
 	text, err := readText(stdin, cmp.Or(file...))
 	if err == nil {
@@ -64,8 +64,8 @@ func readJSON(stdin io.Reader, file []string) (json.RawMessage, error) {
 	return text.Data, nil
 }
 
-// inputError reports an error that occurred before any message was sent. Invalid contents are a
-// usage error, and an unreadable file is a failure.
+// inputError wraps an error that occurred before any message was sent. Invalid input becomes a usage
+// error, and an unreadable file becomes a [Failure].
 func inputError(err error) error {
 	if _, invalid := errors.AsType[*textfile.Error](err); invalid {
 		return usagef("nothing was sent: %v", err)

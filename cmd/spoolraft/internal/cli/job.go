@@ -133,8 +133,8 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	})
 }
 
-// awaitJob polls a job until it ends. The job has started, so no error here may suggest that
-// nothing changed.
+// awaitJob polls a job until it ends. The job has already started, so the errors that awaitJob returns
+// must not suggest that nothing changed.
 func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Job) (client.Job, error) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
@@ -156,8 +156,8 @@ func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Jo
 	return j, nil
 }
 
-// pollFailure describes a failed poll. It omits the server's statement that nothing changed,
-// which is true of the poll but not of the job.
+// pollFailure describes the error of a failed poll. It omits the server's message, which says that nothing
+// changed. That would mislead the user, because the job may have made changes.
 func pollFailure(err error) string {
 	e, ok := errors.AsType[*client.Error](err)
 	switch {

@@ -64,7 +64,7 @@ their --keys file when it changes.`,
 		if err := r.printKey(c, key, made); err != nil {
 			return err
 		}
-		for _, spool := range spools { // A key may be created before its spool, so this only warns.
+		for _, spool := range spools { // A key may be created before its spool, so a missing spool causes only a warning.
 			if _, err := api.Spool(c.Context(), spool); errors.Is(err, client.SpoolNotFound) {
 				notef(c.ErrOrStderr(), "warning: the spool %s does not exist yet. --spools takes the names of spools, not queues; see spoolraft spool list", spool)
 			}
@@ -90,7 +90,7 @@ their --keys file when it changes.`,
 	return create
 }
 
-// printKey prints only the secret key. With --json, it adds the key's id and name.
+// printKey prints the secret API key and nothing else. With --json, it also prints the key's id and name.
 func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	if r.json {
 		return printJSON(c.OutOrStdout(), struct {
@@ -194,8 +194,8 @@ own credentials. The nodes need --sqs-keys.`,
 	})
 }
 
-// minIDPrefix is the shortest prefix that selects a key by its id. A name such as db could match a
-// shorter one by chance.
+// minIDPrefix is the minimum length of an id prefix that selects a key. With a lower minimum, a key name
+// such as "db" could match the start of another key's id by chance.
 const minIDPrefix = 6
 
 func keyRevokeCommand() *cobra.Command {

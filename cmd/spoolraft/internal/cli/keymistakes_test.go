@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A name must never select another key whose id happens to begin with it.
+// Revoking a key by name must never select another key whose id happens to begin with that name.
 func TestRevokeDoesNotGuess(t *testing.T) {
 	id := "db12af" + strings.Repeat("0", 58)
 	list := reply{status: 200, body: `{"items":[{"id":"` + id + `","name":"web-shop","scopes":["send"]}]}`}

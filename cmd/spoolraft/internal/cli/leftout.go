@@ -11,11 +11,12 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// The commands that read or move many messages say which ones they left out.
+// This file prints the notes that tell the user which messages a bulk read or move has left out.
 
 const perGroupAdvice = "An ordered group delivers no more until its earlier messages are settled, so add --per-group or --ack to get the rest"
 
-// describeStates lists the states that have messages, or returns "".
+// describeStates lists the number of messages in each state, such as "2 visible, 1 failed". It omits
+// states without messages.
 func describeStates(s client.Stats) string {
 	var parts []string
 	for _, state := range []struct {
@@ -75,19 +76,20 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 	}
 }
 
-// reportPassedOver runs after a job has moved the messages in all states. It reports the messages
-// that the job skipped because they were leased.
+// reportPassedOver reports the messages that a move job skipped because they were leased. It is called
+// after a job that was not restricted to one message state.
 //
-// Only a redrive in a fully upgraded cluster counts those messages itself. This function therefore
-// counts the remaining messages that are older than the job. They are an error only after a
-// redrive, because a move from a queue with consumers normally leaves some behind.
+// The job itself counts skipped messages only if it is a redrive in a fully upgraded cluster.
+// reportPassedOver therefore counts the messages that remain in the queue and are older than the job.
+// After a redrive, it returns an error for such messages. After another move it only prints a note,
+// because a move from a queue with consumers normally leaves some messages behind.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
 	if j.Tenant != "" {
 		noteTenantLeases(c, api, queue)
 		return nil
 	}
 	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPeek})
-	if err != nil && !errors.Is(err, client.QueueNotFound) { // A draining queue is removed once it is empty.
+	if err != nil && !errors.Is(err, client.QueueNotFound) { // A missing queue is no problem, because a draining queue is removed once it is empty.
 		notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))
 	}
 	left, atLeast := 0, ""

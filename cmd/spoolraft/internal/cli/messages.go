@@ -61,12 +61,12 @@ func messagesCommand() *cobra.Command {
 
 const wideReasonUsage = "add a column with the latest failure reason"
 
-// reason returns a message's latest failure reason, from its queue or else from the queue that
-// it was moved from.
+// reason returns a message's latest failure reason. If the message has none in its current queue, reason
+// returns the one from the queue that the message was moved from.
 func reason(m client.MessageInfo) string { return orDash(cell(cmp.Or(m.Reason, m.MovedFrom.Reason))) }
 
-// failure describes when and how a message failed, in its queue or else in the queue that it
-// was moved from.
+// failure describes when and how a message failed. If the message has not failed in its current queue,
+// failure describes the failure in the queue that the message was moved from.
 func failure(m client.MessageInfo) string {
 	switch from := m.MovedFrom; {
 	case !m.FailedAt.IsZero():

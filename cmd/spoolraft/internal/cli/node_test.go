@@ -32,7 +32,8 @@ func (s shell) args(line string, further ...string) []string {
 	return append(append(strings.Fields(line), further...), "--api", s.url, "--key", "k")
 }
 
-// exits runs a command that must end with a code and have some text on standard error.
+// exits runs the command in line. It fails the test unless the command exits with the given code and its
+// standard error contains the text stderr.
 func (s shell) exits(code int, stderr, stdin, line string, further ...string) outcome {
 	s.t.Helper()
 	got := runAlone(stdin, s.args(line, further...))

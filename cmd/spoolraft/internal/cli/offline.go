@@ -13,16 +13,16 @@ import (
 
 // This file has helpers for the commands that load a node's whole state without a server.
 
-// limitMemory gives the process the memory limit that a node would have here, so that the garbage
-// collector keeps it inside its container.
+// limitMemory sets Go's memory limit to the budget that a node would have in this environment. The garbage
+// collector then keeps the process within its container's limit.
 func limitMemory() {
 	if limit := budget.Find(0); limit.Size > 0 {
 		debug.SetMemoryLimit(int64(limit.Size))
 	}
 }
 
-// progressLine shows the stage of a long command on a terminal. It prints nothing to other
-// outputs.
+// progressLine shows the current stage of a long-running command. It prints nothing unless the output is a
+// terminal.
 type progressLine struct {
 	to    io.Writer // nil if the output is not a terminal
 	next  time.Time
@@ -72,7 +72,7 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// listLosses returns an indented line for each range of messages without a payload.
+// listLosses returns one indented line for each range of messages whose payloads are lost.
 func listLosses(lost snapshot.Losses) string {
 	var lines []byte
 	for _, l := range lost {

@@ -91,8 +91,8 @@ func outputError(err error) error {
 	return nil
 }
 
-// outputFailure is an error in writing the output. The user then cannot see what the command
-// did.
+// outputFailure wraps an error that occurred while writing the output. Its exit code is [ExitUnknown],
+// because the user cannot see what the command did.
 type outputFailure struct{ err error }
 
 func (f outputFailure) Error() string { return "the output could not be written: " + f.err.Error() }
@@ -133,7 +133,7 @@ func yesNo(is bool) string {
 
 func count[T int | int64 | uint32 | uint64](n T) string { return fmt.Sprint(n) }
 
-// instant formats a time as the API does. It returns none for the zero time.
+// instant formats t as the API does. If t is zero, it returns the placeholder in the parameter none.
 func instant(t time.Time, none string) string {
 	if t.IsZero() {
 		return none

@@ -23,13 +23,14 @@ const (
 	followFor = 365 * 24 * time.Hour
 	// repeatFor is how long a command retries a request that is safe to repeat.
 	repeatFor = 10 * time.Second
-	// emptyPause separates the empty receives of --follow --wait 0.
+	// emptyPause is how long "recv --follow --wait 0" pauses after an empty receive.
 	emptyPause = 250 * time.Millisecond
 	// releaseFor is how long a command that is ending tries to release its messages.
 	releaseFor = 3 * time.Second
 )
 
-// hurried returns a client for releasing messages within releaseFor, even if a node hangs.
+// hurried returns a client with short timeouts, so that it can release messages within releaseFor even if
+// one node hangs.
 func hurried(api *client.Client) *client.Client {
 	return api.WithRetries(releaseFor, releaseFor/3, nil)
 }
@@ -44,7 +45,7 @@ type receiver struct {
 
 	queue          string
 	stdout, stderr io.Writer
-	first          *client.Client // sends each receive; without --follow it reports a failure immediately
+	first          *client.Client // makes the first attempt of each receive; it does not retry unless --follow is set
 	patient        *client.Client // a retrying client, for requests about a message that may be leased
 	printed        int
 	grouped        bool // whether any printed message belongs to an ordered group
@@ -132,9 +133,9 @@ func (r *receiver) check(c *cobra.Command) error {
 	return nil
 }
 
-// run receives until it has enough messages or is interrupted. The first signal ends the wait
-// and gives the current message a grace period. A second signal cuts that short, and leaves
-// only a moment to release the message.
+// run receives messages until it has enough or is interrupted. After a first signal, run stops waiting for
+// messages and has stopGrace to finish the current message. After a second signal, it has only one second
+// to release that message.
 func (r *receiver) run(ctx context.Context) error {
 	forced, force := context.WithCancel(context.Background())
 	defer force()
@@ -193,7 +194,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	switch {
 	case err == nil:
 		return deliveries, nil
-	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // The key's leases expired during the retries.
+	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // The leases expired during the retries, so start again with a new key.
 		return r.next(ctx)
 	case errors.Is(err, client.ReceiveKeySpent):
 		return nil, err
@@ -228,8 +229,8 @@ func (r *receiver) request(ctx context.Context, api *client.Client, key string) 
 
 func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key string, wait time.Duration) ([]*client.Delivery, error) {
 	o := client.ReceiveOptions{Wait: wait, LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
-	// Receive one message if possible. The leases of a batch could expire while a slow reader takes
-	// the output.
+	// Receive a single message unless the flags require a batch. The leases of a batch could expire while a
+	// slow reader consumes the output.
 	size := 1
 	switch {
 	case r.follow:
@@ -248,9 +249,9 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 	return []*client.Delivery{d}, err
 }
 
-// handle prints and acknowledges messages in order, and releases those that it does not print. Once
-// the context ctx has ended, it starts no further message. Once the context finishing has ended, it
-// also abandons the current message.
+// handle prints the deliveries in order, and acknowledges each if r.ack is set. It releases the messages
+// that it does not print. Once ctx is canceled, handle starts no further message. Once the second context,
+// finishing, is canceled, handle also abandons the current message.
 func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.Delivery) error {
 	defer func() { r.release(deliveries) }()
 	for len(deliveries) > 0 && ctx.Err() == nil {
@@ -271,7 +272,8 @@ func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.D
 	return nil
 }
 
-// printUntil prints a message, unless ctx ends while the reader of the output is stalled.
+// printUntil prints a message. Printing blocks if the reader of the output has stalled, so printUntil
+// returns an error as soon as ctx is canceled.
 func (r *receiver) printUntil(ctx context.Context, d *client.Delivery) error {
 	done, first := make(chan error, 1), r.printed == 0
 	go func() { done <- r.print(d, first) }()
@@ -321,7 +323,8 @@ func (r *receiver) release(deliveries []*client.Delivery) {
 	}
 }
 
-// abandon releases the messages that a receive may have leased although its response never arrived.
+// abandon releases any messages that were leased under the given receive key. It is called if the response
+// to a receive never arrived.
 func (r *receiver) abandon(key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()

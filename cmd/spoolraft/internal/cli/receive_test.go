@@ -36,7 +36,7 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// writerFunc is standard output with a behavior of the test's choice.
+// writerFunc adapts a function to io.Writer, so that a test can control how standard output behaves.
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }

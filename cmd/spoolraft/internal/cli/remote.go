@@ -34,7 +34,7 @@ type remote struct {
 
 	retryFor   time.Duration // If retryFor is 0, a request is repeated only at another node, and only if it had no effect.
 	onRetry    func(*client.Error)
-	repeatable bool // use receive keys and repeatable settlements even without retries
+	repeatable bool // whether to use receive keys and repeatable settlements even if retryFor is 0
 	answer     responseRecorder
 }
 
@@ -43,15 +43,15 @@ const (
 	spoolUsage = "spool (namespace) to use (env SPOOLER_SPOOL)"
 )
 
-// command is like spoolless, but also adds the --spool flag.
+// command is like [remote.spoolless], but also adds the --spool flag.
 func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	c.Flags().StringVar(&r.spool, "spool", "default", spoolUsage)
 	return r.spoolless(c, run)
 }
 
-// spoolless sets up a command that needs no --spool flag. It adds the connection flags, and makes
-// the command call the given function with a client. A wrong number of arguments is reported with
-// the command's usage line.
+// spoolless sets up a command that needs no --spool flag. It adds the connection flags to c, and makes c
+// create a client and pass it to the function run. If c gets the wrong number of arguments, the error
+// shows its usage line.
 func (r *remote) spoolless(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&r.api, "api", "", "API address; separate several nodes with commas for failover (env SPOOLER_API, default "+defaultAPI+")")
@@ -89,8 +89,8 @@ func (r *remote) client(f *pflag.FlagSet) (*client.Client, error) {
 	return r.clientOf(r.addresses())
 }
 
-// retry makes clients that are created later retry temporary failures and print a note for each
-// retry.
+// retry turns on retries for all clients that r creates afterwards. Those clients retry temporary failures
+// for the duration d, and print a note to stderr for each retry.
 func (r *remote) retry(d time.Duration, stderr io.Writer) {
 	r.retryFor, r.onRetry = d, func(e *client.Error) {
 		if e.Kind != client.RateLimited { // A rate limit is not a failure.
@@ -129,26 +129,28 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	return api, nil
 }
 
-// transport has a short dial timeout, because the client can try another node.
+// transport is the HTTP transport that the commands share. Its dial timeout is short, because the client
+// can try another node.
 var transport = func() *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DialContext = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // Every concurrent job of a worker keeps its connection.
-	t.IdleConnTimeout = time.Minute                   // shorter than the server's
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // Keep enough idle connections for all concurrent jobs of "spoolraft work".
+	t.IdleConnTimeout = time.Minute                   // shorter than the server's idle timeout
 	return t
 }()
 
-// responseRecorder is a transport that keeps the body of the last response. --json prints that
-// body, so it includes fields that this version does not know. Payloads and backups are not
-// recorded.
+// responseRecorder is an HTTP transport that keeps the body of the last response. The --json flag prints
+// that body as it is, so that the output includes fields that this version of the CLI does not know.
+// Payloads and backups are not recorded.
 type responseRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
-	keyed atomic.Bool // whether the last request had a receive key, which the client drops for older clusters
+	keyed atomic.Bool // whether the last request had a receive key; the client omits the key for older clusters
 
 	trusting *http.Transport // replaces the shared transport if a context has its own CAs
 }
 
-// trust makes later requests verify servers with these PEM certificates, unless there are none.
+// trust makes later requests verify servers against the CA certificates in pem. It does nothing if pem is
+// empty.
 func (a *responseRecorder) trust(pem string) error {
 	if pem == "" {
 		return nil

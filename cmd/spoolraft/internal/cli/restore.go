@@ -51,8 +51,8 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 	return c
 }
 
-// readBackup loads the state machine from a backup in one pass. It calls spill along the
-// way to move payloads out of memory.
+// readBackup loads the state machine from a backup in one pass. While loading, it calls the function spill
+// to move payloads out of memory.
 func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
 	source, size, err := openBackup(c, path)
 	if err != nil {

@@ -27,8 +27,8 @@ func stateWith(messages int) *fsm.Machine {
 	return m
 }
 
-// A restore writes only one copy of a large backup, even if TMPDIR is on the data volume as in
-// the container image. A failed restore leaves nothing behind.
+// A restore writes only one copy of a large backup, even if TMPDIR is on the data volume, as it is in the
+// container image. A failed restore leaves no files behind.
 func TestALargeBackupIsStoredOnce(t *testing.T) {
 	var backup bytes.Buffer
 	if err := snapshot.Write(&backup, stateWith(80).Image()); err != nil {

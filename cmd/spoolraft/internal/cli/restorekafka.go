@@ -7,9 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// notesOnKafka lists the Kafka channels that can skip records after a restore. This affects backups
-// from before the log version [fsm.ChannelOptions]. Their channels cannot tell that an offset was
-// committed by the old cluster after the backup, so they continue from that offset.
+// notesOnKafka returns a warning that lists the Kafka channels that can skip records after a restore. Only
+// backups with a log version before [fsm.ChannelOptions] are affected. A channel from such a backup cannot
+// detect that the old cluster committed a Kafka offset after the backup was made. The channel therefore
+// resumes at that offset and skips the records in between.
 func notesOnKafka(m *fsm.Machine) (notes string) {
 	if m.Rules() >= fsm.ChannelOptions {
 		return ""

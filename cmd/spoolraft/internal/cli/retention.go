@@ -17,15 +17,18 @@ const (
 	flagRestartRetention  = "restart-retention"
 	restartRetentionUsage = "count retention from the recovery, also for the later messages of the same group"
 
-	// expiresSoon is the remaining retention below which a recovery warns.
+	// expiresSoon is the threshold for a warning: recovering a message warns if the message expires within
+	// this time.
 	expiresSoon = time.Hour
 )
 
-// offerRestart warns if a message that is about to be recovered expires soon, and reports whether
-// the user wants to restart retention. It asks only at a terminal, and only if the flag was not given.
+// offerRestart reports whether the user wants a recovery to restart the message's retention. If
+// --restart-retention was given, it returns the flag's value. Otherwise it warns if the message expires
+// soon and, at a terminal, asks the user.
 //
-// expiry returns the server's time and the earliest expiry. That is zero if the lookup
-// failed, which must not prevent a recovery: the API key may lack the read scope.
+// The function expiry returns the server's current time and the earliest expiry time. It returns a zero
+// expiry time if its lookup fails, for example because the API key lacks the read scope. Such a failure
+// must not prevent the recovery.
 func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (now, at time.Time)) bool {
 	if c.Flags().Changed(flagRestartRetention) {
 		restart, _ := c.Flags().GetBool(flagRestartRetention)
@@ -49,9 +52,9 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(answer)))
 }
 
-// warnOfPartialRestart warns if the cluster is not fully upgraded, because such a cluster
-// restarts retention only for the recovered messages. Rejecting the request instead would
-// prevent a recovery that earlier releases accept.
+// warnOfPartialRestart warns if the cluster is not fully upgraded. Such a cluster restarts retention for
+// the recovered messages, but not for the later messages of their groups. This is only a warning, because
+// an error would prevent a recovery that earlier releases allow.
 func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))
 	defer cancel()

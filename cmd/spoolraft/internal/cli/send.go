@@ -138,7 +138,8 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	})
 }
 
-// setMetadata parses the values of --attribute, and checks them, the group and the tenant by the API's rules.
+// setMetadata parses the values of --attribute into m. It then validates the attributes, the group and the
+// tenant by the API's rules.
 func setMetadata(m *client.Message, attributes []string) error {
 	item := map[string]any{"payload": ""}
 	if m.Group != "" {
@@ -215,8 +216,8 @@ var (
 	hash     = regexp.MustCompile(`^[0-9A-Fa-f]{32}$`)
 )
 
-// hashKey replaces a key that does not fit in a header with its hash, which the server treats
-// as the same key.
+// hashKey replaces m.Key with its hash if the key cannot be sent in an HTTP header. The server treats a
+// key and its hash as the same key.
 func hashKey(m *client.Message) {
 	if m.Key != "" && !fitsHeader(m.Key) {
 		m.Key, m.KeyHash = "", keyHash(m.Key)
@@ -234,8 +235,9 @@ func keyHash(key string) string {
 	return hex.EncodeToString(id[:])
 }
 
-// mistakenForDedupKey reports whether --key was probably meant as a deduplication key: it replaces a
-// different API key in the environment, or it looks like order-9.
+// mistakenForDedupKey reports whether the user probably meant the value of --key as a deduplication key.
+// That is the case if the value overrides a different API key in the environment, or if it looks like
+// "order-9".
 func mistakenForDedupKey(key string) bool {
 	usual := os.Getenv("SPOOLER_KEY")
 	return key != usual && (usual != "" || numbered.MatchString(key))

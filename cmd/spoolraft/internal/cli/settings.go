@@ -80,7 +80,7 @@ func ifChanged[T any](f *pflag.FlagSet, name string, value T) *T {
 // rateFlag is the flag for a queue's delivery rate limit.
 type rateFlag client.RateLimit
 
-// perSecond is the console's notation for a rate limit.
+// perSecond matches a rate limit in the web console's notation, such as "100/s burst 500".
 var perSecond = regexp.MustCompile(`^(\d+(?:\.\d+)?) */ *s(?: +burst +(\d+))?$`)
 
 // Set parses the flag.

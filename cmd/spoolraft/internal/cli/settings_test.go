@@ -16,7 +16,7 @@ import (
 // TestSettingTableMatchesFlags checks that each setting has exactly one flag.
 func TestSettingTableMatchesFlags(t *testing.T) {
 	samples := map[string]string{"bool": "true", "limit": "1:1", "range": "1s:2s"}
-	covered, all := fsm.FieldPaused, pflag.NewFlagSet("", pflag.ContinueOnError) // Pausing has its own commands.
+	covered, all := fsm.FieldPaused, pflag.NewFlagSet("", pflag.ContinueOnError) // Pausing has its own commands instead of a flag.
 	new(settingFlags).add(all)
 	all.VisitAll(func(flag *pflag.Flag) {
 		var s settingFlags
@@ -30,7 +30,7 @@ func TestSettingTableMatchesFlags(t *testing.T) {
 			t.Fatal(err)
 		}
 		body, _ := json.Marshal(s.given(flags))
-		patch, _ := httpapi.ParseSettings(string(body)) // The setting may require another one.
+		patch, _ := httpapi.ParseSettings(string(body)) // Ignore the error, because the setting may be valid only together with another one.
 		if patch.Set == 0 || covered&patch.Set != 0 {
 			t.Errorf("--%s sends %s, which is invalid or belongs to another flag", flag.Name, body)
 		}

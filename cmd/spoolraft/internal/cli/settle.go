@@ -22,8 +22,8 @@ type settlement struct {
 	byHandle func(*cobra.Command, *client.Client) error // nil if the command requires a lease
 }
 
-// command sets up c to perform op. If prepare is not nil, it copies the command's own flags
-// into the request.
+// command sets up c to perform op. The optional function prepare copies the values of c's own flags into
+// the request.
 func (s *settlement) command(op client.Op, c *cobra.Command, prepare func()) *cobra.Command {
 	s.Op, c.GroupID, c.Args = op, groupMessages, cobra.ExactArgs(1)
 	if s.byHandle != nil {
@@ -136,8 +136,8 @@ func discardCommand() *cobra.Command {
 
 const flagLeaseFor = "lease"
 
-// checkLease rejects --lease 0. In a queue's settings 0 means forever, which a single lease
-// cannot request.
+// checkLease rejects --lease 0. In a queue's settings, 0 means that leases never expire, but a single
+// request cannot ask for such a lease.
 func checkLease(c *cobra.Command, leaseFor seconds) error {
 	if c.Flags().Changed(flagLeaseFor) && leaseFor == 0 {
 		return usagef("--%s must be at least 1s", flagLeaseFor)

@@ -20,8 +20,9 @@ const (
 	sameRequest = 500 * time.Millisecond
 )
 
-// interruption is the cause of a context that a signal canceled. A command that returns it
-// dies of that signal after its cleanup, which is how a shell knows to abort a script.
+// interruption is the cancellation cause of a context that a signal canceled. If a command returns it,
+// [Run] raises the signal again after the command's cleanup. The calling shell then sees that the signal
+// killed the process, and aborts its script.
 type interruption struct{ signal syscall.Signal }
 
 func (i interruption) Error() string { return fmt.Sprintf("stopped by a signal (%v)", i.signal) }
@@ -29,8 +30,8 @@ func (i interruption) Error() string { return fmt.Sprintf("stopped by a signal (
 // ExitCode follows the shell's convention for a process that a signal ended.
 func (i interruption) ExitCode() int { return 128 + int(i.signal) }
 
-// raise ends the process with the signal. It returns if the system cannot deliver the signal
-// or the parent process has it ignored.
+// raise ends the process by sending it the signal. It returns only if the system cannot deliver the
+// signal, or if the process was started with the signal ignored.
 func (i interruption) raise() {
 	signal.Reset(i.signal)
 	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(i.signal) == nil {
@@ -38,18 +39,19 @@ func (i interruption) raise() {
 	}
 }
 
-// untilSignal returns a context that the first stop signal cancels. A second signal ends the
-// process. Until stop is called, a closed pipe is a write error rather than a fatal SIGPIPE.
+// untilSignal returns a context that is canceled by the first stop signal. A second signal ends the
+// process. Until the caller calls the returned function, writing to a closed pipe returns an error instead
+// of killing the process with SIGPIPE.
 func untilSignal(parent context.Context) (ctx context.Context, stop context.CancelFunc) {
 	return untilSignalThen(parent, func() {})
 }
 
-// untilSignalThen is [untilSignal] with a last step before a second signal ends the process.
+// untilSignalThen is like [untilSignal], but calls beforeExit before a second signal ends the process.
 // beforeExit must return quickly.
 func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals, pipes := make(chan os.Signal, 2), make(chan os.Signal, 1)
-	signal.Notify(pipes, syscall.SIGPIPE) // Child processes would inherit signal.Ignore, but they do not inherit a handler.
+	signal.Notify(pipes, syscall.SIGPIPE) // Use Notify instead of Ignore, because child processes would inherit an ignored signal.
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // Under nohup, SIGHUP must stay ignored.
 		signal.Notify(signals, syscall.SIGHUP)
@@ -84,7 +86,7 @@ func awaitTwoRequests(signals <-chan os.Signal, cancel context.CancelCauseFunc, 
 	return interruption{second}, ok
 }
 
-// outlive returns a context that ends a grace period after its parent does.
+// outlive returns a context that is canceled later than parent. The parameter grace is the delay.
 func outlive(parent context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
 	detach := context.AfterFunc(parent, func() { time.AfterFunc(grace, cancel) })

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// On synctest's clock, the log's reader stalls for much longer than stderrWait.
+// The reader of the log stalls for much longer than stderrWait. The failure reason must still include the
+// end of standard error, unless the worker is in a hurry.
 func TestReasonOutlastsStalledLog(t *testing.T) {
 	for hurry, want := range map[bool]string{false: "start end", true: "start"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -69,7 +69,7 @@ func noQueue(ctx context.Context, api *client.Client, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(completionTime))
 	defer cancel()
 	name := e.Details.Queue
-	third := len(name) / 3 // Two typos leave at least one third of the name intact, so match any third.
+	third := len(name) / 3 // Two typos leave at least one third of the name intact, so list the queues that contain any third.
 	list := client.List{Match: fmt.Sprintf("(?i)%s|%s|%s", name[:third], name[third:2*third], name[2*third:]), Limit: 1000}
 	// cobra can only suggest command names, so each queue is added as a command.
 	there := cobra.Command{SuggestionsMinimumDistance: wrongLetters}
@@ -94,8 +94,8 @@ func didYouMean(names []string) string {
 	return fmt.Sprintf(" (did you mean %s?)", strings.Join(names, " or "))
 }
 
-// reword replaces the message of a response that has this status and kind. The server's own
-// advice is written for HTTP clients.
+// reword replaces the message of err if err is a response with the given status and kind. The CLI needs
+// its own wording, because the server's advice is written for users of the HTTP API.
 func reword(err error, status int, kind client.Kind, message string) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.Status != status || e.Kind != kind {

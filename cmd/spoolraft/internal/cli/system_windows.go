@@ -19,5 +19,5 @@ func terminalWidth(f *os.File) int {
 
 func hasScreen(f *os.File) bool { return terminalWidth(f) > 0 }
 
-// readerIsGone reports false, because Windows reveals a closed pipe only to a write.
+// readerIsGone always reports false, because on Windows only a write can detect that a pipe is closed.
 func readerIsGone(io.Writer) bool { return false }

@@ -41,7 +41,7 @@ Messages without a tenant are not listed.`,
 			rows = append(rows, []string{t.Name, count(t.Waiting), count(t.Pending), count(t.Failed), yesNo(t.Limited), instant(t.WaitingSince, "-")})
 		}
 		switch {
-		case page.Next != "": // Senders choose tenant names, so the name is quoted for a shell.
+		case page.Next != "": // Quote the name for a shell, because senders can put any characters into tenant names.
 			more(c.ErrOrStderr(), "'"+strings.ReplaceAll(page.Next, "'", `'\''`)+"'")
 		case !byName && l.Limit > 0 && len(page.Items) == l.Limit:
 			fmt.Fprintln(c.ErrOrStderr(), "There may be more tenants. To page through all of them, add: --by-name")
@@ -50,8 +50,9 @@ Messages without a tenant are not listed.`,
 	})
 }
 
-// noteTenantLeases runs after a job has moved one tenant's messages, and warns that leased messages
-// were not moved. It cannot count them, because a message listing does not show tenants.
+// noteTenantLeases warns that a job did not move a tenant's leased messages. It is called after a job that
+// moved the messages of one tenant. The warning gives no count, because a message listing does not show
+// tenants.
 func noteTenantLeases(c *cobra.Command, api *client.Client, queue string) {
 	if q, err := api.QueueCounts(c.Context(), queue); err != nil || q.Stats.Pending > 0 {
 		notef(c.ErrOrStderr(), "any leased messages of the tenant stay in %s. Check with: spoolraft queue tenants %[1]s", queue)

@@ -35,8 +35,8 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	}
 }
 
-// openTerminal opens a pseudo-terminal of the given width. What is written to terminal can be
-// read from screen.
+// openTerminal opens a pseudo-terminal of the given width. Output that is written to the second file,
+// terminal, can be read from the first file, screen.
 func openTerminal(t *testing.T, columns uint16) (screen, terminal *os.File) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
@@ -94,7 +94,8 @@ func TestImportShowsProgress(t *testing.T) {
 	}
 }
 
-// A terminal without a size, as ssh -tt opens for a script, would still alter a backup's bytes.
+// A backup must not be written to a terminal, even one that reports no size, like the terminal that "ssh
+// -tt" opens for a script. Such a terminal would still alter the backup's bytes.
 func TestABackupIsNotWrittenToATerminal(t *testing.T) {
 	_, terminal := openTerminal(t, 0)
 	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{wholeBackup(t)}}))

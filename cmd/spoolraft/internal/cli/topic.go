@@ -188,7 +188,7 @@ See docs/guides/topics.md for the syntax of filters.`,
 		case filter == "" && o.FilterOn != "":
 			return usagef("--filter-on requires --filter")
 		case filter != "" && (!json.Valid([]byte(filter)) || !strings.HasPrefix(strings.TrimSpace(filter), "{")):
-			// This includes null, which jq prints for a missing value and the API takes for no filter.
+			// This also rejects null. jq prints null for a missing value, and the API would treat it as no filter.
 			return usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
@@ -247,8 +247,8 @@ func printSubscriptions(w io.Writer, subscriptions ...client.Subscription) error
 	return table(w, rows)
 }
 
-// htmlEscapes restores the characters that a JSON encoder escapes for HTML. The first pair keeps
-// an escaped backslash from being read as the start of an escape.
+// htmlEscapes restores the characters that a JSON encoder escapes for HTML. The first replacement maps an
+// escaped backslash to itself, so that its second backslash is not mistaken for the start of an escape.
 var htmlEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
 
 // filterText returns a filter as readable JSON on one line.

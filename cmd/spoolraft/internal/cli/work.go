@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// abortFor is how long a second signal leaves for releasing messages. It lets a
-	// receive that is in flight finish.
+	// abortFor is how long the worker has to release its messages after a second signal. It is long enough for
+	// a receive in flight to finish.
 	abortFor = 3 * time.Second
-	// stopJobWithin is far longer than it takes to end a command's processes, even on an overloaded
-	// machine. A cancelled message must not return before they have ended.
+	// stopJobWithin is how long the consumer waits for a canceled command before it settles the message
+	// anyway. The message must not return to the queue while the command's processes are still running. The
+	// limit is therefore far longer than stopping them takes, even on an overloaded machine.
 	stopJobWithin = time.Minute
-	// sharedSignalWait is how long the worker waits after a stop signal has ended a command. A
-	// supervisor may be sending the same signal to the worker.
+	// sharedSignalWait is how long the worker waits for a stop signal of its own after such a signal has ended
+	// a command. A supervisor may be sending the signal to both processes.
 	sharedSignalWait = 500 * time.Millisecond
 	// outageLogEvery is the minimum interval between log lines about failed requests.
 	outageLogEvery = 10 * time.Second
@@ -89,8 +90,8 @@ end of --drain-timeout, stops them and releases their messages without counting 
 		w.onRetry = func(e *client.Error) { w.noteOutage(e) }
 	}
 	w.command(c, w.run)
-	// Users expect --timeout to limit the command that work runs, so it replaces the usual
-	// request timeout flag.
+	// Users expect --timeout to limit how long their command runs. For "spoolraft work", the flag therefore
+	// sets that limit instead of the usual request timeout.
 	timeout := f.Lookup("timeout")
 	timeout.Value, timeout.DefValue = &w.commandLimit, "0"
 	timeout.Usage = "stop a command that runs longer than this, and retry its message (default: no limit)"
@@ -157,8 +158,8 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 				return releaseDelivery(ctx, api, d)
 			}
 			started.Add(1)
-			// Some supervisors signal every process of a service, so the worker may be about to
-			// stop too.
+			// Some supervisors signal every process of a service, so wait briefly to see whether the worker gets the
+			// signal too. If it does, the message is released below.
 			if errors.Is(err, errStopSignal) {
 				sleep.For(signaled, sharedSignalWait)
 			}
@@ -190,7 +191,8 @@ func releaseDelivery(ctx context.Context, api *client.Client, d *client.Delivery
 	return client.ErrSettled
 }
 
-// noteOutage logs an error. It leaves out a failed request if another was logged recently.
+// noteOutage logs err. If err is from a failed request, it is logged only if no other failed request was
+// logged within outageLogEvery. Rate limit errors are never logged.
 func (w *workFlags) noteOutage(err error) {
 	if _, ofRequest := errors.AsType[*client.Error](err); !ofRequest {
 		w.log.Warn(err.Error())

@@ -63,7 +63,8 @@ func TestWorkDoesNotWaitForAStalledLog(t *testing.T) {
 	}
 }
 
-// A second signal leaves abortFor to release the messages of running commands.
+// After a second signal, the worker must be able to release a message within abortFor, even if one node
+// hangs.
 func TestWorkReleasesPastAHungNode(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -24,14 +24,17 @@ import (
 )
 
 const (
-	// exitPermanent fails a message without retries. It is EX_DATAERR of sysexits.h.
+	// exitPermanent is the exit code with which a command fails its message without retries. It equals
+	// EX_DATAERR in sysexits.h.
 	exitPermanent = 65
 
-	// stderrWait limits the wait for the end of standard error, which a daemon may keep open.
+	// stderrWait limits how long the worker waits for a command's standard error to close. A daemon that the
+	// command started may keep it open indefinitely.
 	stderrWait = 500 * time.Millisecond
 
 	maxReasonBytes = 256 // the longest failure reason that the server stores
-	// maxAttributesVariable is below every system's limit on one environment variable.
+	// maxAttributesVariable is the maximum size of SPOOLER_ATTRIBUTES. It is below every operating system's
+	// limit on one environment variable.
 	maxAttributesVariable = 30_000
 )
 
@@ -43,7 +46,7 @@ var (
 	errOutputClosed = errors.New("a command failed and nothing reads standard output any more, so its message was released")
 )
 
-// workJob runs the command of spoolraft work.
+// workJob runs the user's command for "spoolraft work".
 type workJob struct {
 	argv           []string
 	spool, queue   string
@@ -51,13 +54,14 @@ type workJob struct {
 	linger         time.Duration
 	lingerIsSet    bool
 	log            *slog.Logger
-	aborted        context.Context // ends at the second signal
+	aborted        context.Context // canceled by the second signal
 }
 
-// run runs the command for one message, and waits for the processes that it started. It returns
-// a [Failure] if the cause would affect every other message too.
+// run runs the command for one message, and waits for all processes that the command started. It returns a
+// [Failure] for an error that would affect every other message too.
 func (j workJob) run(ctx context.Context, d *client.Delivery) error {
-	// Linux sends the parent-death signal when the thread that started the command exits.
+	// Stay on this thread until the command has ended. Linux sends the command its parent-death signal as soon
+	// as the thread that started it exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -85,7 +89,7 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 			cause = errDrained
 		}
 		tree.Cancel(j.aborted, cause)
-		err = cmp.Or(err, cause) // A command that exits with 0 on SIGTERM has not done its work.
+		err = cmp.Or(err, cause) // A canceled command has not done its work, even if it exits with 0.
 	}
 	tail.awaitEnd(func() bool { return ctx.Err() != nil })
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() != exitPermanent && readerIsGone(j.stdout) {
@@ -94,9 +98,9 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	return commandError(err, tail)
 }
 
-// lingerWithin returns how long to wait for the processes that a command leaves behind. Unless
-// --linger was given, that is at most half of the time until the timeout. Otherwise a command that
-// always leaves a process behind would time out in every attempt.
+// lingerWithin returns how long to wait for the processes that a command leaves behind. Unless --linger
+// was given, the wait is at most half of the time that remains until the timeout. Without this cap, a
+// command that always leaves a process behind would time out in every attempt.
 func (j workJob) lingerWithin(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && !j.lingerIsSet {
 		return min(j.linger, time.Until(deadline)/2)
@@ -104,9 +108,9 @@ func (j workJob) lingerWithin(ctx context.Context) time.Duration {
 	return j.linger
 }
 
-// startWithPipes starts a command with pipes for its standard input and standard error. It creates
-// the pipes itself, because cmd.Wait would wait for pipes that os/exec creates, and a background
-// process can keep them open.
+// startWithPipes starts a command with pipes for its standard input and standard error. It creates the
+// pipes itself instead of leaving that to os/exec. cmd.Wait waits until pipes that os/exec created are
+// closed, so a background process that keeps them open would block it.
 func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail, log *slog.Logger) (tree *proctree.Tree, err error) {
 	inRead, inWrite, err := os.Pipe()
 	if err != nil {
@@ -137,7 +141,8 @@ func startWithPipes(cmd *exec.Cmd, stdin []byte, stderr *stderrTail, log *slog.L
 	return tree, nil
 }
 
-// commandError adds as much of the end of standard error as fits in a failure reason.
+// commandError turns a command's error into the failure reason of its message. It appends as much of the
+// end of standard error as fits in maxReasonBytes.
 func commandError(err error, tail *stderrTail) error {
 	if err == nil {
 		return nil
@@ -158,8 +163,9 @@ func commandError(err error, tail *stderrTail) error {
 
 func isStopSignal(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
 
-// environment returns the variables that describe a message. It sets even the empty ones, so
-// that none is inherited from an outer worker.
+// environment returns the environment variables that describe a message to the command. It includes
+// variables with empty values, so that the command cannot inherit their values from a worker that started
+// this worker.
 func (j workJob) environment(d *client.Delivery) []string {
 	attributes, movedFrom, omitted := []byte("{}"), []byte(nil), ""
 	if len(d.Attributes) > 0 {
@@ -199,9 +205,10 @@ type stderrTail struct {
 	end []byte
 }
 
-// Write never fails, because a closed log must not fail the command.
+// Write keeps the end of p and forwards p to the log. It never returns an error, because a closed log must
+// not make the command fail.
 func (t *stderrTail) Write(p []byte) (int, error) {
-	const keep = 4 * maxReasonBytes // The extra space allows for trailing blank lines.
+	const keep = 4 * maxReasonBytes // Keep more than a reason needs, because trailing blank lines are trimmed later.
 	t.mu.Lock()
 	t.end = append(t.end, p[max(0, len(p)-keep):]...)
 	t.end = t.end[max(0, len(t.end)-keep):]
@@ -212,8 +219,8 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// awaitEnd waits up to stderrWait for the rest of standard error. Time spent writing to a slow log
-// extends the wait, unless the function hurry reports true.
+// awaitEnd waits up to stderrWait for the command's standard error to close. Time spent writing to a slow
+// log does not count toward that limit, unless the function hurry reports true.
 func (t *stderrTail) awaitEnd(hurry func() bool) {
 	const step = stderrWait / 20
 	for left := stderrWait; left > 0; {

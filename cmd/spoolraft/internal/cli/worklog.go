@@ -40,7 +40,7 @@ func (l backgroundLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// close writes the waiting lines, for up to logFlushWait.
+// close waits up to logFlushWait for the queued lines to be written.
 func (l backgroundLog) close() {
 	go func() { l.lines <- nil }()
 	select {

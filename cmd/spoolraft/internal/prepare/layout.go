@@ -19,7 +19,7 @@ const (
 	gossipPort = "7946"
 )
 
-// maxExpect is the largest value that a node accepts for its setting expect.
+// maxExpect is the largest value of --expect that a node accepts.
 const maxExpect = 9
 
 // Node is the name of a node, and the host name or IP address of its machine.
@@ -31,7 +31,7 @@ type Node struct {
 // Layout describes a cluster. It is the content of cluster.json.
 type Layout struct {
 	Nodes []Node   `json:"nodes"`
-	Hosts []string `json:"hosts,omitempty"` // names in every certificate, such as a load balancer's
+	Hosts []string `json:"hosts,omitempty"` // host names that every node's certificate includes, such as the name of a load balancer
 }
 
 // ParseNode parses NAME=HOST, or a NAME that is also the host name.
@@ -43,12 +43,13 @@ func ParseNode(text string) Node {
 	return Node{name, strings.Trim(host, "[]")}
 }
 
-// InputError describes an invalid request, for which nothing was written.
+// InputError reports that a [Request] is invalid. No file was written.
 type InputError struct{ error }
 
 func inputErrorf(format string, args ...any) error { return InputError{fmt.Errorf(format, args...)} }
 
-// with returns the layout with further nodes and hosts. It ignores those that it already has.
+// with returns a copy of l with the nodes and hosts of the parameter more added. It skips any that l
+// already has.
 func (l Layout) with(more Layout) (Layout, error) {
 	l.Nodes, l.Hosts = slices.Clone(l.Nodes), slices.Clone(l.Hosts)
 	for _, n := range more.Nodes {
@@ -100,8 +101,8 @@ func (l Layout) check() error {
 	return nil
 }
 
-// hostName matches a DNS name. Its last label is not a number, so that a mistyped IP address
-// does not pass as a name.
+// hostName matches a DNS name. The last label must contain a letter, so that a mistyped IP address does
+// not pass as a name.
 var hostName = regexp.MustCompile(`^(\w[\w-]*\.)*[\w-]*[A-Za-z][\w-]*$`)
 
 func validHost(host string) bool {
@@ -114,7 +115,7 @@ func validHost(host string) bool {
 // hostsOf returns the names under which clients reach a node.
 func (l Layout) hostsOf(n Node) []string { return append([]string{n.Host}, l.Hosts...) }
 
-// API returns the addresses of the nodes as SPOOLER_API lists them.
+// API returns the nodes' API addresses in the format of SPOOLER_API.
 func (l Layout) API() string {
 	var urls []string
 	for _, n := range l.Nodes {
@@ -125,14 +126,15 @@ func (l Layout) API() string {
 
 // config returns the config.yaml of a node.
 //
-// The setting expect counts all nodes that are known so far, including the running ones. Nodes that
-// are added later are therefore too few to bootstrap a second cluster among themselves.
+// It sets "expect" to count all nodes that are known so far, including those that already run. Nodes that
+// are added later therefore cannot reach that number by themselves, and cannot bootstrap a second cluster.
 func (l Layout) config(n Node) []byte {
 	var join []string
 	for _, other := range l.Nodes {
 		join = append(join, fmt.Sprintf("%q", net.JoinHostPort(other.Host, gossipPort)))
 	}
-	// A host name is not advertised, because a machine often resolves its own name to loopback.
+	// Set "advertise" only if the host is an IP address. A host name is unsafe, because a machine often
+	// resolves its own name to a loopback address.
 	advertise, listen := "# advertise: ADDRESS  # Set this if the machine has several private addresses.", ""
 	if ip, err := netip.ParseAddr(n.Host); err == nil {
 		advertise = fmt.Sprintf("advertise: %q", n.Host)

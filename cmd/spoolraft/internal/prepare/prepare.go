@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// The names in a prepared directory.
+// The names of the files and subdirectories in a prepared directory.
 const (
 	AdminKeyFile = "admin.key"
 	NodesDir     = "nodes"
@@ -30,7 +30,7 @@ const (
 	backupFile     = "backup.env"
 )
 
-// sharedFiles have the same content on every node.
+// sharedFiles lists the files that have the same content on every node.
 var sharedFiles = []string{keysFile, gossipKeysFile, sqsKeysFile, backupFile}
 
 // Request says what to prepare.
@@ -43,7 +43,7 @@ type Request struct {
 // Result describes a prepared directory.
 type Result struct {
 	Layout
-	Added, Renewed []string // the names of nodes
+	Added, Renewed []string // the names of the nodes that were added, and of those whose certificates were renewed
 	Dropped        []string // the nodes that were left out because their directories are missing
 	Previous       []Node   // the nodes that cluster.json listed before this run
 	Trusted        []byte   // the CA certificates that clients must trust
@@ -62,7 +62,8 @@ func (r Request) Run() (result Result, err error) {
 		return result, err
 	}
 	result.Previous = listed.Nodes
-	// A node without a directory was either deleted by the operator or never finished.
+	// Keep only the listed nodes that have a directory. If a directory is missing, either the operator deleted
+	// it or an earlier run was interrupted.
 	before := Layout{Hosts: listed.Hosts}
 	for _, n := range listed.Nodes {
 		if exists(r.dirOf(n)) {
@@ -85,7 +86,7 @@ func (r Request) Run() (result Result, err error) {
 	if err := durable.MakeDir(filepath.Join(r.Dir, NodesDir)); err != nil {
 		return result, err
 	}
-	if len(added) == 0 && !r.Renew { // The CA's key may have been locked away.
+	if len(added) == 0 && !r.Renew { // Do not open the CA needlessly, because the operator may have moved its key to a safe place.
 		result.Trusted, err = certs.ReadTrusted(filepath.Join(r.Dir, certs.AuthorityFile))
 		return result, err
 	}
@@ -104,7 +105,7 @@ func (r Request) Run() (result Result, err error) {
 	if err != nil {
 		return result, err
 	}
-	text, _ := json.MarshalIndent(result.Layout, "", "  ") // It cannot fail for strings.
+	text, _ := json.MarshalIndent(result.Layout, "", "  ") // Strings always encode.
 	if err := durable.WriteFile(filepath.Join(r.Dir, layoutFile), append(text, '\n')); err != nil {
 		return result, err
 	}
@@ -127,7 +128,8 @@ func (r Request) Run() (result Result, err error) {
 
 func (r Request) dirOf(n Node) string { return filepath.Join(r.Dir, NodesDir, n.Name) }
 
-// readLayout reads cluster.json. It fails if that file does not list every node's directory.
+// readLayout reads cluster.json. It returns an error if there is a node directory that the file does not
+// list.
 func (r Request) readLayout() (l Layout, err error) {
 	path := filepath.Join(r.Dir, layoutFile)
 	text, err := textfile.Read(path)
@@ -154,8 +156,8 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// authority opens the directory's CA. It creates one only for a new cluster that has neither of
-// the CA's files.
+// authority opens the CA in r.Dir. It creates a CA only if newCluster is true and neither ca.crt nor
+// ca.key exists.
 func (r Request) authority(newCluster bool) (*certs.Authority, error) {
 	key := filepath.Join(r.Dir, certs.AuthorityKeyFile)
 	switch {
@@ -167,7 +169,8 @@ func (r Request) authority(newCluster bool) (*certs.Authority, error) {
 	return nil, fmt.Errorf("the CA's private key is needed to issue certificates: put it back at %s", key)
 }
 
-// createShared creates the secrets of a new cluster. It reuses an admin key that exists.
+// createShared creates the secrets of a new cluster. If the admin key file already exists, its key is
+// reused.
 func (r Request) createShared(l Layout) (map[string][]byte, error) {
 	path := filepath.Join(r.Dir, AdminKeyFile)
 	if !exists(path) {
@@ -188,8 +191,9 @@ func (r Request) createShared(l Layout) (map[string][]byte, error) {
 	}, nil
 }
 
-// readShared returns the shared files of the existing nodes, which include any keys that the
-// operator has rotated. It fails if the nodes disagree.
+// readShared reads the files in sharedFiles from the directories of the existing nodes. A new node
+// therefore also gets any keys that the operator has rotated. readShared returns an error if a file
+// differs between nodes.
 func (r Request) readShared(nodes []Node) (map[string][]byte, error) {
 	shared := make(map[string][]byte)
 	for i, n := range nodes {
@@ -217,7 +221,8 @@ func (r Request) writeNode(n Node, l Layout, ca *certs.Authority, shared map[str
 	if err := ca.Issue(dir, n.Name, l.hostsOf(n)); err != nil {
 		return err
 	}
-	// An operator's own CA may have constraints under which no node would accept the certificate.
+	// Verify the new certificate. If the operator supplied the CA, its constraints may make every node reject
+	// the certificate.
 	if _, err := certs.New(dir, n.Name).Reload(false); err != nil {
 		return err
 	}

@@ -1,9 +1,10 @@
 // Package proctree supervises a command together with the processes that it starts.
 //
-// On Unix a command runs in its own session. Unlike a process group, a session keeps the
-// children of timeout(1) and of shells with job control, and it has no controlling terminal,
-// so a prompt fails instead of stopping the command. On Windows a command runs in a job object.
+// On Unix, a command runs in its own session. A process group would not be enough, because timeout(1) and
+// shells with job control move their children to other groups. The session also has no controlling
+// terminal, so a command that prompts for input fails instead of being suspended. On Windows, a command
+// runs in a job object.
 //
-// A process that leaves the session is a daemon. It survives its command's exit, but not its
-// cancellation. Every signal that the package sends to a command is logged.
+// A process that leaves the session is a daemon. A daemon keeps running if its command exits, but is
+// stopped if its command is canceled. The package logs every signal that it sends to a command.
 package proctree

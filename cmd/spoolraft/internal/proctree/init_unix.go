@@ -10,10 +10,13 @@ import (
 	"syscall"
 )
 
-// RunAsInit returns nil at once, unless this is process 1, which inherits every orphan of its
-// container. It then runs the program again as a child, passes stop signals on, reaps all
-// children, and exits as that child does. One process cannot do both jobs, because waiting
-// for any child would take the exit statuses that os/exec waits for.
+// RunAsInit makes this process act as an init process if its pid is 1, and otherwise returns nil at once.
+// Process 1 inherits every orphan in its container and must reap them. RunAsInit therefore runs the
+// program again as a child, forwards stop signals to it, reaps all children, and exits with the child's
+// status.
+//
+// A separate process is needed because reaping waits for any child. In a single process, that would steal
+// the exit statuses that os/exec is waiting for.
 func RunAsInit() error {
 	if os.Getpid() != 1 {
 		return nil

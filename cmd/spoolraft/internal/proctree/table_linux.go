@@ -16,13 +16,13 @@ import (
 
 // table reads the process table from /proc.
 type table struct {
-	mark    string      // an environment entry that identifies descendants whose parents have exited
+	mark    string      // an environment entry that the command's descendants inherit; it identifies them after their parents exit
 	started int         // when the command started, in clock ticks since boot
 	input   fs.FileInfo // the command's standard input
 }
 
-// start starts the command. The kernel kills the command when the calling thread exits, which
-// includes this process being killed.
+// start starts the command. The kernel kills the command when the calling thread exits, and therefore also
+// when this process is killed.
 func (t *table) start(cmd *exec.Cmd) error {
 	t.mark = "SPOOLER_RUN_ID=" + rand.Text()
 	cmd.Env = append(cmd.Environ(), t.mark)
@@ -39,13 +39,13 @@ func (t *table) start(cmd *exec.Cmd) error {
 	return nil
 }
 
-// procIsOurs reports false if /proc is missing, or belongs to another PID namespace.
+// procIsOurs reports whether /proc exists and belongs to this process's PID namespace.
 var procIsOurs = sync.OnceValue(func() bool {
 	self, _ := os.Readlink("/proc/self")
 	return self == strconv.Itoa(os.Getpid())
 })
 
-// list returns the running processes of a session that are no older than the command.
+// list returns the running processes of a session. It omits processes that started before the command.
 func (t *table) list(session int) (all []process, ok bool) {
 	if !procIsOurs() && namespace("self") == "" {
 		return nil, false
@@ -58,7 +58,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 	names, err := dir.Readdirnames(0)
 	// Kernel threads have no session.
 	selected := func(id int) bool { return id > 0 && (session == anySession || id == session) }
-	inner := map[int]int{} // maps a name in /proc to the pid in our namespace; they differ after "unshare --pid"
+	inner := map[int]int{} // maps a pid in /proc to the pid in this namespace; the two differ after "unshare --pid"
 	for _, name := range names {
 		entry, err := strconv.Atoi(name)
 		if err != nil {
@@ -66,13 +66,13 @@ func (t *table) list(session int) (all []process, ok bool) {
 		}
 		read := readFromOuterProc
 		if procIsOurs() {
-			// Getsid is much cheaper than reading a file.
+			// Filter by session first, because Getsid is much cheaper than reading a file in /proc.
 			if id, _ := unix.Getsid(entry); !selected(id) {
 				continue
 			}
 			read = readStat
 		}
-		// A daemon may have left the session since that check.
+		// Check the session again, because a daemon may have left it since the Getsid call.
 		if p, started, running := read(entry); running && started >= t.started && selected(p.session) {
 			p.filter = session != anySession && t.readsPipe(entry)
 			p.marked = session == anySession && t.hasMark(entry)
@@ -88,7 +88,7 @@ func (t *table) list(session int) (all []process, ok bool) {
 
 func procPath(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
-// readStat parses the file that proc_pid_stat(5) describes.
+// readStat parses /proc/PID/stat, whose format proc_pid_stat(5) describes.
 func readStat(pid int) (p process, started int, running bool) {
 	text, _ := os.ReadFile(procPath(pid, "stat")) // The process may have exited.
 	open, end := bytes.IndexByte(text, '('), bytes.LastIndexByte(text, ')')
@@ -101,19 +101,19 @@ func readStat(pid int) (p process, started int, running bool) {
 		return n
 	}
 	p = process{pid: pid, name: string(text[open+1 : end]), parent: number(4), group: number(5), session: number(6)}
-	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // The main thread can be a zombie while other threads still run.
+	exited := (fields[0] == "Z" || fields[0] == "X") && number(20) <= 1 // Field 20 counts the threads. The main thread can be a zombie while others still run.
 	return p, number(22), !exited
 }
 
-// namespace names the PID namespace of an entry of /proc, or returns "".
+// namespace returns the PID namespace of the process at /proc/ENTRY, or "" if it cannot be read.
 func namespace(entry string) string {
 	name, _ := os.Readlink("/proc/" + entry + "/ns/pid")
 	return name
 }
 
-// readFromOuterProc reads a process when /proc belongs to an outer PID namespace, as it does after
-// "unshare --pid". It skips processes outside our namespace. The result identifies the parent by
-// its pid in the outer namespace.
+// readFromOuterProc is like [readStat], for the case that /proc belongs to an outer PID namespace, as it
+// does after "unshare --pid". It skips processes outside this process's namespace. The returned ids are
+// those of the inner namespace, except that p.parent is still an outer pid.
 func readFromOuterProc(outer int) (p process, started int, running bool) {
 	if namespace(strconv.Itoa(outer)) != namespace("self") {
 		return p, 0, false
@@ -130,7 +130,8 @@ func readFromOuterProc(outer int) (p process, started int, running bool) {
 	return p, started, running
 }
 
-// readsPipe reports whether a process's standard input is a pipe other than the command's.
+// readsPipe reports whether a process's standard input is a pipe, not counting the pipe that is the
+// command's own standard input.
 func (t *table) readsPipe(pid int) bool {
 	input, err := os.Stat(procPath(pid, "fd/0"))
 	return err == nil && input.Mode()&fs.ModeNamedPipe != 0 && !os.SameFile(input, t.input)

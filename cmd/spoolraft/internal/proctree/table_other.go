@@ -4,7 +4,7 @@ package proctree
 
 import "os/exec"
 
-// table is the process table of a system without /proc, which shows neither the files nor
+// table is the process table of a system without /proc. Such a system does not expose the open files or
 // the environment of a process.
 type table struct{}
 

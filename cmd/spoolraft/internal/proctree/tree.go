@@ -13,8 +13,8 @@ import (
 const (
 	// killAfter is the time between SIGTERM and SIGKILL.
 	killAfter = time.Second
-	// killWait limits the wait after SIGKILL, which cannot end a process of another user or one
-	// that is stuck in the kernel.
+	// killWait limits how long to wait for processes to exit after SIGKILL. The signal cannot end a process
+	// that belongs to another user or is stuck in the kernel.
 	killWait = time.Second
 
 	firstPoll, slowestPoll = 2 * time.Millisecond, 100 * time.Millisecond
@@ -25,7 +25,7 @@ type process struct {
 	pid                    int
 	name                   string
 	parent, group, session int  // only on Unix
-	filter                 bool // whether it or an ancestor reads a pipe; only on Linux
+	filter                 bool // whether the process is an output filter: it or an ancestor reads from a pipe; only on Linux
 	marked                 bool // whether its environment shows that the command started it; only on Linux
 }
 
@@ -35,21 +35,21 @@ type Tree struct {
 	log *slog.Logger
 }
 
-// Start starts a command. The caller waits for the command itself, and closes the tree.
+// Start starts a command and returns its tree. The caller must call cmd.Wait and must close the tree.
 func Start(cmd *exec.Cmd, log *slog.Logger) (*Tree, error) {
 	t := &Tree{log: log}
 	return t, t.start(cmd)
 }
 
-// Cancel ends the command and all its descendants. If the context hurry ends, it kills them
-// without time to clean up.
+// Cancel stops the command and all its descendants, first with SIGTERM and then with SIGKILL. Once the
+// context hurry is canceled, Cancel kills them without giving them time to clean up.
 func (t *Tree) Cancel(hurry context.Context, cause error) {
 	t.stop(hurry, cause.Error(), t.descendants, t.signalAll)
 }
 
-// Finish waits for the processes that a command has left behind at its exit. Output filters,
-// such as the gzip of "exec > >(gzip > FILE)", get as long as they need. Other processes are
-// stopped after linger. Finish reports false if ctx ended first.
+// Finish waits for the processes that are still running after the command has exited. Output filters, such
+// as gzip in "exec > >(gzip > FILE)", may run as long as they need. All other processes are stopped once
+// the duration linger has passed. Finish reports false if ctx is canceled first.
 func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 	without := func(skip func(process) bool) func() []process {
 		return func() []process { return slices.DeleteFunc(t.members(), skip) }
@@ -58,8 +58,9 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 		background = without(func(p process) bool { return p.filter })
 		filters    = without(func(p process) bool { return !p.filter })
 	)
-	// A script often starts a timer in a subshell. Killing that subshell leaves its sleep process
-	// behind. Do not wait for such a process, or for an output filter whose pipe it may hold open.
+	// A script often implements a timer by running sleep in a subshell. When the script kills that subshell,
+	// the sleep process stays behind, so do not wait for it. While a sleep process exists, do not wait for
+	// output filters either, because it may be holding their pipes open.
 	idle := func(p process) bool { return p.name == "sleep" && !p.filter }
 	working := func() []process {
 		all := t.members()
@@ -84,7 +85,7 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 	return true
 }
 
-// stop ends the listed processes, including those that appear meanwhile.
+// stop ends the processes that the function list returns, including any that start in the meantime.
 func (t *Tree) stop(hurry context.Context, why string, list func() []process, signal func(all []process, kill bool)) {
 	left := list()
 	if len(left) > 0 && hurry.Err() == nil {
@@ -107,19 +108,20 @@ func (t *Tree) stop(hurry context.Context, why string, list func() []process, si
 	}
 }
 
-// awaitFor is await with a time limit.
+// awaitFor is like [await], but gives up after the given time limit.
 func awaitFor(ctx context.Context, limit time.Duration, list func() []process) []process {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return await(ctx, list)
 }
 
-// await waits until the list is empty or ctx ends, and returns what is left.
+// await polls the function list until it returns no processes or ctx is canceled. It returns the processes
+// that are still running.
 func await(ctx context.Context, list func() []process) []process {
 	for pause := firstPoll; ; pause = min(2*pause, slowestPoll) {
 		left := list()
 		if len(left) == 0 {
-			left = list() // List again, because one listing can miss both a process that exits and the child that it has just started.
+			left = list() // List again. If a process forks and exits during a listing, that listing can miss both it and its child.
 		}
 		if len(left) == 0 || ctx.Err() != nil {
 			return left

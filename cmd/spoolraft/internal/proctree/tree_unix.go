@@ -11,7 +11,7 @@ import (
 // system is the Unix part of a [Tree].
 type system struct {
 	table
-	leader   int          // the command's pid, which is also its group and its session
+	leader   int          // the command's pid, which is also its process group id and its session id
 	sessions map[int]bool // the sessions that the command and its descendants are known to have started
 	filters  map[int]bool // the pids of known output filters, remembered because a filter may close its input before it has finished
 }
@@ -29,7 +29,7 @@ func (s *system) start(cmd *exec.Cmd) error {
 // Close releases the tree's resources.
 func (*system) Close() {}
 
-// members lists the command's session.
+// members lists the processes in the command's session.
 func (s *system) members() []process {
 	all, ok := s.list(s.leader)
 	if !ok {
@@ -45,7 +45,7 @@ func (s *system) members() []process {
 	return all
 }
 
-// descendants lists the command's session and the daemons that have left it.
+// descendants lists the processes in the command's session, and the daemons that have left that session.
 func (s *system) descendants() []process {
 	all, ok := s.list(anySession)
 	if !ok {
@@ -70,8 +70,9 @@ func (s *system) descendants() []process {
 // anySession selects all processes in a listing.
 const anySession = 0
 
-// propagate grows a set of processes until it is complete. The function missing reports whether a
-// process belongs in the set but is not in it yet, and the function add puts it there.
+// propagate adds processes to a set until no further process belongs in it. The callback missing reports
+// whether a process belongs in the set but is not in it yet. The callback add inserts a process into the
+// set.
 func propagate(all []process, missing func(process) bool, add func(process)) {
 	for again := true; again; {
 		again = false
@@ -84,8 +85,9 @@ func propagate(all []process, missing func(process) bool, add func(process)) {
 	}
 }
 
-// group represents the command's process group as one entry, on systems that cannot list
-// processes. A negative pid names a process group.
+// group is the fallback for systems that cannot list processes. It returns a single entry that stands for
+// the command's whole process group, or nil if the group is empty. The entry's pid is negative, which
+// kill(2) interprets as a process group.
 func (s *system) group() []process {
 	if syscall.Kill(-s.leader, 0) != nil {
 		return nil
@@ -93,8 +95,9 @@ func (s *system) group() []process {
 	return []process{{pid: -s.leader, name: "group", group: s.leader}}
 }
 
-// signalAll signals the command's process group first, in one step, so that a script cannot
-// continue when its current child dies. It then signals the other processes.
+// signalAll signals the command's process group, and then each listed process outside that group. The
+// group is signaled with a single call, so that a script cannot run its next command after its current
+// child has died.
 func (s *system) signalAll(all []process, kill bool) {
 	s.signalEach([]process{{pid: -s.leader}}, kill)
 	s.signalEach(slices.DeleteFunc(slices.Clone(all), func(p process) bool { return p.group == s.leader }), kill)

@@ -21,8 +21,8 @@ func (s *system) start(cmd *exec.Cmd) (err error) {
 		s.Close()
 		return err
 	}
-	// Adding fails if the command has exited already. After any other failure, the command must
-	// not keep running outside the job.
+	// Kill the command if it cannot be added to the job, because it must not run outside the job. The error is
+	// not returned, because adding also fails if the command has already exited.
 	if err := s.add(cmd.Process.Pid); err != nil {
 		_ = cmd.Process.Kill()
 	}
@@ -58,16 +58,17 @@ func (s *system) members() (all []process) {
 	return all
 }
 
-// queryJob is called directly, because only Call keeps a buffer from moving while it is passed
-// as a uintptr.
+// queryJob is invoked through its Call method instead of the wrapper in package windows. Only Call keeps
+// Go from moving a buffer while the buffer's address is passed as a uintptr.
 var queryJob = windows.NewLazySystemDLL("kernel32.dll").NewProc("QueryInformationJobObject")
 
 func (s *system) descendants() []process { return s.members() }
 
-// signalAll kills at once, because Windows has no SIGTERM.
+// signalAll kills all processes of the job immediately, because Windows has no SIGTERM.
 func (s *system) signalAll([]process, bool) { _ = windows.TerminateJobObject(s.job, 1) }
 
-// signalEach ends the whole job, in which no process counts as a filter.
+// signalEach kills all processes of the job. None has to be spared, because output filters are not
+// detected on Windows.
 func (s *system) signalEach(all []process, kill bool) { s.signalAll(all, kill) }
 
 // RunAsInit does nothing, because Windows has no zombies.

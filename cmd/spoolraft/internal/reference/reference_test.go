@@ -28,14 +28,15 @@ type option struct{ Name, Value, Default, Usage string }
 
 func (o option) Variable() string { return server.EnvName(o.Name) }
 
-// command is a section of the CLI reference. It refers to earlier sections instead of repeating them.
+// command is the section of the CLI reference for one command. If earlier sections have the same text or
+// flags, the section refers to them instead of repeating them.
 type command struct {
 	*cobra.Command
 	Description string
 	Continued   *command // the earlier command whose description ends with the same paragraph
 	Options     []option
 	Shared      []sharedOptions
-	Common      []option // the common flags that it takes, if that is an unusual selection
+	Common      []option // the common flags that the command takes; nil if it takes the usual set
 }
 
 // sharedOptions are flags that the section of an earlier command describes.
@@ -97,7 +98,8 @@ func (p *cliPage) addCommands(parent *cobra.Command) {
 	}
 }
 
-// addOptions sorts the flags of a command into its own, shared and common ones.
+// addOptions divides the flags of c into three classes: the page's common flags, flags that an earlier
+// command's section describes, and c's own flags.
 func (p *cliPage) addOptions(c *command) {
 	for _, o := range optionsOf(c.Command) {
 		owner := p.find(func(earlier *command) bool { return slices.Contains(earlier.Options, o) })

@@ -48,7 +48,7 @@ type Config struct {
 	SQS          SQS
 	Security
 
-	private   bool     // see [cluster.Config]
+	private   bool     // whether to listen for peers on loopback only; see [cluster.Config.Private]
 	ignored   string   // the path of the configuration file, if some of its settings are ignored
 	ignoredAt string   // the first ignored setting
 	emptied   []string // security settings that were given an empty value
@@ -305,8 +305,8 @@ func validListen(address string) bool {
 	return err == nil
 }
 
-// checkExpect requires --expect if --join is set. Otherwise a node could bootstrap a second
-// cluster on its own.
+// checkExpect returns an error if --join is set without --expect. With the default of 1, a joining node
+// could bootstrap a second cluster on its own.
 func (c *Config) checkExpect() error {
 	switch {
 	case c.Expect == 0 && len(c.Join) == 0:

@@ -72,8 +72,8 @@ log-level: warn
 	}
 }
 
-// A second YAML document in the configuration file stops only new nodes, because the first
-// release ignored it.
+// A second YAML document in the configuration file keeps a new node from starting. A node that the first
+// release created still starts, because that release ignored the document.
 func TestSecondDocument(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "config.yaml")

@@ -2,23 +2,24 @@ package server
 
 import "github.com/spoolraft/spoolraft/budget"
 
-// These constants bound the file descriptors that are reserved for the log, snapshots and peer
-// connections. A node that runs out of descriptors for those exits.
+// These are the minimum and maximum number of file descriptors that are reserved for the log, snapshots
+// and peer connections. The reserve is needed because a node exits if it runs out of descriptors for these
+// purposes.
 const (
 	minOwnFiles = 80
 	maxOwnFiles = 1000
 )
 
-// Client connections may use a quarter of the memory budget. The estimates per connection are
-// those of a long poll, which is the most expensive kind and costs more over TLS.
+// Client connections may use a quarter of the memory budget. Each connection is estimated to cost as much
+// memory as a long poll, which is the most expensive kind of connection. A long poll costs more over TLS.
 const (
 	connectionsPart = 4
 	waitingBytes    = 20 << 10
 	waitingTLSBytes = 60 << 10
 )
 
-// connectionsAllowed lowers the requested connection limit to fit the memory budget and the
-// open file limit. A limit of 0 means unlimited.
+// connectionsAllowed returns the requested connection limit, lowered if necessary to fit the memory budget
+// and the open file limit. A limit of 0 means unlimited.
 func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {
 	each := budget.Size(waitingBytes)
 	if encrypted {

@@ -138,8 +138,8 @@ func (c devConfig) listenAll() ([]apiListeners, error) {
 	return all, nil
 }
 
-// listenInRow adds a listener to each node, on consecutive ports. If the first port is 0, the
-// system picks all of them.
+// listenInRow adds one listener to each node, on consecutive ports that start at the port in address. If
+// that port is 0, the operating system picks a free port for each node.
 func listenInRow(all []apiListeners, address, flag string, sqs bool) error {
 	host, portText, _ := net.SplitHostPort(address)
 	first, _ := strconv.Atoi(portText)
@@ -178,8 +178,8 @@ func (c devConfig) directory() (data string, remove func(), err error) {
 	return data, func() { os.RemoveAll(data) }, nil
 }
 
-// start starts a node for each set of listeners. If one fails, it returns the nodes that have
-// already started along with the error.
+// start starts one node for each set of listeners. If a node fails, the error is returned together with
+// the nodes that are already running.
 func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaration, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)

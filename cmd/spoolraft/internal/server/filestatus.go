@@ -23,21 +23,21 @@ const (
 	flagSQSKeys    = "sqs-keys"
 )
 
-// noKeys is the fingerprint of a node that lacks one of those files.
+// noKeys is the fingerprint that a node reports for a key file that it does not use.
 const noKeys = "none"
 
-// shorten keeps enough of a hash to tell files apart.
+// shorten returns the first bytes of a hash in hex, which are enough to tell files apart.
 func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
 
 // fileReport is what a node tells the other members about its key and certificate files. Nodes of
 // different versions exchange it as JSON, so its field names must not change.
 type fileReport struct {
 	Warnings     []string          `json:",omitempty"`
-	Fingerprints map[string]string // by flag
+	Fingerprints map[string]string // a fingerprint of each key file, by the name of its flag
 }
 
-// fileStatus publishes the state of a node's files in two ways: as metrics, and as a note, which is
-// a short text that the cluster passes to the other members.
+// fileStatus publishes the state of a node's key and certificate files, both as metrics and in the node's
+// note. A note is a short text that the cluster passes on to the other members.
 type fileStatus struct {
 	node    string
 	secrets *secrets
@@ -108,12 +108,12 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// expiryNotice is how long before a certificate expires the status warns.
+// expiryNotice is how far in advance the cluster status warns that a certificate will expire.
 const expiryNotice = 14 * 24 * time.Hour
 
-// describeExpiry describes a certificate that expires soon, and returns "" for any other. A
-// short-lived certificate counts only in the last quarter of its life, because tools renew it
-// before then.
+// describeExpiry describes when c expires if that is soon or in the past, and otherwise returns "". A
+// short-lived certificate is reported only in the last quarter of its lifetime, because automatic renewal
+// replaces it before then.
 func describeExpiry(c *x509.Certificate) string {
 	at := c.NotAfter.UTC().Format(time.RFC3339)
 	switch left := time.Until(c.NotAfter); {
@@ -137,7 +137,8 @@ func decodeReports(notes map[string]string) map[string]fileReport {
 	return reports
 }
 
-// groupByFingerprint returns one sorted list of nodes, such as "n1, n2", for each version of a file.
+// groupByFingerprint groups the nodes by their fingerprint for the file that flag names. It returns each
+// group as a sorted list of names, such as "n1, n2".
 func groupByFingerprint(reports map[string]fileReport, flag string) (groups []string) {
 	nodes := make(map[string][]string)
 	for _, node := range slices.Sorted(maps.Keys(reports)) {

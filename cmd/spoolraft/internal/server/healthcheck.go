@@ -17,8 +17,8 @@ import (
 
 const healthcheckTimeout = 3 * time.Second
 
-// healthcheckCommand returns the command that checks whether the local node is ready. The
-// container image has no shell or other tool for that.
+// healthcheckCommand returns the command that checks whether the local node is ready. The command exists
+// because the container image has no shell or other tool that could make this check.
 func healthcheckCommand() *cobra.Command {
 	var plain, https string
 	c := &cobra.Command{
@@ -57,8 +57,8 @@ func healthcheckCommand() *cobra.Command {
 	return c
 }
 
-// configWithoutFlags returns the settings in the environment and the configuration file. It
-// ignores invalid ones, because the node may have flags that override them.
+// configWithoutFlags returns the settings from the environment and the configuration file. It ignores
+// invalid settings, because the running node may have been started with flags that override them.
 func configWithoutFlags() *Config {
 	config, flags := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.AddFlags(flags)

@@ -2,8 +2,9 @@ package server
 
 import "github.com/spf13/cobra"
 
-// idleCommand returns the command that keeps a container running without a node, so that an
-// operator can run other commands on its volume. The container image has no sleep program.
+// idleCommand returns the command that keeps a container running without a node, so that an operator can
+// run other commands on the container's volume. The command exists because the container image has no
+// sleep program.
 func idleCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "idle",

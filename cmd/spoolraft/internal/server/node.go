@@ -28,13 +28,14 @@ import (
 )
 
 const (
-	// These shutdown timeouts add up to less than 30 s. A running channel delivery extends the
-	// shutdown by its own timeout, so the files in deploy/ allow 90 s. Docker kills a node after 10
-	// s by default, but the node has transferred leadership by then.
+	// These shutdown timeouts add up to less than 30 s. A running channel delivery can extend the shutdown by
+	// the delivery's timeout, so the files in deploy/ allow 90 s. By default, Docker kills a node after 10 s,
+	// but by then the node has already transferred leadership.
 	resignTimeout = 4 * time.Second
 	// drainTimeout bounds how long requests other than channel deliveries may take to end.
 	drainTimeout = 10 * time.Second
-	// responseTimeout is the time left for the responses and Kafka commits of the last deliveries.
+	// responseTimeout is how long the shutdown waits after the last channel deliveries have ended, so that
+	// their responses and Kafka commits can be sent.
 	responseTimeout = 2 * time.Second
 	// leaveTimeout bounds the closing of the log.
 	leaveTimeout = 10 * time.Second
@@ -63,8 +64,8 @@ type nodeConfig struct {
 	trial    bool // whether this is the only node of a development cluster
 }
 
-// startNode starts a cluster member that serves the given listeners. It takes ownership of
-// them.
+// startNode starts a cluster member that serves the given listeners. It takes ownership of the listeners,
+// and closes them if it fails.
 func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, error) {
 	config, api := all.cluster, all.api
 	config.Version, config.API = api.Version, at[0].Addr().String()
@@ -155,7 +156,8 @@ func (n *node) stop() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer time.AfterFunc(drainTimeout, func() {
-		// A delivery that is cut off would run again, although its step may have succeeded.
+		// Wait for running channel deliveries before closing the servers. An interrupted delivery would run again,
+		// although its step may already have succeeded.
 		if n.channels.Drain() {
 			time.Sleep(responseTimeout)
 		}
@@ -170,8 +172,8 @@ func (n *node) stop() error {
 	return n.leave(ctx)
 }
 
-// leave closes the channels and then the cluster node. The channels close first, because they need
-// the cluster to settle their claims. They may take until the context draining ends.
+// leave closes the channels and then the cluster node. The channels close first, because they need the
+// cluster to settle their claims. The context draining limits how long the channels may take to close.
 func (n *node) leave(draining context.Context) error {
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

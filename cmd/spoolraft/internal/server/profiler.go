@@ -13,12 +13,14 @@ const (
 	blockSampleInterval = 100 * time.Millisecond
 )
 
-// startProfiler starts sampling contention and returns Go's pprof endpoints, for the API to
-// serve behind an admin key. It omits cmdline and symbol: the command line describes the
-// deployment, and profiles already include their symbols.
+// startProfiler starts sampling lock contention and returns a handler for Go's pprof endpoints. The API
+// serves that handler to admin keys only. The cmdline endpoint is omitted because the command line reveals
+// details of the deployment. The symbol endpoint is omitted because profiles already include their
+// symbols.
 //
-// Importing net/http/pprof also fills [http.DefaultServeMux], which this program never serves.
-// That is why the import is here and not in httpapi, which other programs may import.
+// Importing net/http/pprof also registers the endpoints on [http.DefaultServeMux], which this program
+// never serves. Other programs that import httpapi might serve it, so the import is here and not in
+// httpapi.
 func startProfiler() http.Handler {
 	runtime.SetMutexProfileFraction(mutexSampleFraction)
 	runtime.SetBlockProfileRate(int(blockSampleInterval))

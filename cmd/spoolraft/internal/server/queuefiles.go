@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// defaultQueues is the directory that Spooler's local image uses.
+	// defaultQueues is the default directory for queue files. It is the same as in Spooler's local container
+	// image.
 	defaultQueues = "/etc/spooler/queues.d"
 	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing (default " + defaultQueues + ", if it exists)"
 )
 
-// declaration is a queue or a topic of the default spool that a file declares.
+// declaration is the content of a file that declares a queue or a topic in the default spool.
 type declaration struct {
 	name, path string
-	settings   fsm.Patch      // of a queue
+	settings   fsm.Patch      // set only for a queue
 	topic      *declaredTopic // nil for a queue
 }
 
@@ -39,12 +40,13 @@ func (q *declaration) kind() string {
 	return "queue"
 }
 
-// readQueues reads the queue files of a directory; "" is the default directory. It returns the
-// topics after the queues, which they may refer to. It logs each file that it skips.
+// readQueues reads the queue and topic files in a directory, or in defaultQueues if directory is "". It
+// returns the queues before the topics, because a topic may refer to a queue. It logs each file that it
+// skips.
 //
-// Earlier releases read only the first document of files named *.yaml. On a node that already
-// has data, a mistake anywhere else is logged and skipped, so that an upgrade cannot keep the
-// node from starting.
+// Earlier releases read only the first YAML document of files named *.yaml, so they did not notice
+// mistakes anywhere else. If hasData is true, readQueues logs such a mistake and skips the file, so that
+// the mistake cannot keep an upgraded node from starting.
 func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declaration, error) {
 	files, err := os.ReadDir(cmp.Or(directory, defaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {
@@ -96,8 +98,9 @@ func hasData(directory string) bool {
 	return err == nil
 }
 
-// read parses a queue's file with the API's own parser. It adds one setting at a time, so that an
-// error can name its line. The settings of all YAML documents in the file apply.
+// read parses a queue's file with the API's own parser. It runs the parser again after each setting, so
+// that an error can name the line of the offending setting. If the file has several YAML documents, the
+// settings of all of them apply.
 func (q *declaration) read() (validDocuments int, err error) {
 	if !fsm.ValidName(q.name) {
 		return 0, fmt.Errorf("%s: invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", q.path, fsm.MaxNameBytes)
@@ -129,7 +132,7 @@ func (q *declaration) jsonField(s textfile.Setting) (string, error) {
 		if s.Value.Value == q.name {
 			return "", errors.New("deadLetterQueue must name another queue")
 		}
-		s.Value.Tag = "!!str" // Values such as 007 and 2026-01-02 are valid queue names.
+		s.Value.Tag = "!!str" // Force a string, because values such as 007 and 2026-01-02 are valid queue names.
 	}
 	value, err := s.JSON()
 	return jsonField(s.Name, value), err

@@ -17,11 +17,11 @@ import (
 const (
 	declareTimeout = 10 * time.Second // the timeout of one attempt
 	declarePause   = 100 * time.Millisecond
-	declareWait    = 5 * time.Second // the pause between attempts at a queue that needs an operator
+	declareWait    = 5 * time.Second // the pause between attempts if the remaining files need an operator's action
 )
 
-// declaring wraps a node so that it reports ready only once the queues and topics in its files
-// exist. A client that waits for readiness expects to use them.
+// declaring wraps a node so that it reports ready only once the queues and topics in its queue files
+// exist. A client that waits for readiness expects to be able to use those queues and topics.
 type declaring struct {
 	*cluster.Node
 	declared atomic.Bool
@@ -37,8 +37,9 @@ func (d *declaring) Ready() error {
 	return errDeclaring
 }
 
-// declare creates the missing queues and topics, and leaves existing ones unchanged. A file that
-// refers to a missing queue is tried again after the others, which may include that queue.
+// declare creates the missing queues and topics, and leaves existing ones unchanged. If a file refers to a
+// queue that does not exist, declare retries that file after the remaining files, because one of those may
+// create the queue.
 func (d *declaring) declare(ctx context.Context, queues []declaration, logger *slog.Logger) {
 	for len(queues) > 0 {
 		var waiting []declaration
@@ -52,8 +53,8 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 				waiting, causes = append(waiting, q), append(causes, err)
 			}
 		}
-		// No queue made progress, so the remaining ones need an operator. Report ready anyway,
-		// because staying unready would stall the rolling upgrade that they may need.
+		// No file succeeded in this round, so an operator has to act. Report ready anyway. The files may be
+		// waiting for a rolling upgrade, which would stall if this node stayed unready.
 		if len(waiting) == len(queues) && ctx.Err() == nil && !d.declared.Swap(true) {
 			for i, q := range waiting {
 				message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"

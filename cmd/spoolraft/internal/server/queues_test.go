@@ -94,7 +94,8 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// Mistakes that earlier releases ignored stop a new node, but not one that is being upgraded.
+// A mistake in a queue file that earlier releases ignored keeps a new node from starting. A node that is
+// being upgraded still starts.
 func TestQueueFilesDoNotBlockAnUpgrade(t *testing.T) {
 	for _, files := range []map[string]string{
 		{"compose.yml": "services: {}\n"},

@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// reloadEvery is how often key and certificate files are checked for changes. The check
-// compares their contents, because renewal tools may rename, relink or rewrite them.
+// reloadEvery is how often key and certificate files are checked for changes. The check compares file
+// contents rather than metadata, because renewal tools may rename, relink or rewrite the files.
 const reloadEvery = 2 * time.Second
 
-// watch reloads changed files periodically and on each signal, until ctx ends. If a new file is
-// invalid or its counterpart has not been updated yet, the previous version stays in use.
-// It calls checked after each round.
+// watch reloads changed files every reloadEvery, and whenever a signal arrives on the channel now. It
+// returns when ctx is canceled. If a new file is invalid, or if only one of a certificate and its key has
+// been replaced so far, the previous version stays in use. After each round, watch calls the function
+// checked.
 func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.Logger, checked func()) {
 	tick := time.NewTicker(reloadEvery)
 	defer tick.Stop()
@@ -33,8 +34,9 @@ func (s *secrets) watch(ctx context.Context, now <-chan os.Signal, logger *slog.
 	}
 }
 
-// reloadIfChanged reloads the files if their contents changed. It also retries after a failed
-// reload, because a certificate may not have been valid yet by this machine's clock.
+// reloadIfChanged reloads the files if their contents have changed or the last reload failed. Retrying
+// unchanged files can succeed, because a certificate may have been not yet valid according to this
+// machine's clock.
 func (f *secretFile) reloadIfChanged(logger *slog.Logger) {
 	now := f.digest()
 	changed := now != f.seen

@@ -89,10 +89,11 @@ type secrets struct {
 	sqs    *httpapi.SQSKeys // nil if API keys have no AWS credentials
 	files  []*secretFile
 
-	// fingerprints identify the keys in use that must be the same on all nodes, by their flag.
+	// fingerprints holds a short hash of the keys in use for each key file that must be the same on all nodes.
+	// It is indexed by the name of the file's flag.
 	fingerprints map[string]string
 
-	lenient  bool     // whether the initial load tolerates what earlier versions did; see [storage.MadeLenient]
+	lenient  bool     // whether the initial load accepts files that only earlier releases allowed; see [storage.MadeLenient]
 	warnings []string // problems that the initial load tolerated, to be logged
 }
 
@@ -105,13 +106,12 @@ type secretFile struct {
 	failed error  // why the last reload failed, in which case it must be retried
 }
 
-// reloader loads the current contents of its files. It returns a warning for the log if it
-// accepts them in spite of a problem. If lenient is set, it accepts everything that earlier
-// versions did.
+// reloader loads the current contents of its files. If it accepts the files in spite of a problem, it
+// returns a warning for the log. If lenient is true, it accepts all files that earlier releases accepted.
 type reloader func(lenient bool) (warning string, err error)
 
-// add loads files and registers them for reloading. It takes their digest first, so that a
-// change during the load is not missed.
+// add loads files and registers them for reloading. It computes their digest before loading them, so that
+// the next check notices any change made during the load.
 func (s *secrets) add(flag string, reload reloader, paths ...string) error {
 	f := &secretFile{flag: flag, paths: paths, reload: reload}
 	f.seen = f.digest()
@@ -195,7 +195,8 @@ func (g *gossipKeys) keys() [][]byte { return *g.now.Load() }
 
 func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 
-// masterKeyFile returns a reloader that passes the keys in a file to replace.
+// masterKeyFile returns a reloader that parses the keys in the file at path and passes them to the
+// function replace.
 func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloader {
 	return func(bool) (warning string, err error) {
 		data, err := textfile.ReadASCII(path)
@@ -207,7 +208,8 @@ func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloa
 			return "", fmt.Errorf("%s: %w", path, err)
 		}
 		replace(keys)
-		// Sort the keys first. A node accepts all of its keys, so their order is irrelevant here.
+		// Sort the keys before hashing them. A node accepts every key in its file, so files that differ only in
+		// order should have the same fingerprint.
 		s.fingerprints[flag] = shorten(sha256.Sum256(bytes.Join(slices.SortedFunc(slices.Values(keys), bytes.Compare), nil)))
 		return "", nil
 	}

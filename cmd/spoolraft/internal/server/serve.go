@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// Commands returns the commands that run a node or serve its container.
+// Commands returns the commands that run nodes, and the helper commands for the container image.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand(), idleCommand()}
 }
@@ -121,7 +121,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if config.Faults {
 		logger.Warn("fault injection is on: any admin key can make requests to this node fail; use this for testing only")
 		injector = faults.New(logger)
-		api.HideLeader = true // A client that moved to the leader would escape this node's rules.
+		api.HideLeader = true // A client that switched to the leader would bypass this node's fault rules.
 	}
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)

@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// untilSignal returns a context that the first stop signal cancels. Later signals have their
-// default effect. It also ignores SIGPIPE, so that closed output does not stop the node.
+// untilSignal returns a context that is canceled by the first stop signal. Later signals have their
+// default effect. untilSignal also makes the process ignore SIGPIPE, so that closed output does not stop
+// the node.
 func untilSignal(parent context.Context, more ...os.Signal) (context.Context, context.CancelFunc) {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := signal.NotifyContext(parent, append(more, syscall.SIGINT, syscall.SIGTERM)...)
@@ -16,8 +17,8 @@ func untilSignal(parent context.Context, more ...os.Signal) (context.Context, co
 	return ctx, cancel
 }
 
-// hangups returns a channel of SIGHUP signals, which request a reload. From then on, SIGHUP
-// does not end the process.
+// hangups returns a channel that receives each SIGHUP, which is a request to reload files. After this
+// call, SIGHUP no longer ends the process.
 func hangups() <-chan os.Signal {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)

@@ -28,8 +28,9 @@ func testBytes(variable string) int64 {
 	return n
 }
 
-// testClock returns a clock with the offset in clockOffsetFile, or nil if that variable is not
-// set. The clock reads the file on every call, so that a test can move it.
+// testClock returns a clock for tests, or nil if the environment variable clockOffsetFile is not set. The
+// clock adds the offset from that variable's file to the real time. It reads the file on every call, so
+// that a test can change the offset.
 func testClock() func() time.Time {
 	path := os.Getenv(clockOffsetFile)
 	if path == "" {

@@ -15,16 +15,18 @@ const (
 	timersVariable = "SPOOLRAFT_TIMERS"
 )
 
-// relaxTimers increases the process's timer slack. Under load, Go's monitor thread wakes every
-// 20 µs, which takes a seventh of a node's CPU time. A thread inherits its slack from its
-// creator, and the monitor starts before main. The program therefore sets the slack and
-// re-executes itself in the same process. If that is not permitted, it continues unchanged.
+// relaxTimers increases the process's timer slack, so that Go's monitor thread wakes less often. Under
+// load, that thread otherwise wakes every 20 µs and uses a seventh of a node's CPU time.
+//
+// A thread inherits its slack from the thread that creates it, and the monitor thread starts before main.
+// relaxTimers therefore sets the slack and then re-executes the program in the same process. If that is
+// not permitted, the program continues unchanged.
 func relaxTimers() {
 	self, err := os.Executable()
 	if err != nil || os.Getenv(timersVariable) != "" {
 		return
 	}
-	runtime.LockOSThread() // The slack belongs to this thread, so exec must run on it too.
+	runtime.LockOSThread() // The slack is set per thread, so Prctl and Exec must run on the same thread.
 	defer runtime.UnlockOSThread()
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlackNs, 0, 0, 0) == nil {
 		_ = unix.Exec(self, os.Args, append(os.Environ(), timersVariable+"=relaxed"))

@@ -26,8 +26,8 @@ type declaredSubscription struct {
 	fields fsm.Subscription
 }
 
-// read parses a topic's file with the API's own parsers. The contents of all YAML documents in
-// the file apply.
+// read parses a topic's file with the API's own parsers. If the file has several YAML documents, the
+// contents of all of them apply.
 func (t *declaredTopic) read(name, path string) error {
 	if !fsm.ValidTopicName(name) {
 		return fmt.Errorf("%s: invalid topic name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", path, fsm.MaxTopicNameBytes)

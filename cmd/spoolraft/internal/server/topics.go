@@ -38,7 +38,7 @@ func (d *declaring) declareTopic(ctx context.Context, file declaration, logger *
 		}
 		logger.Info("created a topic from its file")
 	}
-	var missing error // One missing queue must not keep the others from subscribing.
+	var missing error // If one queue is missing, still subscribe the other queues.
 	for _, s := range file.topic.subscriptions {
 		switch err := d.declareSubscription(ctx, file.name, s, existing, logger.With("queue", s.queue)); {
 		case errors.Is(err, errNoTarget):

@@ -27,9 +27,9 @@ const (
 	lostSpansLogEvery = time.Minute
 )
 
-// tracesWanted reports whether OpenTelemetry's standard variables ask for traces. The
-// exporter and the SDK read all other variables. As the specification requires, values are
-// case-insensitive, and one that is not supported is ignored with a warning.
+// tracesWanted reports whether the standard OpenTelemetry environment variables enable tracing. Variables
+// that do not affect this decision are left to the exporter and the SDK. As the OpenTelemetry
+// specification requires, values are case-insensitive, and an unsupported value is ignored with a warning.
 func tracesWanted(logger *slog.Logger) (bool, error) {
 	endpoint := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	if endpoint == "" ||
@@ -48,8 +48,9 @@ func tracesWanted(logger *slog.Logger) (bool, error) {
 	return true, nil
 }
 
-// otelValues returns the supported values in a variable's comma-separated list, and warns
-// about the others. The first supported value is the default.
+// otelValues parses an environment variable as a comma-separated list. It returns the values that are in
+// the list supported, and logs a warning for each other value. The warning names supported[0] as the
+// default.
 func otelValues(logger *slog.Logger, variable string, supported ...string) (values []string) {
 	for value := range strings.SplitSeq(strings.ToLower(os.Getenv(variable)), ",") {
 		if value = strings.TrimSpace(value); slices.Contains(supported, value) {

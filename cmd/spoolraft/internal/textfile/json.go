@@ -12,7 +12,7 @@ import (
 // JSON decodes the text, which must be a single JSON value, into v.
 func (t Text) JSON(v any) error { return t.JSONAt(0, v) }
 
-// JSONAt is [Text.JSON] for the text from a byte offset on.
+// JSONAt is like [Text.JSON], but decodes only the text from the given byte offset to the end.
 func (t Text) JSONAt(offset int, v any) error {
 	err := json.Unmarshal(t.Data[offset:], v)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -31,7 +31,8 @@ const (
 	fenceAdvice = "remove the Markdown code fence (" + fence + ")"
 )
 
-// likelyMistake explains the syntax errors that are common in handwritten JSON.
+// likelyMistake explains a JSON syntax error if it is one that is common in handwritten JSON, and
+// otherwise returns "". Its parameters are the text before the error and the text from the error on.
 func likelyMistake(before, rest []byte) string {
 	switch r, size := utf8.DecodeRune(rest); {
 	case (r == '}' || r == ']') && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):

@@ -8,12 +8,11 @@ type Line struct {
 	Text   []byte
 }
 
-// Splitter splits a stream into lines as its blocks arrive. It accepts the same encodings as
-// [Decode].
+// Splitter splits a stream into lines as its blocks arrive. It accepts the same encodings as [Decode].
 //
-// Lines become payloads, so a carriage return inside a line is kept. It ends a line only if the
-// stream has no other line endings. For such a stream, and for UTF-16, all lines are returned with
-// the last block.
+// Lines become message payloads, so a carriage return inside a line is kept. A lone carriage return ends a
+// line only if the stream contains no line feed. For such a stream, and for UTF-16, [Splitter.Split]
+// returns no lines until it gets the last block.
 type Splitter struct {
 	File string // the name that errors use
 	Raw  bool   // split at LF only, and neither decode nor check the bytes
@@ -22,8 +21,9 @@ type Splitter struct {
 	number  int    // the number of the last complete line
 }
 
-// Split returns the lines that a block completes. With an error, it returns the lines before
-// the mistake. The lines remain valid after later calls, and the block may be reused.
+// Split returns the lines that block completes. If it finds a mistake, it returns the error together with
+// the lines before the mistake. The returned lines remain valid after later calls, and the caller may
+// reuse block.
 func (s *Splitter) Split(block []byte, last bool) (lines []Line, err error) {
 	s.pending = append(s.pending, block...)
 	if !last && !bytes.Contains(block, lineFeed) {

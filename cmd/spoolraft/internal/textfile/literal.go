@@ -13,9 +13,10 @@ import (
 // value without limit.
 const maxLiteralBytes = 64 << 10
 
-// LiteralJSON returns a YAML value as JSON, for values that are compared with other data, such
-// as filters. Names and dates keep their text, and numbers keep their digits. A number that JSON
-// cannot express, such as 007 or 0x1F, is an error, because the user may mean the text.
+// LiteralJSON converts a YAML value to JSON exactly as it was written. It is meant for values that are
+// compared with other data, such as filters. Names and dates keep their text, and numbers keep their
+// digits. A number that is not valid JSON, such as 007 or 0x1F, is an error, because the user may have
+// meant a string.
 func (t Text) LiteralJSON(value *yaml.Node) ([]byte, error) { return t.appendLiteral(nil, value) }
 
 func (t Text) appendLiteral(b []byte, node *yaml.Node) (_ []byte, err error) {
@@ -69,8 +70,8 @@ func (t Text) appendLiteral(b []byte, node *yaml.Node) (_ []byte, err error) {
 	}
 }
 
-// typographicQuotes are what word processors make of plain quotes. YAML would read them as part
-// of the text.
+// typographicQuotes holds the curly quotes that word processors substitute for plain quotes. YAML would
+// treat them as part of a string instead of as its delimiters.
 const typographicQuotes = "\u2018\u2019\u201c\u201d\u201e"
 
 func appendString(b []byte, text string) []byte {

@@ -62,8 +62,9 @@ func Read(path string) (Text, error) {
 	return Decode(path, data)
 }
 
-// ReadASCII is [Read] for keys and certificates. Their parsers accept only ASCII outside of
-// comments, so a comment in a legacy encoding cannot change the result and is tolerated.
+// ReadASCII is like [Read], but does not check that the text is valid UTF-8. It is meant for keys and
+// certificates, whose parsers accept only ASCII outside of comments. A comment in a legacy encoding
+// therefore cannot change the result.
 func ReadASCII(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -91,7 +92,8 @@ func normalize(file string, data []byte) (text Text, err error) {
 			return Text{}, err
 		}
 	}
-	// A byte-order mark after a line ending comes from concatenated files.
+	// Convert all line endings to LF. Also remove a byte-order mark after a line ending, which results from
+	// concatenating files.
 	for _, ending := range []string{"\r\n", "\r", "\n\ufeff"} {
 		if bytes.Contains(data, []byte(ending)) {
 			data = bytes.ReplaceAll(data, []byte(ending), lineFeed)
@@ -143,7 +145,8 @@ func fromUTF16(file string, data []byte, order binary.ByteOrder) ([]byte, error)
 	return out, nil
 }
 
-// decodeUTF16 returns the first character and its size, which is 0 if it is invalid.
+// decodeUTF16 returns the first character of data and its size in bytes. The size is 0 if the character is
+// invalid.
 func decodeUTF16(data []byte, order binary.ByteOrder) (r rune, size int) {
 	if len(data) < 2 {
 		return 0, 0
@@ -160,8 +163,8 @@ func decodeUTF16(data []byte, order binary.ByteOrder) (r rune, size int) {
 	return r, 4
 }
 
-// appendedUTF8 reports whether the rest of a UTF-16 file consists of UTF-8 lines, which would
-// otherwise decode without an error as East Asian characters.
+// appendedUTF8 reports whether the rest of a UTF-16 file consists of UTF-8 lines. Without this check, such
+// lines would be decoded as East Asian characters and cause no error.
 func appendedUTF8(rest []byte) bool {
 	return bytes.HasSuffix(rest, lineFeed) && bytes.IndexByte(rest, 0) < 0 && utf8.Valid(rest)
 }

@@ -24,8 +24,8 @@ type Setting struct {
 	Value *yaml.Node // never an alias
 }
 
-// Settings parses the text as YAML and returns the settings of each document, in the order of
-// their lines. With an error, it returns the documents before the mistake.
+// Settings parses the text as YAML and returns the settings of each document, in line order. If it finds a
+// mistake, it returns the error together with the documents before the mistake.
 func (t Text) Settings() (documents [][]Setting, err error) {
 	if at := bytes.IndexFunc(t.Data, forbiddenInYAML); at >= 0 {
 		r, _ := utf8.DecodeRune(t.Data[at:])
@@ -46,7 +46,8 @@ func (t Text) Settings() (documents [][]Setting, err error) {
 	}
 }
 
-// forbiddenInYAML matches characters that the parser rejects without giving a position.
+// forbiddenInYAML reports whether r is a character that the YAML parser rejects without giving its
+// position.
 func forbiddenInYAML(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' && r != '\u0085'
 }
@@ -80,11 +81,13 @@ func (t Text) SettingsOf(root *yaml.Node) (settings []Setting, err error) {
 
 var yamlPosition = regexp.MustCompile(`line (\d+): (.*)`)
 
-// pasted matches a code fence, or a no-break space in an indentation or after a name. The
-// parser's errors mention neither, and give the wrong line for a no-break space.
+// pasted matches two common results of pasting text: a code fence, and a no-break space in the indentation
+// or after a name. The YAML parser's errors mention neither cause, and give the wrong line for a no-break
+// space.
 var pasted = regexp.MustCompile("(?m)^(?:" + fence + `|[ \w:-]*\x{a0})`)
 
-// yamlError extracts the line from a parser error. The parser omits it for the first line.
+// yamlError converts an error of the YAML parser to an [Error] with a line number. If the parser's message
+// has no line number, the mistake is on the first line.
 func (t Text) yamlError(err error) error {
 	if at := pasted.FindIndex(t.Data); at != nil {
 		if t.Data[at[0]] == fence[0] {

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// BenchmarkLoad receives a hundred messages of 256 bytes that are on the disk.
+// BenchmarkLoad measures receiving a hundred 256-byte messages whose payloads are on disk.
 func BenchmarkLoad(b *testing.B) {
 	m := fsm.New()
 	do := func(cs ...fsm.Command) []fsm.Result {

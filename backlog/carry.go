@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// ambiguousMask corrupts the first byte of a copy if two different payloads have its identity.
+	// ambiguousMask is XORed into the first byte of a copy if two different payloads have the same [Identity].
 	// The copy then fails its checksum, so the repairer fetches the right payload.
 	ambiguousMask = 0x55
-	// maxCarryFiles is how many files a carry keeps open.
+	// maxCarryFiles is the maximum number of files that a [carry] keeps open.
 	maxCarryFiles = 32
 )
 
-// carry copies payloads from this node's log or state into planned files, before a snapshot
-// replaces that log and state. The files stay partial until a [Repairer] has checked them and
-// fetched the remaining payloads.
+// carry copies payloads from this node's log or state into planned files, before a snapshot replaces that
+// log and state. A planned file is one in which [Intake.plan] has reserved a position for each payload.
+// The files stay partial until a [Repairer] has checked them and fetched the remaining payloads.
 type carry struct {
-	mask   byte // is XORed into the first byte of each copy
+	mask   byte // XORed into the first byte of each copy
 	wanted []wantedPayload
 }
 
@@ -31,21 +31,21 @@ type wantedPayload struct {
 	Identity
 	in      *file
 	at      int64
-	written uint64 // a stronger hash of the text that was written, or 0
+	written uint64 // a hash of the payload that was written, stronger than its checksum; 0 if none was written
 }
 
 func (c *carry) want(bornMs int64, p *fsm.Placed) {
 	c.wanted = append(c.wanted, wantedPayload{Identity: Identity{bornMs, p.Bytes, p.Sum}, in: p.In.(*file), at: p.At})
 }
 
-// search returns the index of the first wanted payload with an identity. It works only after
-// [carry.copy] has sorted them.
+// search returns the index of the first entry of c.wanted whose identity is id. It works only after
+// [carry.copy] has sorted c.wanted.
 func (c *carry) search(id Identity) (int, bool) {
 	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
 }
 
-// copy compares each payload that texts yields with the wanted ones. It writes the matches to their
-// planned positions, and fsyncs the files.
+// copy looks up each payload that the texts function yields in c.wanted. It writes each match to its
+// planned position, and fsyncs the files.
 func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil

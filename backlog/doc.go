@@ -1,23 +1,23 @@
-// Package backlog keeps the payloads of waiting messages on disk, so that the disk and not the
-// memory bounds a backlog.
+// Package backlog keeps the payloads of waiting messages on disk, so that the size of a backlog is limited
+// by the disk and not by memory.
 //
-// A [Store] moves the oldest payloads of a machine into files once too many are in memory. An
-// [Intake] gives the payloads of another node's snapshot their places, a [Repairer] fetches those
-// that are missing or damaged, a [Scrubber] looks for damage, and a [Compactor] frees the space
-// of consumed messages. These invariants hold:
+// A [Store] moves the oldest payloads of a state machine into files once too many are in memory. An
+// [Intake] decides where to store the payloads of a snapshot from another node. A [Repairer] fetches
+// missing or damaged payloads, a [Scrubber] looks for damage, and a [Compactor] frees the space of
+// consumed messages. These invariants hold:
 //
-//   - A payload's file and offset never change, except by [fsm.Machine.Move]. A file is written
-//     again only to put a verified copy of a payload where that payload belongs.
-//   - A file has its final name only once it has been fsynced with every payload that was still
-//     needed. Until then it is absent or ends in ".part". A snapshot of the node may refer to
-//     either kind, so the files themselves record how far a transfer has come.
-//   - A file is removed when nothing refers to it any more: no machine, no image of one, no result
-//     of a receive, and not the newest snapshot. The garbage collector decides, so none can be
-//     removed too early. What an earlier process left and the snapshot does not need goes after
-//     the start. On a full disk, [Intake.Reclaim] frees the payloads of removed messages sooner.
-//   - A node discards no log entry or file that has its only good copy of a payload which the
-//     cluster's state still has. It cuts its log only if [Log.Needed] allows that, and before it
-//     installs another node's snapshot, the [Intake] carries every such copy over.
-//   - Whenever a payload is read, it is checked against the length and checksum in the replicated
-//     state. A failure is an [fsm.UnreadError], and hands the file to the repairer.
+//   - Only [fsm.Machine.Move] changes a payload's file and offset. An existing file is written to only to
+//     put a verified copy of a payload at that payload's offset.
+//   - A file gets its final name only once it has been fsynced with every payload that was still needed.
+//     Until then, the file is absent or its name ends in ".part". The node's snapshot may refer to both
+//     complete and incomplete files, so the files themselves record the progress of a transfer.
+//   - A file is removed when no state machine, [fsm.Image] or result of a receive refers to it, and the
+//     newest snapshot does not either. Go's garbage collector triggers the removal, so no file can be
+//     removed too early. Files that an earlier process left are removed after startup, unless the snapshot
+//     needs them. On a full disk, [Intake.Reclaim] frees the payloads of removed messages sooner.
+//   - A node never discards its only good copy of a payload that is still in the cluster's state, whether
+//     that copy is in a log entry or in a file. The node truncates its log only if [Log.Needed] allows
+//     that. Before it installs another node's snapshot, the [Intake] preserves every such copy.
+//   - Whenever a payload is read, it is checked against the length and checksum in the replicated state. A
+//     failed read returns an [fsm.UnreadError] and schedules the file for repair.
 package backlog

@@ -14,21 +14,22 @@ import (
 // partSuffix ends the name of a file that is still being filled from other nodes.
 const partSuffix = ".part"
 
-// file is a file of payloads. It implements [fsm.RepairablePlace]. It may be planned but not
-// written yet, or have [partSuffix] on the disk.
+// file is a file of payloads. It implements [fsm.RepairablePlace]. An incomplete file either does not
+// exist on disk yet, or has [partSuffix] appended to its name.
 type file struct {
 	path  string
 	bytes int64  // the size of the complete file
-	store *Store // nil in a tool, which repairs nothing
+	store *Store // nil in an offline tool, which repairs nothing
 
-	partial atomic.Bool             // it is not on the disk under its final name
-	suspect atomic.Bool             // a read has failed since the last attempt to repair it
+	partial atomic.Bool             // the file is not on disk under its final name
+	suspect atomic.Bool             // a read has failed since the last attempt to repair the file
 	verdict atomic.Pointer[verdict] // the outcome of the last repair, if that left payloads unrepaired
 
-	compacted atomic.Bool // live payloads may have been copied from it to another file
+	compacted atomic.Bool // a compaction may have copied this file's live payloads to another file
 }
 
-// file returns a file of the store. It is removed when nothing refers to it any more.
+// file returns a handle for the payload file at path. The file is deleted from disk when the handle is
+// garbage collected.
 func (s *Store) file(path string, bytes int64) *file {
 	f := &file{path: path, bytes: bytes, store: s}
 	runtime.AddCleanup(f, s.remove, path)
@@ -61,13 +62,13 @@ func (f *file) ReadFailed() {
 	}
 }
 
-// reading is a semaphore that limits the files that are open for reading, because the log also
-// needs file descriptors.
+// reading is a semaphore that limits how many payload files are open for reading, so that enough file
+// descriptors remain for the Raft log.
 var reading = make(chan struct{}, 32)
 
 // open opens the file for reading under the name that it has now.
 func (f *file) open() (r *os.File, err error) {
-	for _, suffix := range [...]string{"", partSuffix, ""} { // It may be renamed between two attempts.
+	for _, suffix := range [...]string{"", partSuffix, ""} { // Try the final name twice, because a repair may rename the file meanwhile.
 		if r, err = os.Open(f.path + suffix); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
@@ -75,8 +76,8 @@ func (f *file) open() (r *os.File, err error) {
 	return r, err
 }
 
-// ReadAt implements [fsm.Place]. Files are opened for each read: a backlog can have more of
-// them than a process may have open.
+// ReadAt implements [fsm.Place]. It opens the file for each read, because a backlog can have more files
+// than a process may keep open.
 func (f *file) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.readAt(p, offset)
 	if err == io.EOF || errors.Is(err, fs.ErrNotExist) {
@@ -92,7 +93,7 @@ func (f *file) readAt(p []byte, offset int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer runtime.KeepAlive(f) // The cleanup must not delete the file during the read.
+	defer runtime.KeepAlive(f) // Otherwise the garbage collector could delete the file during the read.
 	defer r.Close()
 	return r.ReadAt(p, offset)
 }

@@ -14,13 +14,14 @@ func (f *file) evict(at, bytes int64) {
 		return
 	}
 	defer r.Close()
-	// The kernel keeps pages that the range covers only in part, so it is extended to the start of its first page.
+	// Extend the range to the start of its first page, because the kernel does not drop a page that the range
+	// covers only in part.
 	page := int64(unix.Getpagesize())
 	_ = unix.Fadvise(int(r.Fd()), at-at%page, bytes+at%page, unix.FADV_DONTNEED)
 }
 
-// punch frees a range of a complete file, which then reads as zeros. Not every file system can do
-// that, so errors do not matter.
+// punch frees the disk space of a range of a complete file. The range then reads as zeros. Errors are
+// ignored, because not every file system can punch holes.
 func (f *file) punch(at, bytes int64) {
 	w, err := os.OpenFile(f.path, os.O_WRONLY, 0)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // Files is the set of payload files that a snapshot refers to, and that must therefore be kept.
 // It implements [snapshot.Places], and is safe for concurrent use.
 type Files struct {
-	dir   string // empty if only the files in used exist
-	store *Store // nil in a tool
+	dir   string // the store's directory; if empty, Place finds only the files in the used map
+	store *Store // nil in an offline tool
 
 	mu    sync.Mutex
 	found map[string]*file // the files that an earlier process left, by name

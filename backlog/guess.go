@@ -18,12 +18,12 @@ import (
 
 const guessMask = 0xff
 
-// Reread reads a payload's position again after a read has failed. It returns the payload if that
-// has been repaired since, or else a guess, or else nil. The caller may use a guess only if no
-// member has a good copy.
+// Reread reads a payload's position again after a read has failed. If the payload has been repaired since,
+// Reread returns it. If the position holds a guess, Reread returns the guessed payload and true. Otherwise
+// it returns nil. The caller may use a guess only if no member has a good copy.
 func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	b = make([]byte, p.Bytes)
-	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller has already seen this error.
+	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller's earlier read has already reported the error.
 		return nil, false
 	}
 	if p.Matches(b) {
@@ -35,7 +35,8 @@ func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	return nil, false
 }
 
-// shapes holds the length and checksum of each payload that this node has.
+// shapes is a set with one entry for each payload that this node has. An entry packs the payload's length
+// and checksum into one number.
 type shapes []uint64
 
 func shape(bytes, sum uint32) uint64 { return uint64(bytes)<<32 | uint64(sum) }

@@ -11,15 +11,17 @@ const maxNamed = 10
 
 // Health says which payloads a node lacks.
 type Health struct {
-	// MissingBytes are in files that are not complete yet, and can probably be fetched.
+	// MissingBytes is the size of the payloads that incomplete files still lack, and that can probably be
+	// fetched.
 	MissingBytes int64
-	// Partial is set while a file is incomplete, even if only an unreachable member has the rest.
+	// Partial is set while a file is incomplete, even if only an unreachable member has the missing payloads.
 	Partial bool
-	// Unrepaired counts the unreadable payloads of complete files whose repair will be retried.
+	// Unrepaired counts the unreadable payloads in complete files that the repairer will try to fetch again.
 	Unrepaired int
-	// Unavailable has the payloads of which no reachable member has a good copy, but another may.
+	// Unavailable counts the payloads of which no reachable member has a good copy. An unreachable member may
+	// still have one.
 	Unavailable Tally
-	// Lost has the payloads of which no member has a good copy.
+	// Lost counts the payloads of which no member has a good copy.
 	Lost Tally
 }
 
@@ -43,8 +45,8 @@ type verdict struct {
 
 func (v *verdict) whole() bool { return v.pending.Count+v.unavailable.Count+v.lost.Count == 0 }
 
-// note records a payload that was not fetched. After an I/O error, this node's own copy may still
-// be good, so the payload counts as pending and never as lost.
+// note records a payload that could not be fetched. If ioError is set, an I/O error prevented reading this
+// node's own copy. That copy may still be good, so the payload counts as pending and never as lost.
 func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	switch {
 	case o == Pending || ioError:
@@ -58,8 +60,9 @@ func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	}
 }
 
-// reconsider schedules another repair of the file immediately, because a member that has its
-// unavailable payloads may have returned. Those payloads count as missing again.
+// reconsider makes the file due for another repair immediately. It is called when the set of reachable
+// members changes, because a member that has the unavailable payloads may have returned. Those payloads
+// count as missing again.
 func (f *file) reconsider() {
 	if v := f.verdict.Load(); v != nil {
 		again := *v
@@ -83,16 +86,16 @@ func (s *Store) wake() {
 	}
 }
 
-// Replace calls swap, which makes a machine that was restored from a snapshot the node's state. It
-// updates the store's health first, so that the node never appears to be complete while payloads
-// are missing. It also marks truncated files for repair.
+// Replace installs m, a machine that was restored from a snapshot. The swap function must make m the
+// node's state. Replace updates the store's health before it calls swap, so that the node never appears to
+// be complete while payloads are missing. It also marks truncated files for repair.
 func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()
 	image := m.Image()
 	for place, extent := range image.Extents() {
 		if f, ok := place.(*file); ok && f.bytes < extent.End {
-			f.bytes = extent.End // Only a file that was found at startup can be shorter, so no other goroutine uses it yet.
+			f.bytes = extent.End // No lock is needed: only a file found at startup can be too short, and no other goroutine uses it yet.
 			f.suspect.Store(true)
 		}
 	}

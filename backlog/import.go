@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file serves the tools that build a state outside a node. They keep no more than about one
-// file's worth of payloads in memory.
+// This file serves the offline tools, which build a state outside a node. Such a tool keeps no more than
+// about one file's worth of payloads in memory.
 
 var errForgotten = errors.New("it was not kept, because the state was only being checked")
 
@@ -40,10 +40,11 @@ func PathOf(place fsm.Place) string {
 // Importer writes the payload files of a new data directory.
 type Importer struct{ store *Store }
 
-// NewImporter returns an importer for a directory, which it creates with the first file.
+// NewImporter returns an importer that writes to dir. The directory is created when the first file is
+// written.
 func NewImporter(dir string) *Importer { return &Importer{&Store{dir: dir}} }
 
-// Relieve moves a machine's payloads from memory to a file, once they fill one.
+// Relieve moves a machine's payloads from memory to disk, once there are enough of them to fill a file.
 func (i *Importer) Relieve(m *fsm.Machine) error {
 	if m.PayloadSizes().InMemory < fileBytes {
 		return nil
@@ -57,10 +58,9 @@ func (i *Importer) Relieve(m *fsm.Machine) error {
 	return to.finish()
 }
 
-// Adopt brings the payloads that a machine has in other files into the importer's directory, so
-// that a snapshot there can refer to them. It creates hard links if the file system allows, because
-// they take no space. Otherwise it copies the live payloads. If progress returns an error, Adopt
-// stops.
+// Adopt brings the machine's payload files from other directories into the importer's directory, so that a
+// snapshot there can refer to them. It creates hard links if the file system allows, because links take no
+// space. Otherwise it copies the live payloads. If the progress function returns an error, Adopt stops.
 func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error) error {
 	if m.PayloadSizes().Placed > 0 {
 		if err := durable.MakeDir(i.store.dir); err != nil {

@@ -14,23 +14,24 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Intake decides where the payloads of a snapshot from another node go. Installing that snapshot
-// discards this node's snapshot, log and unused files, so the intake carries over every payload
-// that they have and the new state needs:
+// Intake decides where to store the payloads of a snapshot from another node. Installing that snapshot
+// discards this node's own snapshot, log and unused files. The intake therefore preserves every payload in
+// them that the new state needs:
 //
-//   - A payload in this node's files stays where it is, whatever id its message has now. If there
-//     is a second copy, it is checked first.
-//   - One in the incoming snapshot, in this node's memory or in its log is written once.
-//   - Any other gets an offset in a planned file, which a [Repairer] fills later. A guess may be
-//     there until then.
+//   - A payload that is already in one of this node's files stays there, even if its message now has a
+//     different id. If the log or the incoming snapshot may hold a second copy, the intake first verifies
+//     the copy in the file.
+//   - A payload that is in the incoming snapshot, in this node's memory or in its log is written once.
+//   - For any other payload, the intake reserves an offset in a planned file, which a [Repairer] fills
+//     later. Until then, that offset may hold a guess (see guess.go).
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
-	locator  *fsm.Locator // finds messages in have
+	locator  *fsm.Locator // finds messages in the have image
 	kept     *Files       // the files of this node's snapshot
 	reader   fsm.PlaceReader
 	needed   neededBlocks
-	inMemory uint64 // bytes of payloads that were left in the snapshot
+	inMemory uint64 // the size of the payloads that stay inline in the snapshot instead of going to a file
 
 	log              Log
 	fromMs, toMs     int64  // the earliest and latest birth times of the messages in the log
@@ -38,17 +39,18 @@ type Intake struct {
 	fromLog, guesses carry
 
 	planned *file
-	// Payloads that are copied from the log or guessed get separate files, so that a carry has to
-	// keep only a few files open.
+	// plannedToCarry is the planned file for payloads that will be guessed or copied from the log. These
+	// payloads get files of their own, so that a [carry] has to keep only a few files open.
 	plannedToCarry *file
 	writing        *file
-	to             *os.File // the open handle of writing
+	to             *os.File // the open handle of the file in the writing field
 	piece          []byte   // buffered data that is not written yet
 	written        []string // the paths of all files that were written
-	err            error    // the first failed write, after which nothing is written
+	err            error    // the error of the first failed write; once it is set, nothing more is written
 }
 
-// NewIntake returns an intake for a node whose state is have, which comes from [Store.Image].
+// NewIntake returns an intake. The have argument is the node's current state, and must come from
+// [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
 	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), guesses: carry{mask: guessMask}}
 }
@@ -76,9 +78,9 @@ func (in *Intake) logged(visit visitText) error {
 	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
 
-// Place changes a message's record so that it says where the payload is on this node. After an
-// error the snapshot cannot be finished, but the caller may continue, so that [Intake.Reclaim]
-// learns which payloads are needed.
+// Place changes a message's record so that it says where the payload is on this node. After an error, the
+// snapshot cannot be finished. The caller may still pass the remaining messages to Place, so that
+// [Intake.Reclaim] learns which payloads are needed.
 func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	want, birth := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}, m.BirthIn(queue)
 	absent := m.Placed != nil
@@ -147,8 +149,8 @@ func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	}
 }
 
-// plan reserves a payload's position at the end of a file that is not written yet, and returns that
-// file. It starts a new file if last is nil or full.
+// plan reserves a position for p at the end of last, which is a file that is not written yet. If last is
+// nil or full, plan starts a new file instead. It returns the file that it used.
 func (in *Intake) plan(last *file, p *fsm.Placed) *file {
 	if last == nil || last.bytes >= fileBytes {
 		last = in.store.file(in.store.path(rand.Text()), 0)
@@ -196,8 +198,8 @@ func (in *Intake) closeFile() error {
 	return err
 }
 
-// Finish writes the guesses, then the payloads that are only in the log, and makes the files durable.
-// The snapshot must not be completed before that.
+// Finish writes the guesses, then writes the payloads that are only in the log, and makes the files
+// durable. The caller must not complete the snapshot until Finish has returned.
 func (in *Intake) Finish() error {
 	if in.err != nil {
 		return in.err

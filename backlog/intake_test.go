@@ -15,7 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// outlineOf returns a snapshot of a machine that has none of its payloads.
+// outlineOf returns an outline of m: a snapshot that has the length and checksum of each payload in place
+// of the payload itself.
 func outlineOf(t *testing.T, m *fsm.Machine) *bytes.Buffer {
 	t.Helper()
 	var own, outline bytes.Buffer
@@ -44,8 +45,8 @@ func colliding() (a, b string) {
 	}
 }
 
-// Payloads are copied from the log for every kind of send, but never to a message whose payload
-// merely has the same checksum.
+// The intake copies payloads from the log for every kind of send. It never gives a message another
+// message's payload merely because the checksums are equal.
 func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	leader := leaderMachine(t)
 	have, start := leader.Image(), leader.NowMs()
@@ -88,8 +89,8 @@ func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	}
 }
 
-// Reclaim keeps the payloads that the leader's snapshot needs, and those that a restart after a
-// compaction needs.
+// Reclaim keeps the payloads that the leader's snapshot needs. After a compaction, it also keeps the
+// original files, which the node would read after a restart.
 func TestReclaimKeepsWhatIsNeeded(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		const consumed = 100
@@ -158,17 +159,17 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// An image must never refer to only some of a file's live payloads, because reclaiming space with
-// such an image would free the others.
+// An image must never refer to only some of a file's live payloads. Reclaiming space with such an image
+// would free the live payloads that the image does not refer to.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
-	var placed [2]uint64 // the placed bytes in the images requested before the second and the third move
+	var placed [2]uint64 // PayloadSizes().Placed of the images that are requested before the second and the third move
 	m := interruptedMachine{machine, func() {
 		if moves++; moves == 2 || moves == 3 {
 			seen := &placed[moves-2]
 			images.Go(func() { *seen = s.Image(machine).PayloadSizes().Placed })
-			for range 1000 { // An image that does not wait for the other moves is taken now.
+			for range 1000 { // Yield, so that a faulty Image that does not wait for the remaining moves would run now.
 				runtime.Gosched()
 			}
 		}
@@ -181,12 +182,12 @@ func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	}
 	err := to.finish()
 	images.Wait()
-	if err != nil || min(placed[0], placed[1]) < fileBytes { // The last run of the first file reaches that size.
+	if err != nil || min(placed[0], placed[1]) < fileBytes { // Both images must include the whole first file, which has at least fileBytes.
 		t.Errorf("the images know of only %d bytes of the first file: %v", placed, err)
 	}
 }
 
-// punches reports whether the file system of the tests can free a part of a file.
+// punches reports whether the file system that the tests use can free a part of a file.
 func punches(t *testing.T) bool {
 	f := &file{path: t.TempDir() + "/file"}
 	if err := os.WriteFile(f.path, bytes.Repeat([]byte{1}, blockBytes), 0o600); err != nil {

@@ -10,17 +10,17 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file finds payloads in the log, which has a second copy of the newest ones.
+// This file finds payloads in the Raft log, which holds a second copy of the most recently sent payloads.
 
-// reorderMs is how far an entry's time may lie before that of the previous entry. A leader assigns
-// times in order, but two of its goroutines may append their entries in the opposite order.
+// reorderMs is how much earlier an entry's time may be than the time of the previous entry. A leader
+// assigns times in order, but two of its goroutines may append their entries in the opposite order.
 const reorderMs = 250
 
 // Log is a range of a node's log entries, applied or not.
 //
-// An entry does not say which ids its messages get. But its log time is their birth time, and that
-// time, the length and the checksum identify a payload. If two different texts share all three,
-// neither is used.
+// An entry does not say which ids its messages get, so payloads cannot be found by id. However, the
+// entry's log time is the birth time of its messages. A payload is therefore identified by its birth time,
+// length and checksum. If two different payloads share all three, neither is used.
 type Log struct {
 	First, Last uint64
 	// Read returns the batch of an entry, or nil if the entry has none, is damaged or is gone.
@@ -45,8 +45,9 @@ func (a Identity) compare(b Identity) int {
 // the function returns.
 type visitText func(bornMs int64, text []byte) error
 
-// texts visits the payloads in the entries up to a log time. Like the state machine, it never lets
-// the time decrease: an entry that follows the state has at least the state's time.
+// texts visits the payloads in the log's entries, up to the log time untilMs. It computes birth times as
+// the state machine does, so the time never decreases. In particular, an entry after state.Index gets a
+// time of at least state.NowMs.
 func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
 	var nowMs int64
 	var b []byte
@@ -74,8 +75,8 @@ func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error
 	return nil
 }
 
-// timeFrom returns the time of the nearest entry that has one. It searches forward if step is 1,
-// and backward if step is -1. It returns 0 if it finds none.
+// timeFrom returns the log time of the entry at index, or else of the nearest entry that has a time. It
+// searches forward if step is 1, and backward if step is -1. It returns 0 if it finds no such entry.
 func (l Log) timeFrom(index uint64, step int64) (int64, error) {
 	for ; max(l.First, 1) <= index && index <= l.Last; index += uint64(step) {
 		if batch, err := l.Read(index); err != nil {
@@ -87,8 +88,8 @@ func (l Log) timeFrom(index uint64, step int64) (int64, error) {
 	return 0, nil
 }
 
-// Find returns the payloads that the log has, and nil for the others. It reads only the entries
-// around their birth times.
+// Find returns one result for each identity in want: the payload, or nil if the log does not have it. It
+// reads only the entries around the wanted birth times.
 func (l Log) Find(want []Identity) ([][]byte, error) {
 	found := make([][]byte, len(want))
 	firstMs, err := l.timeFrom(l.First, 1)
@@ -126,10 +127,12 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 	}))
 }
 
-// Needed reports whether the entries hold a payload of the state that cannot be read from its
-// file. It then notifies the [Repairer], and the entries must be kept until the file is
-// repaired. Needed reads every payload that the entries may hold, so that it also finds
-// undetected damage. Entries that the disk cannot read are not needed.
+// Needed reports whether the log's entries hold a payload that the state refers to, but that cannot be
+// read from its file. In that case Needed notifies the [Repairer], and the caller must keep the entries
+// until the file is repaired.
+//
+// Needed reads from the files every payload that the entries may hold, so that it also finds damage that
+// was not detected before. An entry that cannot be read from the disk does not count as needed.
 func (l Log) Needed(state *fsm.Image) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)

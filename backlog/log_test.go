@@ -51,7 +51,8 @@ func TestFindReadsLittleOfTheLogAndNeverMistakesAText(t *testing.T) {
 	}
 }
 
-// spilled returns a machine that has applied a log of one send in each entry, and has the payloads in a file.
+// spilled returns a machine whose payloads are in a file, and the log that the machine has applied. Each
+// entry of the log holds one send.
 func spilled(t *testing.T, s *Store, rules fsm.Version, payloads ...string) (*fsm.Machine, Log) {
 	m := fsm.New()
 	apply(t, m, fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
@@ -112,7 +113,8 @@ func TestEntriesAreNeededOnlyForADamagedPayloadThatTheyHave(t *testing.T) {
 	}
 }
 
-// install returns the payloads of a follower after it has received an outline of the leader.
+// install installs an outline of the leader's snapshot (see outlineOf) on a follower with the given state
+// and log. It returns the follower's stored payloads afterwards.
 func install(t *testing.T, s *Store, have *fsm.Machine, log Log, leader *fsm.Machine) []fsm.Stored {
 	in, files, stored := s.NewIntake(have.Image()), new(Files), new(bytes.Buffer)
 	if err := errors.Join(in.ReadLog(log), snapshot.Relocate(stored, outlineOf(t, leader), files, in.Place), in.Finish()); err != nil {

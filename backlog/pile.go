@@ -12,9 +12,8 @@ import (
 // fileBytes is the target size of a file. One large payload can make a file larger.
 const fileBytes = 8 << 20
 
-// pieceBytes is how much is written and fsynced at a time. With larger pieces, the log's next
-// fsync would wait for them, and the kernel's buffers would count against the container's
-// memory limit.
+// pieceBytes is how much is written and fsynced at a time. Larger pieces would delay the Raft log's next
+// fsync. They would also need larger kernel buffers, which count against the container's memory limit.
 const pieceBytes = 1 << 20
 
 // pile writes a machine's payloads to a sequence of files.
@@ -75,9 +74,9 @@ func (p *pile) flush() {
 	p.piece = p.piece[:0]
 }
 
-// finish completes the current file and moves the machine's payloads to it, or removes the file
-// after an error. It fsyncs the directory first, because a snapshot may refer to the file from
-// then on.
+// finish completes the current file and makes the machine refer to the payloads in it. After an error, it
+// removes the file instead. It fsyncs the directory before it updates the machine, because from then on a
+// snapshot may refer to the file.
 func (p *pile) finish() error {
 	if p.to == nil {
 		return nil

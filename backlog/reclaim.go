@@ -9,7 +9,8 @@ import (
 // blockBytes is the unit in which parts of a file are freed.
 const blockBytes = 4 << 10
 
-// neededBlocks has a bit for each block of a file that holds a payload which is still needed.
+// neededBlocks maps each file to a bitmap of its blocks. A bit is set if the block holds a payload that is
+// still needed.
 type neededBlocks map[*file]*big.Int
 
 func (n neededBlocks) add(p *fsm.Placed) {
@@ -25,13 +26,14 @@ func (n neededBlocks) add(p *fsm.Placed) {
 	}
 }
 
-// Reclaim is for a snapshot that could not be stored because the disk is full. It frees the space
-// of the payloads that this snapshot does not need, so that the next attempt can succeed. index is
-// the snapshot's log index, and every one of its messages must have been passed to [Intake.Place].
+// Reclaim frees disk space after an incoming snapshot could not be stored because the disk is full. It
+// frees the payloads that this snapshot does not need, so that the next attempt can succeed. The index
+// argument is the snapshot's log index. Every message of the snapshot must have been passed to
+// [Intake.Place].
 //
-// This is safe because a snapshot is committed. If this node has a message at an earlier index and
-// the snapshot lacks it, the message is gone permanently. If the node's old state still refers to a
-// freed payload, the node treats that payload as missing.
+// This is safe because a snapshot holds only committed state. If this node has a message at an earlier
+// index and the snapshot lacks it, the message is gone permanently. If the node's old state still refers
+// to a freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
 	// If the cluster has adopted no log version, the messages were not passed to Place, so it is
 	// unknown which payloads are needed.
@@ -45,9 +47,9 @@ func (in *Intake) Reclaim(index uint64) {
 	}
 }
 
-// Reclaim frees the space of those payloads in the files that a later state no longer needs. It is
-// for a node whose disk is too full to write the snapshot that would release the files. The state
-// must not be older than the snapshot that refers to them.
+// Reclaim frees the disk space of the payloads in f that the state later no longer needs. A node calls it
+// if its disk is too full to write the snapshot that would release the files. The later argument must not
+// be older than the snapshot that refers to f.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {
@@ -59,7 +61,7 @@ func (f *Files) Reclaim(later *fsm.Image) {
 // freeRest frees the blocks of a file that are not needed.
 func (n neededBlocks) freeRest(f *file) {
 	switch needed := n[f]; {
-	case f.compacted.Load(): // Keep the file, because until the next snapshot a restart would read it and not the compacted copy.
+	case f.compacted.Load(): // Keep the original file, because a restart before the next snapshot would read it instead of the compacted copy.
 	case needed == nil:
 		f.store.remove(f.path)
 	default:
@@ -67,7 +69,7 @@ func (n neededBlocks) freeRest(f *file) {
 	}
 }
 
-// punchExcept frees the blocks of a file whose bits are not set.
+// punchExcept frees each block of the file whose bit in needed is not set.
 func (f *file) punchExcept(needed *big.Int) {
 	blocks := int(f.bytes / blockBytes)
 	for from := 0; from < blocks; from++ {

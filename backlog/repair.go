@@ -18,22 +18,24 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The limits of one request for payloads. Its last payload may take it beyond BatchBytes.
+// These are the limits of one request for payloads. The last payload of a request may take its size beyond
+// BatchBytes.
 const (
 	BatchBytes    = 1 << 20
 	BatchPayloads = 4096
 )
 
 const (
-	repairWorkers = 4 // files that are repaired at a time, so that network and disk overlap
-	// Each round scans all extents of the state. It then repairs roundFiles files or, in a large
-	// state, one file for every extentsPerFile extents. That keeps the total time of the scans
-	// linear in the size of the state.
+	repairWorkers = 4 // how many files are repaired concurrently, so that network and disk I/O overlap
+	// Each round of repairs scans all extents of the state, and then repairs roundFiles files. In a large
+	// state it repairs more: one file for every extentsPerFile extents. Fewer rounds are then needed, which
+	// keeps the total time of the scans linear in the size of the state.
 	roundFiles     = 8 * repairWorkers
 	extentsPerFile = 1 << 15
-	// A partial file is fsynced after this many bytes, so that the log's fsync never waits for much.
+	// A partial file is fsynced after this many bytes, so that the Raft log's fsync never waits for much
+	// unwritten data.
 	syncBytes = 4 << 20
-	// A file with unavailable or lost payloads is tried again after this many intervals.
+	// A file with unavailable or lost payloads is tried again after this many times [Repairer.Interval].
 	recheckIntervals = 10
 )
 
@@ -42,10 +44,10 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Pending     Outcome = iota // A request or a read failed, or the message is gone at a member that is ahead.
+	Pending     Outcome = iota // A request or a read failed, or a member that is ahead of this node no longer has the message.
 	Found                      // A member sent a copy with the right length and checksum.
 	Unavailable                // No reachable member has a good copy, but another member may.
-	Lost                       // Every member has answered that it has no good copy, not even in its log.
+	Lost                       // Every member has reported that it has no good copy, not even in its log.
 )
 
 // Copy is another member's copy of a payload, or the reason why there is none.
@@ -58,7 +60,7 @@ type Copy struct {
 type Peers interface {
 	// Fetch returns one result for each payload.
 	Fetch(ctx context.Context, want []fsm.Stored) []Copy
-	// Reachable returns a text that changes whenever the set of reachable members does.
+	// Reachable returns a string that changes whenever the set of reachable members changes.
 	Reachable() string
 }
 
@@ -66,20 +68,20 @@ type Peers interface {
 type Counters struct {
 	Repaired      atomic.Int64 // damaged payloads that were overwritten with a good copy
 	FetchedBytes  atomic.Int64 // bytes that were fetched and written
-	ReadErrors    atomic.Int64 // payloads that an I/O error kept from being read
+	ReadErrors    atomic.Int64 // reads of payloads that failed with an I/O error
 	ScrubbedBytes atomic.Int64
 	ScrubPasses   atomic.Int64
 }
 
-// Repairer fetches the payloads that a store lacks and writes each to its place. Because the
-// place does not change, images, snapshots and results that refer to it are repaired too.
-// Set all fields, then call [Repairer.Run].
+// Repairer fetches the payloads that a store lacks, and writes each at its existing file and offset.
+// Because that location does not change, the repair also fixes every image, snapshot and result that
+// refers to the payload. Set all fields, then call [Repairer.Run].
 type Repairer struct {
 	Store    *Store
 	Image    func() *fsm.Image // returns the node's current state
 	Peers    Peers
 	HasRoom  func() bool   // reports whether the disk can take another file
-	Interval time.Duration // between attempts
+	Interval time.Duration // the pause between attempts to repair a file
 	Counters *Counters
 	Log      *slog.Logger
 
@@ -116,7 +118,7 @@ const (
 // round attempts to repair some of the files that are due.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
-		runtime.GC() // Delete the files that only the previous state needed, before more are written.
+		runtime.GC() // Collecting garbage deletes the files that only the previous state needed, which frees space for new ones.
 	}
 	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {
@@ -144,8 +146,8 @@ func (r *Repairer) round(ctx context.Context) progress {
 	for range repairWorkers {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(due)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				// Check the free space for each file, because a whole round can be larger than the
-				// reserve of a small disk.
+				// Check the free space before each file, because the files of one round can together exceed the space that
+				// a small disk keeps in reserve.
 				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f, payloads[i]) {
 					advanced.Store(true)
 				}
@@ -160,8 +162,8 @@ func (r *Repairer) round(ctx context.Context) progress {
 	return stuck
 }
 
-// due returns the files for a round: first those that were never attempted, in the order of their
-// messages, and then those that have waited longest.
+// due selects the files to repair in one round. Files that were never attempted come first, in the order
+// of their messages. They are followed by the files that have waited longest since their last attempt.
 func (r *Repairer) due(unsound []*file, most int) []*file {
 	room := r.HasRoom()
 	due := slices.DeleteFunc(unsound, func(f *file) bool {
@@ -181,11 +183,12 @@ func (r *Repairer) due(unsound []*file, most int) []*file {
 	return due[:min(len(due), most)]
 }
 
-// repair checks every payload of a file and fetches the bad ones. It reports whether that was
-// the file's first attempt or wrote anything.
+// repair checks every payload of a file and fetches the bad ones. It reports whether it made progress
+// without an error. Progress means that this was the file's first attempt, that a payload was written, or
+// that the file is now sound.
 func (r *Repairer) repair(ctx context.Context, f *file, payloads iter.Seq[fsm.Stored]) bool {
 	first := f.verdict.Load() == nil
-	f.suspect.Store(false) // If a read fails after this point, it sets the flag again and causes another attempt.
+	f.suspect.Store(false) // A read that fails after this point sets the flag again, which causes another attempt.
 	a := &attempt{Repairer: r, file: f}
 	err := errors.Join(a.run(ctx, payloads), a.close())
 	if err != nil {
@@ -221,7 +224,7 @@ type attempt struct {
 
 	batch      []fsm.Stored
 	batchBytes int
-	unread     map[fsm.MessageID]bool // payloads that are requested because of an I/O error, and may be undamaged
+	unread     map[fsm.MessageID]bool // payloads whose local read failed with an I/O error; they may be undamaged
 	buffer     []byte
 
 	verdict                             verdict
@@ -248,7 +251,8 @@ func (a *attempt) run(ctx context.Context, payloads iter.Seq[fsm.Stored]) error 
 	return a.complete()
 }
 
-// exists reports whether the file may be on the disk. If it is not, it is written as a partial one.
+// exists reports whether the file may be on disk. If the file is missing, exists marks it as partial, so
+// that the repair writes it under its partial name.
 func (a *attempt) exists() bool {
 	r, err := a.file.open()
 	if err == nil {
@@ -347,9 +351,9 @@ func (a *attempt) close() error {
 	return to.Close()
 }
 
-// complete gives a partial file its final name. If the last messages of the file are gone, their
-// payloads were never written. It therefore extends the file to its planned size, so that the next
-// start does not mistake it for a truncated one.
+// complete extends a partial file to its planned size and gives it its final name. The file can be too
+// short, because the payloads of messages that are gone are never written. Without the extension, the next
+// startup would mistake such a file for a truncated one.
 func (a *attempt) complete() error {
 	if err := a.open(); err != nil {
 		return err

@@ -18,11 +18,11 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// source is another member, whose state is a machine with its payloads in memory.
+// source is a fake cluster member that serves payloads from its in-memory state.
 type source struct {
 	image    *fsm.Image
 	requests atomic.Int64 // how many more requests it serves
-	without  Outcome      // the outcome for all payloads after that
+	without  Outcome      // the outcome for every payload once no requests are left
 }
 
 func (s *source) Reachable() string { return "" }
@@ -65,7 +65,7 @@ func leaderMachine(t *testing.T) *fsm.Machine {
 	return m
 }
 
-// follower is a node that has received an outline of leaderMachine.
+// follower is a node that has installed a snapshot of leaderMachine without its payloads.
 type follower struct {
 	*Repairer
 	t        *testing.T
@@ -108,7 +108,8 @@ func (f *follower) restart() {
 	f.Repairer = &Repairer{Store: s, Peers: f.source, HasRoom: func() bool { return true }, Counters: new(Counters), Log: slog.New(slog.DiscardHandler)}
 }
 
-// repair repairs as much as the source allows with a number of requests.
+// repair runs rounds of repairs until they make no progress. The source serves the given number of
+// requests, and then returns the outcome in the without argument for every payload.
 func (f *follower) repair(requests int64, without Outcome) Health {
 	f.source.requests.Store(requests)
 	f.source.without = without
@@ -159,7 +160,7 @@ func TestAFillResumes(t *testing.T) {
 func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f := newFollower(t)
 	var checks atomic.Int64
-	f.HasRoom = func() bool { return checks.Add(1) <= 2 } // for the round and its first file
+	f.HasRoom = func() bool { return checks.Add(1) <= 2 } // only the round's own check and the check for its first file succeed
 	if h, fetched := f.repair(math.MaxInt64, Pending), f.Counters.FetchedBytes.Load(); h.MissingBytes == 0 || fetched == 0 {
 		t.Errorf("with room for one of two files, it fetched %d bytes, and the health is %+v", fetched, h)
 	}

@@ -16,7 +16,7 @@ const (
 	minReadCost    = 32 << 10
 )
 
-// Scrubber reads every payload on disk again and again, so that damage is repaired while other
+// Scrubber repeatedly reads every payload on disk, so that damage is found and repaired while other
 // members still have good copies. Set all fields, then call [Scrubber.Run].
 type Scrubber struct {
 	Image    func() *fsm.Image                                       // returns the node's current state
@@ -26,8 +26,8 @@ type Scrubber struct {
 	Counters *Counters
 }
 
-// Run scrubs until ctx ends. It begins in the middle, at random, so that the end of a large
-// backlog is reached even if the node restarts often.
+// Run scrubs until ctx ends. The first pass begins at a random position, so that the end of a large
+// backlog is checked even if the node restarts often.
 func (s *Scrubber) Run(ctx context.Context) {
 	s.scrub(ctx, s.randomStart())
 	for ctx.Err() == nil {
@@ -49,8 +49,9 @@ func (s *Scrubber) randomStart() (start fsm.MessageID) {
 	return start
 }
 
-// scrub checks the payloads from an id on, and reports whether it reached the end. It holds no
-// image, which would keep consumed files on disk for the whole pass.
+// scrub checks the stored payloads, starting at the given message id, and reports whether it reached the
+// last one. It does not hold an [fsm.Image], because an image would keep the files of consumed messages on
+// disk for the whole pass.
 func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	var reader fsm.PlaceReader
 	var extent []fsm.Stored
@@ -69,8 +70,8 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	return false
 }
 
-// check reads the payloads of an extent. At the first bad one it stops, and the [Repairer] then
-// checks the whole file.
+// check reads the payloads of an extent and returns the number of good bytes that it read. It stops at the
+// first bad payload, and the [Repairer] then checks the whole file.
 func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes int64) {
 	f, ok := extent[0].In.(*file)
 	if !ok || f.unsound() {

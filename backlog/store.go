@@ -26,21 +26,21 @@ type Store struct {
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
 
-	written atomic.Int64 // bytes of payloads
+	written atomic.Int64 // payload bytes that this process has written to files
 
 	woken     chan struct{} // signals that a file may need repair
-	replaced  atomic.Bool   // the state was replaced by one with missing payloads
-	surveying sync.Mutex    // keeps the survey of an old state from overwriting that of a new one
+	replaced  atomic.Bool   // the node's state was replaced by a state with missing payloads
+	surveying sync.Mutex    // keeps the health computed for an old state from overwriting the health of a newer state
 	health    atomic.Pointer[Health]
 
 	removing sync.Mutex
 	closed   bool // once set, no file is removed
 }
 
-// Open returns a store for dir, which must not be used for anything else. The directory is
-// created with the first file, so that a node can start on a full disk. The second argument is
-// how many bytes of payloads a machine may keep in memory, or 0 for no limit. Existing files
-// are kept as if a snapshot referred to all of them.
+// Open returns a store for dir, which must not be used for anything else. The directory is not created
+// until the first file is written, so that a node can start on a full disk. The second argument is how
+// many bytes of payloads a machine may keep in memory, or 0 for no limit. Existing files are kept as if a
+// snapshot referred to all of them.
 func Open(dir string, most int64) (*Store, error) {
 	if most <= 0 {
 		most = math.MaxInt64
@@ -53,7 +53,7 @@ func Open(dir string, most int64) (*Store, error) {
 
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }
 
-// Close leaves the files to the next process.
+// Close stops the store from deleting files, so that they remain for the next process.
 func (s *Store) Close() {
 	s.removing.Lock()
 	defer s.removing.Unlock()
@@ -63,9 +63,9 @@ func (s *Store) Close() {
 // Written returns how many bytes of payloads this process has moved into files.
 func (s *Store) Written() int64 { return s.written.Load() }
 
-// Image returns an image of the machine that was not taken in the middle of a move to a new file.
-// It therefore refers to all live payloads of each of its files, which a caller must know before it
-// frees parts of a file.
+// Image returns an image of the machine. If payloads are being moved to a new file, Image waits until the
+// move is complete. The image therefore refers to all live payloads of each of its files. A caller needs
+// that guarantee before it frees parts of a file.
 func (s *Store) Image(m Machine) *fsm.Image {
 	s.moving.Lock()
 	defer s.moving.Unlock()
@@ -75,7 +75,8 @@ func (s *Store) Image(m Machine) *fsm.Image {
 // Kept returns the files that the newest snapshot refers to.
 func (s *Store) Kept() *Files { return s.kept.Load() }
 
-// Keep replaces the files that are kept, when there is a new snapshot.
+// Keep records the files that a new snapshot refers to. They replace the files that were kept for the
+// previous snapshot.
 func (s *Store) Keep(f *Files) { s.kept.Store(f) }
 
 // Full reports whether a machine is over the memory limit, and should spill payloads to disk.

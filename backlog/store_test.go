@@ -88,7 +88,7 @@ func TestPayloadsStayInMemoryIfTheDiskFails(t *testing.T) {
 	}
 }
 
-// No reference keeps a spilled payload in memory, regardless of later sends.
+// A spilled payload must not stay reachable in memory, however many sends follow.
 func TestSpilledPayloadsTakeNoMemory(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 4096)), open(t)
 	live := func() uint64 {

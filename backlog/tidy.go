@@ -13,32 +13,34 @@ import (
 
 // Step limits one step of a compaction.
 type Step struct {
-	LivePercent int64 // Only files with a smaller share of live payloads are compacted.
+	LivePercent int64 // A file is compacted only if less than this percentage of it is live.
 	Bytes       int64 // The step writes at most this much.
 }
 
 // Waste is the disk space that payload files hold for messages that are gone.
 type Waste struct {
-	Unused int64 // in files without a live payload, which the next snapshot frees
-	Sparse int64 // in files that steps would compact
+	Unused int64 // bytes in files that have no live payload; the next snapshot frees them
+	Sparse int64 // dead bytes in the files that compaction steps would select
 }
 
-// Compactor copies the live payloads out of sparse files, so that a few old messages do not keep
-// many consumed ones on disk. The originals are freed only by the next snapshot, so it works in
-// steps that fit the free space. Only Borrowed is safe for concurrent use.
+// Compactor copies the live payloads out of sparse files, so that a few old messages do not keep many
+// consumed messages on disk. Only the next snapshot frees the original files, so the compactor works in
+// steps that fit into the free disk space. Only the Borrowed method is safe for concurrent use.
 type Compactor struct {
 	store    *Store
-	emptied  []string // the paths of the files that the last step copied, until they are gone
+	emptied  []string // the files whose payloads the last step copied; a path is dropped once its file is deleted
 	borrowed atomic.Int64
 }
 
 // NewCompactor returns a compactor for the files of a store.
 func NewCompactor(s *Store) *Compactor { return &Compactor{store: s} }
 
-// Borrowed returns the bytes that the last step wrote, for as long as their originals exist.
+// Borrowed returns the extra disk space that the last step uses: the bytes that it copied. The result is 0
+// once the original files are gone.
 func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 
-// Survey returns how much snapshots and steps with these limits can free. It reads no files.
+// Survey returns how much disk space the next snapshot can free, and how much compaction with the limits
+// in step can free. It reads no files.
 func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	var live map[*file]int64
 	if m.PayloadSizes().Placed > 0 {
@@ -54,11 +56,11 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	return w
 }
 
-// Compact takes one step, beginning with the sparsest files. It does nothing while the originals of
-// the last step still exist. Otherwise compaction could fill the disk while a backup or a transfer
-// is reading them. Payloads can be spilled concurrently.
+// Compact runs one step of compaction, beginning with the sparsest files. It does nothing while the
+// original files of the last step still exist. A backup or a transfer keeps those files on disk while it
+// reads them, so further steps could fill the disk. Payloads can be spilled concurrently.
 //
-// Payloads that cannot be read stay where they are. The step then continues with the others, and
+// Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].
 func (c *Compactor) Compact(m Machine, step Step) error {
 	image := m.Image()
@@ -98,7 +100,7 @@ func (c *Compactor) waiting(live map[*file]int64) bool {
 	if len(c.emptied) == 0 {
 		return false
 	}
-	inUse := make(map[string]bool, len(live)) // After an error, a step leaves live payloads in the original file.
+	inUse := make(map[string]bool, len(live)) // Do not wait for a file that is still in use, as it is after a failed step.
 	for f := range live {
 		inUse[f.path] = true
 	}
@@ -124,8 +126,8 @@ func liveBytes(image *fsm.Image) map[*file]int64 {
 	return live
 }
 
-// sparse returns the files that a step may compact, the sparsest first. A file that lacks a payload
-// has to be repaired first.
+// sparse returns the files that a step may compact, the sparsest first. It leaves out files that may lack
+// a payload, because they must be repaired first.
 func sparse(live map[*file]int64, step Step) (files []*file) {
 	for f, bytes := range live {
 		if 100*bytes < step.LivePercent*f.bytes && bytes <= step.Bytes && !f.unsound() {
@@ -138,7 +140,7 @@ func sparse(live map[*file]int64, step Step) (files []*file) {
 	return files
 }
 
-// bytesExcept returns the size of the files that a snapshot keeps and that are not live.
+// bytesExcept returns the total size of the files in f that are not in the live map.
 func (f *Files) bytesExcept(live map[*file]int64) (bytes int64) {
 	f.each(func(x *file) {
 		if _, ok := live[x]; !ok {

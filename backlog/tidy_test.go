@@ -12,14 +12,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// After most messages of a backlog are settled, Tidy leaves the rest intact in little space.
+// After most messages of a backlog are settled, compaction keeps the remaining messages intact and frees
+// most of the disk space.
 func TestTidy(t *testing.T) {
 	payload := strings.Repeat("x", 10_000)
 	m, s := stocked(t, 4*most, payload), open(t)
 	if err := s.Relieve(m); err != nil {
 		t.Fatal(err)
 	}
-	const every = 20 // fewer than the messages in a run
+	const every = 20 // one in this many messages survives, so that every fsm.Run keeps a survivor
 	for i := 0; ; i++ {
 		r := m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: m.NowMs(), Commands: []fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}}})[0]
 		if r.Code == fsm.CodeEmpty {
@@ -130,7 +131,7 @@ func TestCompactionWorksInSteps(t *testing.T) {
 	}
 }
 
-// One damaged payload does not keep the other files on disk.
+// One damaged payload does not prevent the other files from being compacted and deleted.
 func TestCompactionSkipsDamagedPayloads(t *testing.T) {
 	m, s := interleaved(t)
 	c, step := NewCompactor(s), Step{LivePercent: 50, Bytes: most}

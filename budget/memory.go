@@ -15,13 +15,13 @@ const (
 	fullPercent     = 70
 	resumePercent   = 65 // a full process stops being full below this level
 	criticalPercent = 85
-	stepPercent     = 5 // this much may always be added between two collections
+	stepPercent     = 5 // at least this much may be added before Add forces another garbage collection
 )
 
 const (
 	minPause  = time.Second // the shortest pause between forced collections while memory is full
 	maxPause  = 10 * time.Second
-	restTimes = 20 // a pause lasts at least this many times as long as the collection
+	restTimes = 20 // a pause lasts at least this many times as long as the preceding collection took
 )
 
 // Memory tracks how much of a limit the process uses, as of the last garbage collection. It is
@@ -30,8 +30,8 @@ type Memory struct {
 	limit int64
 	live  func() int64
 
-	heap      atomic.Int64 // the last result of live
-	used      atomic.Int64 // heap plus reserved, at that time
+	heap      atomic.Int64 // the last result of the live function
+	used      atomic.Int64 // heap plus reserved, as of the last call of Look
 	reserved  atomic.Int64
 	full      atomic.Bool
 	added     atomic.Int64 // bytes reported with Add since the last collection
@@ -44,8 +44,8 @@ type Memory struct {
 	changed chan struct{}
 }
 
-// Start sets the garbage collector's limit, and watches the process until it exits. It returns
-// nil if there is no limit.
+// Start sets the garbage collector's memory limit, and returns a Memory that tracks the process's usage
+// until the process exits. It returns nil if there is no limit.
 func Start(l Limit) *Memory {
 	if l.Size <= 0 {
 		return nil
@@ -57,7 +57,8 @@ func Start(l Limit) *Memory {
 	return m
 }
 
-// New returns a Memory that measures usage with live, once now and then at each [Memory.Look].
+// New returns a Memory that measures usage by calling the live function. It measures once immediately, and
+// again in each call of [Memory.Look].
 func New(limit int64, live func() int64) *Memory {
 	m := &Memory{limit: limit, live: live, due: make(chan struct{}, 1), collected: make(chan struct{}, 1), changed: make(chan struct{})}
 	m.Look()
@@ -94,13 +95,14 @@ func (m *Memory) Full() bool { return m != nil && m.full.Load() }
 // Critical reports whether almost no memory is left, even if reservations are not counted.
 func (m *Memory) Critical() bool { return m != nil && IsCritical(m.heap.Load(), m.limit) }
 
-// IsFull is [Memory.Full] for another process. If that process was full, it must fall below a
-// lower level to stop being full.
+// IsFull is like [Memory.Full] for another process, given that process's usage and limit. The was argument
+// says whether the process was full before. If it was, its usage must fall below a lower level before it
+// stops being full.
 func IsFull(used, limit int64, was bool) bool {
 	return used > limit/100*fullPercent || was && used >= limit/100*resumePercent
 }
 
-// IsCritical reports whether used leaves almost nothing of limit.
+// IsCritical reports whether the used bytes leave almost nothing of the limit free.
 func IsCritical(used, limit int64) bool { return used > limit/100*criticalPercent }
 
 // Changed returns a channel that is closed when the result of [Memory.Full] changes.
@@ -174,8 +176,8 @@ func (m *Memory) run() {
 	}
 }
 
-// afterCollection signals each garbage collection, by attaching a cleanup to an unreachable
-// object.
+// afterCollection arranges for m.collected to be signaled after each garbage collection. It does so by
+// attaching a cleanup function to an unreachable object.
 func (m *Memory) afterCollection() {
 	type unreachable struct{ _ [4]*byte }
 	runtime.AddCleanup(new(unreachable), func(m *Memory) {
@@ -191,7 +193,7 @@ func notify(ch chan struct{}) {
 	}
 }
 
-// live returns the memory that a collection cannot free: the heap that the last one marked,
+// live returns the memory that a garbage collection cannot free: the heap that the last collection marked,
 // plus the runtime's own memory that counts toward the limit.
 func live() int64 {
 	samples := []metrics.Sample{

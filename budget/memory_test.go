@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A full process must fall below a lower level to stop being full.
+// Once a process is full, its usage must fall below resumePercent before it stops being full.
 func TestFullUntilBelowTheLowerLevel(t *testing.T) {
 	used := int64(0)
 	m := New(1000, func() int64 { return used })

@@ -6,51 +6,50 @@ import (
 	"time"
 )
 
-// Pool is an amount of memory that requests in progress share. It is safe for concurrent use. A
-// nil Pool is unlimited.
+// Pool is an amount of memory that requests in progress share. It is safe for concurrent use. A nil Pool
+// is unlimited.
 //
-// Each request has an owner. One owner may use the pool's size, and the pool keeps a further
-// half of that as a reserve, so that other owners can work beside one that has used its share.
-// A request counts as at most half of a share, so that even one that is larger than the pool
-// succeeds. Only one reservation at a time may grow beyond that half.
+// Each request has an owner. An owner's share is the size that was passed to [NewPool]. The pool holds
+// another half share in reserve, so that other owners can still work when one owner has used its whole
+// share. To be admitted, a request never needs more than half a share to be free, so even a request that
+// is larger than the pool succeeds. Only one reservation at a time may grow beyond half a share.
 //
-// A request may take its memory in steps. The pool grants a step only if it could grant all that
-// the request may need. The request with the latest grant can therefore always finish, and
+// A request may take its memory in steps. The pool grants a step only if it could grant all the memory
+// that the request may need. The request that received the latest grant can therefore always finish, so
 // requests that hold a part of their memory cannot deadlock.
 //
-// A client cannot keep others waiting by being slow. See [Reservation.BeginTransfer].
+// A slow client cannot keep other requests waiting. See [Reservation.BeginTransfer].
 type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the one that has grown beyond half of a share or beyond a full pool, or nil
-	taken     int64        // the sum of the accounts, each counted up to size
+	oversized *Reservation // the reservation that has grown beyond half a share or beyond a full pool, or nil
+	taken     int64        // the bytes that all accounts hold, counting at most size for each account
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
 
 	transfers  map[*Reservation]struct{}
-	reclaiming bool // whether a call of reclaim is scheduled
+	reclaiming bool // whether a call of [Pool.reclaim] is scheduled
 }
 
-// account belongs to an owner that holds memory or waits for it.
+// account tracks the memory that one owner holds or waits for.
 type account struct {
 	owner   uint64
 	held    int64
-	waiting []*request // those that already hold memory, and then the others in order of arrival
+	waiting []*request // first the requests that already hold memory, then new requests in order of arrival
 }
 
 // request asks for one step of a reservation.
 type request struct {
 	bytes     int64         // the size of the step
 	held      int64         // what the reservation already holds
-	need      int64         // what must be available to the reservation, including held
+	need      int64         // the bytes that must be available before the step is granted, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
 	transfer  *transfer     // nil unless the step is part of a transfer
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 
-// NewPool returns a pool in which each owner may use the given number of bytes, or nil if that
-// is 0.
+// NewPool returns a pool in which each owner may use size bytes. It returns nil if size is 0.
 func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
@@ -71,15 +70,16 @@ type Reservation struct {
 // Bytes returns the size of the reservation.
 func (r *Reservation) Bytes() int64 { return r.bytes }
 
-// Grow adds bytes to a reservation that will never exceed total. It waits until the pool can
-// grant them. If the timeout ends first, or the pool has interrupted the transfer, it adds nothing
-// and returns false.
+// Grow adds bytes to the reservation, and waits until the pool can grant them. The caller promises that
+// the reservation will never exceed total. If the timeout ends first, or the pool has interrupted the
+// transfer, Grow adds nothing and returns false.
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	return r.grow(bytes, total, false, timeout)
 }
 
-// Exceed is like Grow, for bytes beyond the total that the request declared. Requests could wait
-// for each other forever to get those, so one at a time gets them even from a full pool.
+// Exceed is like Grow, for bytes beyond the total that the request declared. The pool has not planned for
+// such bytes, so requests that wait for them could deadlock. To prevent that, one request at a time gets
+// them even if the pool is full.
 func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
 	return r.Grow(bytes, r.bytes+bytes, 0) || r.grow(bytes, 0, true, timeout)
 }
@@ -177,12 +177,12 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 		return true // The bytes were granted just as the timeout ended.
 	}
 	p.dequeue(a, at)
-	p.serve() // The requests behind this one may need less.
+	p.serve() // Requests that queued behind the timed-out one may be small enough to be granted now.
 	p.forgetIfIdle(a)
 	return false
 }
 
-// The caller of the methods below holds the lock.
+// The caller of each method below must hold p.mu.
 
 func (p *Pool) account(owner uint64) *account {
 	a := p.accounts[owner]
@@ -206,7 +206,8 @@ func (p *Pool) adjust(a *account, bytes int64) {
 	p.forgetIfIdle(a)
 }
 
-// charge adds bytes to an account. What exceeds the owner's share does not use up the reserve.
+// charge adds bytes to an account. Bytes beyond the owner's share do not count toward p.taken, so that
+// they do not use up the reserve.
 func (p *Pool) charge(a *account, bytes int64) {
 	p.taken += min(a.held+bytes, p.size) - min(a.held, p.size)
 	a.held += bytes
@@ -226,8 +227,8 @@ func (p *Pool) wouldBeSecondOversized(r *request) bool {
 	return r.oversized != nil && p.oversized != nil && r.oversized != p.oversized
 }
 
-// fitsShare reports whether the owner's other requests leave enough of its share for r, and
-// whether r would avoid making a second reservation oversized.
+// fitsShare reports whether r fits into its owner's share, beside the owner's other requests. It also
+// reports false if granting r would make a second reservation oversized.
 func (p *Pool) fitsShare(a *account, r *request) bool {
 	return !p.wouldBeSecondOversized(r) && a.held-r.held+r.need <= p.size
 }
@@ -268,13 +269,13 @@ func (p *Pool) serve() {
 	}
 }
 
-// next returns the position of the next request to grant: its account's index in p.turns, and its
-// index among that account's waiting requests. The first index is negative if no request can be
-// granted.
+// next returns the position of the next request to grant: its account's index in p.turns, and its index
+// among that account's waiting requests. The first index is negative if no request can be granted.
 //
-// A request that already holds memory waits for no other request, because the others may need it to
-// finish. A new request waits for the earlier requests of its owner. It overtakes the requests of
-// other owners only within half of the reserve, so that small requests cannot starve a large one.
+// A request that already holds memory never queues behind another request, because the other requests may
+// be waiting for it to finish and release its memory. A new request queues behind the earlier requests of
+// its owner. It may overtake a request of another owner only if its own owner then holds at most half of
+// the reserve. Small requests therefore cannot starve a large one.
 func (p *Pool) next() (turn, at int) {
 	overtaking := false
 	for turn, a := range p.turns {

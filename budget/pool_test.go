@@ -91,8 +91,8 @@ func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 	}
 }
 
-// A busy owner's small requests do not starve another owner's large one, and the large one does
-// not block an owner that holds little.
+// A busy owner's small requests do not starve another owner's large request. The waiting large request
+// does not block an owner that holds little memory.
 func TestOwnersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(100)
@@ -115,8 +115,9 @@ func TestOwnersTakeTurns(t *testing.T) {
 	})
 }
 
-// Requests that grow in steps, and together need many times the pool, all finish. They never
-// hold more than the pool and one request, and they leave nothing behind.
+// The requests grow in steps, and together need many times the size of the pool. All of them must finish.
+// Together they must never exceed the pool by more than one request, and the pool must be empty
+// afterwards.
 func TestGrowingReservationsDoNotDeadlock(t *testing.T) {
 	const size, largest = 100, 300
 	for seed := range uint64(100) {

@@ -11,7 +11,7 @@ const (
 	// is slow once it has taken slowAfter in all.
 	stalledAfter = time.Second
 	slowAfter    = 3 * time.Second
-	// reclaimInterval is how often the pool looks for such transfers while requests wait.
+	// reclaimInterval is how often the pool looks for stalled or slow transfers while requests wait.
 	reclaimInterval = 100 * time.Millisecond
 )
 
@@ -22,8 +22,8 @@ type Client interface {
 	Interrupt()
 }
 
-// transfer is a period in which a client decides how long a reservation holds its memory. The
-// pool's lock guards it.
+// transfer is a period in which a request reads from its client or writes to it. The client's speed then
+// determines how long the reservation holds its memory. The pool's lock guards all fields.
 type transfer struct {
 	client      Client
 	account     *account // nil while the reservation holds nothing
@@ -34,10 +34,11 @@ type transfer struct {
 	interrupted bool      // the pool has taken the memory back
 }
 
-// BeginTransfer declares that the request is about to read from its client or write to it. Until
-// the next call of Set, the pool may interrupt the client and take the memory back for a waiting
-// request. A stalled transfer gives way to any request, and a slow one to the requests of owners
-// that hold less. The owner that holds the most gives way first.
+// BeginTransfer declares that the request is about to read from its client or write to it. Until the next
+// call of Set, the pool may interrupt the client and take the memory back for a waiting request. The pool
+// interrupts a stalled transfer for any request. It interrupts a slow transfer only for a request whose
+// owner holds less memory than the transfer's owner. Transfers of the owner that holds the most memory are
+// interrupted first.
 func (r *Reservation) BeginTransfer(client Client) {
 	p := r.Pool
 	if p == nil || r.transferring {
@@ -73,7 +74,7 @@ func (p *Pool) reclaim() {
 	p.scheduleReclaim()
 }
 
-// The caller of the methods below holds the lock.
+// The caller of each method below must hold the pool's lock.
 
 func (t *transfer) stalled(now time.Time) bool {
 	return !t.grownAt.IsZero() && now.Sub(t.grownAt) >= stalledAfter
@@ -88,8 +89,8 @@ func (p *Pool) scheduleReclaim() {
 	}
 }
 
-// givesWay reports whether a late transfer must end for the first waiting request of an account.
-// It must only if it holds what that request lacks.
+// givesWay reports whether holder's stalled or slow transfer must be interrupted for the first waiting
+// request of account a. The transfer is interrupted only if freeing its memory would help that request.
 func (p *Pool) givesWay(holder *Reservation, a *account, now time.Time) bool {
 	t, r := &holder.transfer, a.waiting[0]
 	switch {

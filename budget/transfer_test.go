@@ -11,7 +11,8 @@ type fakeClient struct{ interrupted atomic.Bool }
 
 func (c *fakeClient) Interrupt() { c.interrupted.Store(true) }
 
-// A transfer that keeps moving gives way only to an owner that holds less. All times are virtual.
+// A slow transfer that still makes progress is interrupted only for an owner that holds less memory. All
+// times are virtual.
 func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	for name, test := range map[string]struct {
 		owner    uint64
@@ -45,7 +46,8 @@ func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	}
 }
 
-// An owner that waits for its own share gains nothing from the memory of another.
+// An owner that has used up its own share cannot use memory that another owner frees, so the pool must not
+// interrupt the other owner's transfer.
 func TestATransferIsNotInterruptedInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, client := NewPool(100), new(fakeClient)

@@ -12,15 +12,15 @@ import (
 
 const maxPassedHeaders = 32
 
-// PassedAnswer configures an http step to pass its server's status and some headers on to the
-// client.
+// PassedAnswer configures an http step to return the status and selected headers of its server's response
+// to the channel's client.
 type PassedAnswer struct {
 	Headers []string // canonical header names
 	// FinalStatuses are the 3xx and 4xx statuses that complete a delivery instead of failing it.
 	FinalStatuses []int
 }
 
-// ownHeaders are the headers that each server sets for itself.
+// ownHeaders are the response headers that each server sets for itself, so a step may not pass them on.
 var ownHeaders = []string{"Cache-Control", "Connection", "Content-Length", "Date", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "X-Request-Id"}
 
 func (p *PassedAnswer) of(r *http.Response) (a Answer) {

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// lapseMargin is added to a channel's timeout, so that a run that uses the whole timeout
-	// can still settle its key.
+	// lapseMargin is added to a channel's timeout to get the time after which a claim lapses. A delivery that
+	// uses the whole timeout can then still settle its key.
 	lapseMargin  = 10 * time.Second
 	maxKeyBytes  = 256
 	maxCallDepth = 8
@@ -32,19 +32,18 @@ type Env struct {
 	DoAll   func(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	Rules   func() fsm.Version                 // returns the log version that the cluster has adopted
 	Channel func(name string) (*Channel, bool) // finds the target of a channel_call
-	// Observe counts an event. The error is set only for EventStoreError. Observe may be nil.
+	// Observe counts an event. Its err argument is set only for EventStoreError. Observe may be nil.
 	Observe func(channel string, e Event, err error)
 	Tracer  trace.Tracer // nil disables tracing
 	// Later runs a function in the background, for work that remains after a delivery's
 	// response. The function must return when its context ends.
 	Later func(run func(context.Context))
-	// Memory is the store of channels that keep their keys in this process, or nil. A channel that
-	// has switched to another store still checks the keys that it left here; see
-	// [Channel.HandOver].
+	// Memory is the store for channels that keep their keys in this process. It may be nil. A channel that has
+	// switched to another store still checks the keys that it left here; see [Channel.HandOver].
 	Memory *MemoryStore
-	// Replicated is the cluster's own store, or nil. If a channel's store fails to settle a
-	// successful delivery, the channel settles it here instead, provided that it consults
-	// [OtherStores.Cluster].
+	// Replicated is the cluster's own store. It may be nil. If a channel's store fails to settle the key of a
+	// successful delivery, the channel settles the key here instead. Only a channel that has an
+	// [OtherStores.Cluster] lookup does so.
 	Replicated Store
 
 	// unsettled holds the successful deliveries that no store has settled yet. It maps a
@@ -52,14 +51,14 @@ type Env struct {
 	unsettled sync.Map
 }
 
-// Delivery is a request to a channel, over any transport. The transport supplies the
-// check functions, and a nil function accepts every delivery.
+// Delivery is a request to a channel, over any transport. The transport supplies the check functions
+// Authenticate, CheckOrigin, Read and Admit. A nil check function accepts every delivery.
 type Delivery struct {
 	Header       http.Header // holds the content type, the trace context and, unless Record is set, the key
 	Record       *Record     // nil for an HTTP delivery
 	Body         []byte
 	Answer       Answer // the response's status and headers, which [Channel.Deliver] sets
-	Webhook      bool   // set before Read is called if a signature authenticates the delivery
+	Webhook      bool   // true if a signature authenticates the delivery; the channel sets it before it calls Read
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
@@ -92,9 +91,9 @@ func New(name string, c *Config, store Store, env *Env) *Channel {
 	return &Channel{name: name, config: c, store: store, env: env, limiter: newLimiter(c.RateLimit), slots: newSlots(c.MaxConcurrency)}
 }
 
-// Deliver runs the guards in their order (rate limit, authentication, origin,
-// validation, deduplication, concurrency) and then the workflow, and returns the
-// last body. The error is a [*Refusal], or what a check returned.
+// Deliver applies the guards in this order: rate limit, authentication, origin, validation, deduplication,
+// concurrency. It then runs the workflow, and returns the body as it is after the last step. The error is
+// a [*Refusal], or the error of one of d's check functions.
 func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err error) {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = w3c.Extract(ctx, propagation.HeaderCarrier(d.Header))
@@ -243,7 +242,8 @@ func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim,
 	return nil
 }
 
-// refusal counts a store's decision. It returns nil if the delivery may run.
+// refusal counts a store's decision as an event, and converts it to a refusal. It returns nil if the
+// delivery may run.
 func (ch *Channel) refusal(d Decision) error {
 	switch d.Verdict {
 	case Duplicate:

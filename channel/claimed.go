@@ -15,10 +15,10 @@ const (
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxPendingEnds limits the settlements and releases that wait for a channel's store.
-	// Further ones are dropped, so their claims lapse and their keys are forgotten.
+	// maxPendingEnds limits the settlements and releases that wait for a channel's store to recover. Beyond
+	// the limit, a settlement or release is dropped, so its claim lapses and its key is forgotten.
 	maxPendingEnds  = 10_000
-	maxRetryWorkers = 8 // the number of goroutines per channel that retry them
+	maxRetryWorkers = 8 // the number of goroutines per channel that retry pending settlements and releases
 )
 
 // processClaimed claims the key, runs the workflow, and then settles or releases the key.
@@ -40,7 +40,7 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	}
 	done := false
 	defer func() {
-		if !done { // A step that panics also leaves done false.
+		if !done { // The workflow failed, or a step panicked.
 			_ = ch.end(ctx, c, released, storeTimeout)
 		}
 	}()
@@ -54,8 +54,9 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	return nil
 }
 
-// processUnchecked runs the workflow although the store has failed. A success is written to the
-// store as soon as it recovers, so that repeats run only during the outage.
+// processUnchecked runs the workflow without a duplicate check, because the store has failed. If the
+// workflow succeeds, its key is settled as soon as the store recovers, so that repeats can run only during
+// the outage. The mayHold argument says whether the failed claim may have reached the store.
 func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, l *load) error {
 	ch.observe(EventUnchecked)
 	done := false
@@ -72,9 +73,9 @@ func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, 
 	return err
 }
 
-// claim claims the key. If the outcome is unknown, usually because a leader has just died, it
-// tries once more, which is safe for the same owner. After an error, mayHold reports whether
-// the store may have the claim.
+// claim claims the key. If the outcome is unknown, usually because a leader has just died, it tries once
+// more. The retry is safe because it uses the same owner. After an error, mayHold reports whether the
+// store may have recorded the claim.
 func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -103,9 +104,9 @@ const (
 	remembered        // the delivery succeeded without a claim, so the key must be claimed before it is settled
 )
 
-// end settles or releases a claim, even if the delivery's timeout has passed. Both operations
-// are idempotent, so end retries them while the store fails, for example during an election.
-// After the given time, the retries continue in the background.
+// end settles or releases a claim, even if the delivery's timeout has passed. Both operations are
+// idempotent, so end retries them while the store fails, for example during an election. Once the duration
+// in the within argument has passed, end returns and the retries continue in the background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -141,8 +142,9 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 	}
 }
 
-// tryEnd makes one attempt to end a claim, and reports whether no further attempt is needed. It
-// can return true with an error if there was no claim to release or the store is closed.
+// tryEnd makes one attempt to settle or release a claim. The over result is true if no further attempt is
+// needed. It can be true together with an error, for example if there was no claim to release or the store
+// is closed.
 func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, err error) {
 	if as == remembered {
 		d, err := ch.store.Claim(ctx, c, ch.terms())
@@ -151,7 +153,7 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 			return errors.Is(err, errRemoved) || errors.Is(err, fsm.ErrClosed), err
 		case d.Verdict == Duplicate:
 			return true, nil
-		case d.Verdict == InFlight: // a repeat holds the key, but it may fail and release it
+		case d.Verdict == InFlight: // a repeated delivery holds the key; try again later, because it may fail and release the key
 			return false, ErrClaimLost
 		}
 	}
@@ -189,7 +191,7 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	}
 	matters := ch.terms().Lapse
 	if as != released {
-		as, matters = remembered, ch.terms().Window // the store may have lost the claim by then
+		as, matters = remembered, ch.terms().Window // claim the key again before settling it, because the store may lose the claim meanwhile
 	}
 	u := &ch.pendingEnds
 	u.mu.Lock()
@@ -232,9 +234,10 @@ func (ch *Channel) retryEnds(ctx context.Context) {
 	}
 }
 
-// retryEnd makes one attempt to end a claim, and reports whether no further attempt is needed.
-// It uses the channel's current store, because the configuration may have changed and repeats
-// are checked there. While that store fails, it settles a success in the replicated store.
+// retryEnd makes one attempt to settle or release a claim, and reports whether no further attempt is
+// needed. The configuration may have changed since the delivery, so retryEnd uses the channel's current
+// store, which is where repeats are checked. If that store fails, retryEnd settles the key of a successful
+// delivery in the replicated store.
 func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {

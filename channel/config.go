@@ -35,8 +35,8 @@ type Config struct {
 	MaxBodyBytes   int
 	Signature      *Signature    // authenticates HTTP deliveries; if nil, they need an API key
 	Kafka          *KafkaIngress // nil if the channel reads no Kafka topic
-	// ForwardHeaders are the canonical names of the headers that steps receive, including
-	// the defaults of the signature form.
+	// ForwardHeaders are the canonical names of the headers that steps receive. If the configuration lists
+	// none, a webhook channel uses the default headers of its provider.
 	ForwardHeaders []string
 
 	needs fsm.Version // the log version that introduced the newest field in use
@@ -62,7 +62,7 @@ type Deduplication struct {
 	// These options follow the IETF Idempotency-Key draft, and apply to HTTP deliveries.
 	Required    bool // a delivery without the header is rejected
 	CompareBody bool // a key that is reused with a different body is rejected
-	QuotedKeys  bool // "a" and a are the same key
+	QuotedKeys  bool // the header values "a" (with quotes) and a (without) are the same key
 }
 
 // RateLimit is a token bucket.
@@ -81,7 +81,8 @@ type EnqueueStep struct {
 	DelaySeconds uint32
 	Topic        string // set instead of Queue in a publish step
 
-	// At most one of these locates the message's tenant in the delivery.
+	// At most one of TenantHeader and TenantMember is set. It says where in the delivery to find the message's
+	// tenant.
 	TenantHeader string // a canonical header name
 	TenantMember member
 }
@@ -94,7 +95,7 @@ func (s *EnqueueStep) target() string {
 	return "queue " + s.Queue
 }
 
-// HTTPStep sends the body to a server and replaces it with the response body.
+// HTTPStep sends the body to a server. The server's response body then becomes the body for the next step.
 type HTTPStep struct {
 	URL, Method string
 	KeyHeader   string // the header that carries the delivery's key, or "" for none
@@ -190,9 +191,9 @@ func (p *parser) step(at string, raw []byte) (s Step) {
 	return s
 }
 
-// enqueueStep reads an enqueue step, whose target is "queue", or a publish step, whose target
-// is "topic". They are separate steps in JSON, because clients that were generated from a released
-// OpenAPI document cannot read an enqueue step without a queue.
+// enqueueStep parses an enqueue step if target is "queue", and a publish step if target is "topic". The
+// JSON has two kinds of step instead of one, because clients that were generated from a released OpenAPI
+// document cannot read an enqueue step without a queue.
 func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep {
 	s := &EnqueueStep{Spool: fsm.DefaultSpool}
 	delay, tenantFrom := 0, ""

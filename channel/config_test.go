@@ -151,8 +151,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestNewFieldsNeedTheirLogVersion checks that a field needs its version even if it has the
-// default value.
+// TestNewFieldsNeedTheirLogVersion checks that a configuration with a newer field requires the log version
+// that introduced the field, even if the field has its default value.
 func TestNewFieldsNeedTheirLogVersion(t *testing.T) {
 	const kafka = `"ingress": {"kafka": {"brokers": ["k1:9092"], "topic": "orders", "group": "g", "attempts": 5`
 	for _, c := range []struct {

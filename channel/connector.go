@@ -48,7 +48,7 @@ func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
 		return // the whole URL is a reference
 	}
-	secret := "x" // a placeholder for references, which must not occur in the text
+	secret := "x" // stands in for each reference during parsing; the loop extends it until text does not contain it
 	for strings.Contains(text, secret) {
 		secret += "x"
 	}

@@ -97,8 +97,8 @@ func TestARecordIsIdentifiedByItsKeyAndOwner(t *testing.T) {
 	r.ok(&channel.Delivery{Record: &channel.Record{}})
 }
 
-// All attempts of a record have the same owner, so a late release from one attempt would free
-// the key during the next.
+// All delivery attempts of a record use the same owner. A late release from one attempt would therefore
+// free the key while the next attempt runs.
 func TestARetriedRecordKeepsItsClaim(t *testing.T) {
 	record := func(owner byte) *channel.Delivery {
 		return &channel.Delivery{Record: &channel.Record{Key: []byte("k"), Owner: fsm.Owner{owner}}}
@@ -194,7 +194,8 @@ func (unreachable) RoundTrip(*http.Request) (*http.Response, error) {
 	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 }
 
-// A cluster can be without a leader for longer than a channel's timeout.
+// A cluster can be without a leader for longer than a channel's timeout, so a timeout of an enqueue step
+// must count as temporary.
 func TestAnEnqueueTimeoutIsATemporaryFailure(t *testing.T) {
 	r := newRig(t, `"steps": [{"enqueue": {"queue": "q"}}]`, `"timeout_ms": 1`)
 	r.env.Append = channel.Append(blocked{})
@@ -253,8 +254,8 @@ func TestTheServerReceivesKeyContentTypeAndTrace(t *testing.T) {
 	}
 }
 
-// The limit applies to the whole envelope and not only to the value. A body that no queue
-// accepts would block the records behind it.
+// The body limit applies to the whole JSON envelope of a record, and not only to the record's value.
+// Otherwise an envelope that is too large for any queue would block the records behind it.
 func TestTheBodyLimitAppliesToTheEnvelope(t *testing.T) {
 	r := newRig(t, `"max_body_bytes": 10`, `"steps": [{"enqueue": {"queue": "q"}}]`)
 	whole := func(size int) *channel.Delivery {
@@ -264,7 +265,7 @@ func TestTheBodyLimitAppliesToTheEnvelope(t *testing.T) {
 	r.refused(whole(11), 413, channel.KindTooLarge)
 }
 
-// net/http would reject a request with such a header.
+// The channel must drop an invalid Content-Type, because net/http would refuse to send the request.
 func TestAnInvalidContentTypeIsNotForwarded(t *testing.T) {
 	r := newRig(t, httpStep)
 	r.server = func(q *http.Request) (int, string) {

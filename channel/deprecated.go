@@ -2,5 +2,5 @@ package channel
 
 // MaxKeys is how many deduplication keys a channel could remember in the first release.
 //
-// Deprecated: Only memory limits the number of keys now.
+// Deprecated: In the replicated store, only memory limits the number of keys now.
 const MaxKeys = 1_000_000

@@ -19,8 +19,8 @@ var neverForwarded = []string{
 	"Proxy-Authorization", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
 
-// forwardHeaders reads a list of header names. The result is not nil, because an empty
-// list turns off the defaults of a signature form.
+// forwardHeaders parses a list of header names. The result is never nil, because nil selects the webhook
+// provider's default headers, whereas an empty list turns them off.
 func (p *parser) forwardHeaders(at string, raw []byte) []string {
 	allowed := func(name string) bool {
 		return isFieldName(name) && !slices.Contains(neverForwarded, textproto.CanonicalMIMEHeaderKey(name))
@@ -41,7 +41,7 @@ func (p *parser) forwardHeaders(at string, raw []byte) []string {
 	return names
 }
 
-// load is the state that passes from step to step.
+// load is the state of a delivery that passes from one step of the workflow to the next.
 type load struct {
 	body        []byte
 	contentType string      // "" if unknown
@@ -50,9 +50,9 @@ type load struct {
 	key         string      // "" for none
 	keyHeader   string      // the forwarded header that holds the key; "" for none
 	quoteKey    bool        // servers get the key as a quoted string
-	fromRecord  bool        // no client waits for a response
+	fromRecord  bool        // the delivery is a Kafka record, so no client waits for a response
 	answer      *Answer
-	delivery    *Delivery // as it arrived, before any step replaced the body
+	delivery    *Delivery // the delivery as it arrived, before any step replaced the body
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
 
@@ -70,7 +70,7 @@ func (ch *Channel) newLoad(d *Delivery, key string) *load {
 	for _, name := range ch.config.ForwardHeaders {
 		l.setHeader(name, d.Header[name])
 	}
-	if l.fromRecord && d.Record.Whole != nil { // the encoding applies only to the value inside
+	if l.fromRecord && d.Record.Whole != nil { // the body is a JSON envelope, and Content-Encoding describes only the value inside it
 		l.setEncoding(nil)
 	} else {
 		l.setEncoding(d.Header[contentEncoding])
@@ -95,8 +95,8 @@ func (l *load) setHeader(name string, values []string) {
 	}
 }
 
-// setEncoding records the content codings of the body. Some senders put a character set into
-// that header, which servers would reject as an unknown coding.
+// setEncoding records the body's Content-Encoding. It drops the value "utf-8", which some senders wrongly
+// put into that header, because servers would reject it as an unknown coding.
 func (l *load) setEncoding(codings []string) {
 	if len(codings) == 1 && slices.Contains([]string{"", "identity", "utf-8", "utf8"}, strings.ToLower(codings[0])) {
 		codings = nil
@@ -104,7 +104,8 @@ func (l *load) setEncoding(codings []string) {
 	l.setHeader(contentEncoding, codings)
 }
 
-// replaceKey changes the key, also in its forwarded header, until restore is called.
+// replaceKey changes the load's key, and the forwarded header that holds the key. The returned function
+// undoes both changes.
 func (l *load) replaceKey(key string) (restore func()) {
 	ownKey, ownValues := l.key, l.headers[l.keyHeader]
 	l.key = key
@@ -126,8 +127,8 @@ func groupOf(name []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// replaceBody installs a server's response as the body, and drops or updates the forwarded
-// headers that described the previous one.
+// replaceBody makes a server's response the new body. It drops or updates the forwarded headers that
+// described the previous body.
 func (l *load) replaceBody(body []byte, response http.Header) {
 	mediaType := response.Get(contentType)
 	l.body, l.contentType = body, mediaType
@@ -146,8 +147,8 @@ func (l *load) replaceBody(body []byte, response http.Header) {
 	}
 }
 
-// forwardTo adds the forwarded headers to a request. A Kafka header can hold bytes that
-// HTTP does not allow, and such a value is left out.
+// forwardTo adds the forwarded headers to a request. It skips values that HTTP does not allow, because a
+// Kafka header can hold any bytes.
 func (l *load) forwardTo(r *http.Request) {
 	for name, values := range l.headers {
 		for _, value := range values {
@@ -163,8 +164,8 @@ func (l *load) forwardTo(r *http.Request) {
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)
-	// A webhook channel forwards headers by default. Until the cluster has adopted ChannelOptions,
-	// queues cannot store them as attributes, so the message has none.
+	// Queues cannot store attributes until the cluster has adopted ChannelOptions, so until then the message
+	// gets none. This case can occur because a webhook channel forwards headers by default.
 	if len(l.headers) == 0 && l.group == "" && tenant == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// handOverBatch is how many keys are taken from memory at once.
+// handOverBatch is how many keys [Channel.HandOver] reads from the memory store at once.
 const handOverBatch = 1_000
 
 // inherits reports whether this process's memory store may still hold keys from before the channel
@@ -14,7 +14,8 @@ func (ch *Channel) inherits() bool {
 	return ch.env.Memory != nil && ch.store != nil && ch.store != Store(ch.env.Memory)
 }
 
-// lookUpInherited finds a key that has not been handed over yet.
+// lookUpInherited looks up a key in the memory store, from which [Channel.HandOver] may not have moved it
+// yet.
 func (ch *Channel) lookUpInherited(ctx context.Context, c Claim) (Decision, error) {
 	if !ch.inherits() {
 		return Decision{Verdict: Claimed}, nil
@@ -22,8 +23,8 @@ func (ch *Channel) lookUpInherited(ctx context.Context, c Claim) (Decision, erro
 	return ch.env.Memory.Lookup(ctx, c)
 }
 
-// HandOver moves the keys that the channel kept in [Env.Memory] to its present store. It
-// returns when none is left, the channel is replaced, or ctx ends.
+// HandOver moves the keys that the channel kept in [Env.Memory] to the channel's current store. It returns
+// when no key is left, the channel is replaced, or ctx ends.
 func (ch *Channel) HandOver(ctx context.Context) {
 	for ch.inherits() && ctx.Err() == nil {
 		keys, more := ch.env.Memory.settledKeys(ch.name, handOverBatch)

@@ -7,12 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Every store keeps a 16-byte owner with each key, and reports it when it rejects a claim. An HTTP
-// delivery uses its owner to record the body's digest and the final status, which a repeated
-// delivery needs. The stores therefore need no extra field:
+// Every store keeps a 16-byte owner with each key, and returns that owner when it rejects a claim. An HTTP
+// delivery encodes the body's digest and the final status in its owner, because the response to a repeated
+// delivery depends on them. The stores therefore need no extra field. The layout of an owner is:
 //
 //	bytes 0-5    random; with markFinal, the first two hold the final status
-//	bytes 6-9    a mark, which distinguishes this layout from an entirely random owner
+//	bytes 6-9    markBody or markFinal, which distinguishes this layout from an entirely random owner
 //	bytes 10-15  the digest of the body, or zero if bodies are not compared
 //
 // The layout is stored, so it must not change.
@@ -39,7 +39,7 @@ func digestIn(o fsm.Owner) bodyDigest {
 	return bodyDigest(o[10:])
 }
 
-// withFinalStatus returns an owner that carries a status, and the digest that o carries.
+// withFinalStatus returns a copy of o that also carries a final status. The copy keeps o's body digest.
 func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 	digest := digestIn(o)
 	binary.BigEndian.PutUint16(o[:], uint16(status))
@@ -57,8 +57,9 @@ func finalStatusIn(o fsm.Owner) int {
 	return status
 }
 
-// refusalOf counts a store's decision about a claim. It returns nil if the delivery may run.
-// Otherwise the refusal reflects the body digest and final status of the key's holder.
+// refusalOf is like [Channel.refusal], but also examines the owner that holds the key. If that owner
+// carries a different body digest, the refusal reports a reused key. If it carries a final status, the
+// refusal repeats that status.
 func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	refusal := ch.refusal(d)
 	if refusal == nil || c.recurs {
@@ -73,8 +74,9 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	return refusal
 }
 
-// completed returns the claim to settle after a workflow has completed. It stores a final 4xx
-// status with the key, because a client would mistake an ordinary duplicate response for a success.
+// completed returns the claim to settle after a workflow has completed. If the workflow ended with a final
+// 4xx status, the claim stores that status, so that a repeated delivery gets it too. The client would
+// mistake an ordinary duplicate response for a success.
 func (l *load) completed(c Claim) Claim {
 	if l.final && l.answer.Status >= 400 {
 		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)

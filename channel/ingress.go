@@ -34,14 +34,14 @@ type KafkaIngress struct {
 	Topics     []string
 	Group      string
 	Newest     bool   // a new group starts after the last record instead of at the first
-	HeaderOnly bool   // never use a record's own key for deduplication
-	Envelope   bool   // steps receive the whole record as JSON instead of its value
-	KeyAsGroup bool   // a record's own key is the group of its messages
-	DeadLetter string // the topic for failed records; "" for one per source topic
+	HeaderOnly bool   // never use the record's Kafka key for deduplication
+	Envelope   bool   // steps receive the whole record as JSON, instead of only the record's value
+	KeyAsGroup bool   // the record's Kafka key becomes the group of the messages that steps enqueue
+	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic
 	Attempts   int    // the number of attempts before a record becomes a dead letter
 
-	// FailOnNoResponse counts a request that gets no response from its server as a failed
-	// attempt. Otherwise the record waits.
+	// FailOnNoResponse applies if an http step gets no response from its server. If it is set, that counts as
+	// one of the record's failed attempts. Otherwise the record is retried without using up an attempt.
 	FailOnNoResponse bool
 }
 
@@ -83,8 +83,8 @@ type Secret string
 // Value returns the variable's value. The error names a missing variable.
 func (s Secret) Value() (string, error) { return expand(string(s), asIs) }
 
-// DeadLetterOf returns the dead-letter topic for a topic. It never returns the topic itself,
-// because its records would then fail in an endless loop.
+// DeadLetterOf returns the dead-letter topic for a source topic. It never returns the source topic itself,
+// because a failed record would then be read and fail again in an endless loop.
 func (k *KafkaIngress) DeadLetterOf(topic string) string {
 	if k.DeadLetter != "" && k.DeadLetter != topic {
 		return k.DeadLetter
@@ -107,7 +107,7 @@ type KafkaStatus struct {
 	DeadLetters        uint64 // this counter and the following ones start when the channel is loaded
 	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
-	LostUpdates        uint64 // records skipped as duplicates of their record key although their value differed
+	LostUpdates        uint64 // records that were skipped because their Kafka key was a duplicate, although their value differed
 	DeletedRecords     uint64 // offsets that Kafka deleted before this node read them
 	LastError          string // "" if there has been none
 	LastErrorAt        time.Time
@@ -199,14 +199,15 @@ func (p *parser) extensions(at string, raw []byte) map[string]string {
 	return all
 }
 
-// isTokenURL reports whether s is a web URL without credentials. Every node would store such
-// credentials and show them in errors.
+// isTokenURL reports whether s is an HTTP or HTTPS URL without credentials. Credentials are not allowed,
+// because every node would store them and show them in errors.
 func isTokenURL(s string) bool {
 	u, err := url.Parse(s)
 	return err == nil && isWebURL(s) && u.User == nil && !slices.ContainsFunc(slices.Collect(maps.Keys(u.Query())), credential.MatchString)
 }
 
-// secret accepts only a reference, because every node would store and display a literal secret.
+// secret parses a field that must be a reference to an environment variable. It rejects a literal secret,
+// because every node would store and display it.
 func (p *parser) secret(to *Secret) func(at string, raw []byte) {
 	return func(at string, raw []byte) {
 		var text string

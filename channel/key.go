@@ -15,7 +15,7 @@ func (ch *Channel) key(d *Delivery) (string, error) {
 		return dedup.Member.keyIn(d.Body)
 	case d.Record == nil:
 		return dedup.keyOf(d.Header.Values(dedup.Header))
-	case d.Record.Key != nil && len(d.Record.Key) == 0: // all such records would be duplicates of the first
+	case d.Record.Key != nil && len(d.Record.Key) == 0: // reject an empty key, because all records with one would be duplicates of each other
 		return "", badKey("is empty")
 	default:
 		return string(d.Record.Key), nil
@@ -56,8 +56,8 @@ var (
 	unescaper    = strings.NewReplacer(`\\`, `\`, `\"`, `"`)
 )
 
-// keyValue returns the key as a valid header value. It escapes a record's key if necessary,
-// because that can contain any bytes.
+// keyValue returns the key as a valid header value. It escapes the key if necessary, because a Kafka
+// record's key can contain any bytes.
 func (l *load) keyValue() string {
 	key := l.key
 	if !isFieldValue(key) || l.quoteKey && strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {

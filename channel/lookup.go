@@ -8,16 +8,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// lapseGrace is how long a delivery waits before it takes over a lapsed claim. After an outage of
-// the store, the claim's owner may be about to settle it, because the owner retries at intervals of
-// lastEndRetry.
+// lapseGrace is how long a delivery waits before it takes over a lapsed claim. If the store has just
+// recovered from an outage, the claim's owner may still be trying to settle it. The owner retries at
+// intervals of up to lastEndRetry, so this wait gives it several attempts.
 const lapseGrace = 4 * lastEndRetry
 
 // Lookup returns the decision that a claim would get, without making the claim.
 type Lookup func(ctx context.Context, c Claim) (Decision, error)
 
-// OtherStores are the places besides a channel's own store that may know a key. An error from
-// either rejects the delivery. Each is optional.
+// OtherStores holds lookups in the stores that may know a key, besides the channel's own store. Both
+// lookups are optional. If one returns an error, the delivery is rejected.
 type OtherStores struct {
 	// Cluster reads the replicated store, which has the keys that could not be settled elsewhere.
 	Cluster Lookup
@@ -92,8 +92,8 @@ type channelKey struct {
 	key     fsm.Fingerprint
 }
 
-// lookUpUnsettled finds a delivery that succeeded on this node, but that no store may have recorded
-// yet.
+// lookUpUnsettled reports a duplicate if a delivery with this key succeeded on this node and its
+// settlement is still pending. It does so only for a channel with the deny policy.
 func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
 	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
 		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil
@@ -101,8 +101,8 @@ func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error)
 	return Decision{Verdict: Claimed}, nil
 }
 
-// settleInCluster records a success that the channel's own store has not accepted, and reports
-// whether every node will now find it.
+// settleInCluster settles a key in the replicated store, after the channel's own store has failed to
+// settle it. It reports whether every node will now find the key.
 func (ch *Channel) settleInCluster(ctx context.Context, c Claim) bool {
 	cluster := ch.env.Replicated
 	if cluster == nil || cluster == ch.store || ch.others.Cluster == nil || !ch.adopted(fsm.KeyStores) {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// member is the path of a delivery's key in a JSON body, such as $.data.object.id.
+// member is the path of a field in a JSON body, such as $.data.object.id. The field holds a delivery's key
+// or tenant.
 type member string
 
 const memberPrefix = "$."
@@ -52,8 +53,8 @@ func (m member) bad(what string) error {
 	}
 }
 
-// valueOf returns the value of an object's member, or nil if it has none. It skips the other
-// members one at a time, because a body can have any number of them.
+// valueOf returns the value of the named member of a JSON object, or nil if there is no such member. It
+// decodes one member at a time instead of building a map, because a body can have any number of members.
 func valueOf(object []byte, name string) (value []byte) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if first, _ := d.Token(); first != json.Delim('{') {

@@ -39,7 +39,7 @@ func (c memoryClaim) expired(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
-// decide returns the decision for another claim on the key of this live one.
+// decide returns the decision for other, a new claim on the key that the unexpired claim c holds.
 func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	switch {
 	case c.settled:
@@ -135,14 +135,14 @@ func (s *MemoryStore) Lookup(_ context.Context, c Claim) (Decision, error) {
 	return Decision{Verdict: Claimed}, nil
 }
 
-// settledKey is a settled key and the rest of its window.
+// settledKey is a settled key and the time that is left of its deduplication window.
 type settledKey struct {
 	claim Claim
 	left  time.Duration
 }
 
-// settledKeys returns up to limit settled keys of a channel, and whether it has other keys.
-// It forgets the expired keys and lapsed claims that it meets.
+// settledKeys returns up to limit settled keys of a channel, and reports whether the channel has further
+// keys. It also deletes the expired keys and lapsed claims that it encounters.
 func (s *MemoryStore) settledKeys(channel string, limit int) (keys []settledKey, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -30,13 +30,14 @@ type parser struct {
 	needs fsm.Version // the log version that introduced the newest field read so far
 }
 
-// since marks a field that a log version introduced. Older nodes reject the field even if
-// it has its default value.
+// since wraps the read function of a field that log version v introduced. A configuration with that field
+// then requires v. This holds even if the field has its default value, because older nodes reject any
+// field that they do not know.
 func (p *parser) since(v fsm.Version, read func(at string, raw []byte)) func(at string, raw []byte) {
 	return func(at string, raw []byte) { p.require(v); read(at, raw) }
 }
 
-// new marks a field that [fsm.ChannelSettings] introduced.
+// new is shorthand for [parser.since] with the version [fsm.ChannelSettings].
 func (p *parser) new(read func(at string, raw []byte)) func(at string, raw []byte) {
 	return p.since(fsm.ChannelSettings, read)
 }
@@ -64,7 +65,7 @@ func (p *parser) object(at string, raw []byte, known fields, required ...string)
 	}
 }
 
-// members calls read for each member of an object, and returns their names.
+// members calls the read function for each member of a JSON object, and returns the members' names.
 func (p *parser) members(at string, raw []byte, read func(name, at string, raw []byte)) map[string]bool {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {

@@ -18,7 +18,8 @@ type signatureForm struct {
 	headers []string // headers that can hold the signature; the first one present is used
 	covered []string // headers that are signed along with the body
 	event   []string // headers that describe the event
-	// read parses header values: first the signature, and then one for each name in covered.
+	// read parses a signature. Its first value is the signature header, followed by one value for each header
+	// in the covered field.
 	read          func(values []string) (s signed, ok bool)
 	encodedSecret bool // the secret is whsec_ followed by base64
 	challenges    bool // the provider may verify the endpoint with challengeHeader
@@ -58,13 +59,14 @@ var signatureForms = map[string]signatureForm{
 	},
 }
 
-// forwarded returns the headers that a channel of this form forwards by default.
+// forwarded returns the headers that a channel for this provider forwards by default.
 func (f signatureForm) forwarded() []string {
 	return slices.Concat([]string{contentType}, f.event, f.covered, f.headers)
 }
 
-// describesEvent reports whether the provider sets a header. Such a header names the event and
-// may be signed, so it is forwarded unchanged. A nil signature has none.
+// describesEvent reports whether the named header is one that the webhook provider sets. Such a header
+// describes the event and may be signed, so it must be forwarded unchanged. The result is false if s is
+// nil.
 func (s *Signature) describesEvent(name string) bool {
 	return s != nil && slices.Contains(signatureForms[s.Form].forwarded(), name)
 }
@@ -89,8 +91,8 @@ func unixTime(text string) (time.Time, bool) {
 	return time.Unix(seconds, 0), err == nil
 }
 
-// readStripe reads t=1700000000,v1=HEX, which has a v1 for each secret during a rotation.
-// Other versions are weaker and are ignored.
+// readStripe parses a header of the form "t=1700000000,v1=HEX". During a rotation of secrets, the header
+// has one v1 entry for each secret. Entries of other versions are weaker and are ignored.
 func readStripe(values []string) (s signed, ok bool) {
 	for item := range strings.SplitSeq(values[0], ",") {
 		switch name, text, _ := strings.Cut(strings.TrimSpace(item), "="); name {
@@ -110,8 +112,8 @@ func readStripe(values []string) (s signed, ok bool) {
 	return s, s.prefix != "" && len(s.codes) > 0
 }
 
-// readStandard reads "v1,BASE64 v1,BASE64", which has a v1 for each secret during a
-// rotation. Asymmetric signatures are ignored.
+// readStandard parses a Standard Webhooks header of the form "v1,BASE64 v1,BASE64". During a rotation of
+// secrets, the header has one v1 entry for each secret. Asymmetric signatures are ignored.
 func readStandard(values []string) (s signed, ok bool) {
 	signatures, id, timestamp := values[0], values[1], values[2]
 	for item := range strings.FieldsSeq(signatures) {
@@ -124,7 +126,7 @@ func readStandard(values []string) (s signed, ok bool) {
 	return s, ok && id != "" && len(s.codes) > 0
 }
 
-// readSlack reads v0=HEX.
+// readSlack parses a header of the form "v0=HEX".
 func readSlack(values []string) (signed, bool) {
 	s, hasCode := oneCode(values[0], "v0=", hex.DecodeString)
 	at, hasTime := unixTime(values[1])

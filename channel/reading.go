@@ -7,14 +7,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ErrReplaced means that a reading has lost its source, usually because another node has taken
-// it over.
+// ErrReplaced means that a [Reading] may no longer read its source, usually because another node has taken
+// the source over.
 var ErrReplaced = errors.New("another node has taken over the partition")
 
-// Reading is this node's read of a source of records, such as a Kafka partition. The log entry
-// that stores a record's message also stores the position in the source. Each record therefore
-// counts once, even if it is read again or by another node. A Reading is not safe for
-// concurrent use.
+// Reading is this node's exclusive cursor in a source of records, such as a Kafka partition. The log entry
+// that stores a record's message also stores the position in the source. Each record is therefore stored
+// only once, even if this node or another node reads it again. A Reading is not safe for concurrent use.
 type Reading struct {
 	ch         *Channel
 	source     fsm.Fingerprint
@@ -29,8 +28,8 @@ func (ch *Channel) ReadsOnce() bool {
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
 }
 
-// Read takes over a source. It returns an [fsm.BehindError] immediately if the cluster has not
-// adopted [fsm.Marks].
+// Read makes this node the only reader of a source. It returns an [fsm.BehindError] immediately if the
+// cluster has not adopted [fsm.Marks].
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
 	if ch.env.Rules() < fsm.Marks {
 		return nil, &fsm.BehindError{}
@@ -68,9 +67,8 @@ func (r *Reading) move(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return o.Result, nil
 }
 
-// Deliver is like [Channel.Deliver] for a batch of consecutive records. It stops at the first
-// record that is not processed, and returns the result of each record up to and including that
-// one.
+// Deliver is like [Channel.Deliver] for a batch of consecutive records. It stops at the first record that
+// is not processed. It returns one result for each record up to and including that record.
 func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 	ctx, cancel := context.WithTimeout(ctx, r.ch.config.Timeout)
 	defer cancel()
@@ -84,7 +82,7 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 		err := r.outcome(&cs[n], o)
 		errs = append(errs, err)
 		if outcome, _ := OutcomeOf(err); outcome != Settled && outcome != SettledBefore {
-			for range cs[n+1:] { // these records will be delivered again
+			for range cs[n+1:] { // refund the rate limit tokens of the remaining records, which will be delivered again
 				r.ch.limiter.giveBack()
 			}
 			return errs
@@ -97,8 +95,8 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 	return errs
 }
 
-// commands returns a command for each delivery before the first one that a guard rejects, and
-// that rejection.
+// commands converts deliveries to commands, in order, until a guard rejects a delivery. It returns the
+// commands so far, and the rejection if there was one.
 func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Command, refused error) {
 	cs = make([]fsm.Command, 0, len(ds))
 	after, to := r.next, r.ch.config.Steps[0].Enqueue
@@ -148,7 +146,7 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 		return ErrReplaced
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
-	// a keyed result without an ID means that the record was processed earlier
+	// If a record has a key but its result has no message ID, the record was processed earlier.
 	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:

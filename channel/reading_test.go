@@ -94,7 +94,7 @@ func TestAReadingDetectsDuplicateKeys(t *testing.T) {
 	r.want(records(0, "a"), 3, channel.Settled)
 }
 
-// The test also checks that the reading continues from that record.
+// The test also checks that a later batch can continue from the record that was not processed.
 func TestABatchStopsAtTheFirstUnprocessedRecord(t *testing.T) {
 	t.Run("too large", func(t *testing.T) {
 		r := newReader(t, `"max_body_bytes": 4`)

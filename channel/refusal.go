@@ -64,20 +64,20 @@ func temporaryf(format string, args ...any) error { return temporaryError{fmt.Er
 func isTemporary(err error) bool {
 	var p temporaryError
 	var r *Refusal
-	return errors.As(err, &p) || errors.Is(err, context.Canceled) || // the node is shutting down
+	return errors.As(err, &p) || errors.Is(err, context.Canceled) || // a cancellation means that the node is shutting down
 		errors.As(err, &r) && (r.Status == 429 || r.Status == 503 || r.Kind == KindUnconfirmed || r.Kind == KindNotFound || isTemporary(r.Cause))
 }
 
 // public returns the error's text without the details that only an operator should see.
 func (e *StepError) public() string {
-	var transport *url.Error // its text names the server
+	var transport *url.Error // the text of a url.Error names the server, which clients must not see
 	if errors.As(e.Err, &transport) {
 		return "the server did not respond"
 	}
 	return e.Err.Error()
 }
 
-// defaultRetryAfter is the Retry-After of a refusal whose duration is unknown.
+// defaultRetryAfter is the Retry-After of a refusal if it is unknown how long the cause will last.
 const defaultRetryAfter = time.Second
 
 // NotFound returns the refusal for a channel that does not exist.
@@ -108,7 +108,8 @@ func keyReused() *Refusal {
 	}
 }
 
-// rejectedBefore repeats the final status that the first delivery of a key received.
+// rejectedBefore returns the refusal for a repeated key whose first delivery ended with a final status.
+// The refusal has that same status.
 func rejectedBefore(status int) *Refusal {
 	return &Refusal{
 		Status: status, Kind: KindFinalStatus,
@@ -116,8 +117,8 @@ func rejectedBefore(status int) *Refusal {
 	}
 }
 
-// longestInFlight caps the Retry-After of an in-flight key. The other delivery usually ends
-// long before its claim would lapse.
+// longestInFlight caps the Retry-After for a key that another delivery holds. The time until that claim
+// lapses would be too long, because the other delivery usually ends much sooner.
 const longestInFlight = 2 * time.Second
 
 func inFlight(wait time.Duration) *Refusal {

@@ -151,7 +151,7 @@ func TestRule2ASuccessIsSettledAfterARepeatHasReleasedItsKey(t *testing.T) {
 		}
 		return 200, ""
 	}
-	r.refused(keyed("k"), 500, "operation_unconfirmed") // deny reports success only for a settled key
+	r.refused(keyed("k"), 500, "operation_unconfirmed") // with the deny policy, a delivery succeeds only if its key was settled
 	if err := r.store.Release(t.Context(), repeat); err != nil {
 		t.Errorf("the repeat lost its claim: %v", err)
 	}
@@ -194,7 +194,8 @@ func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 	r.ok(keyed("failed"))
 }
 
-// The test also checks that the pending key does not block later unchecked successes.
+// The test also checks that a key whose settlement is blocked does not delay the settlement of keys behind
+// it.
 func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)
@@ -350,7 +351,7 @@ func TestRule6ARefusalByAnEarlierGuardNeverTouchesTheStore(t *testing.T) {
 			r := newRig(t, dedup, httpStep, c.field)
 			d := keyed("k")
 			if c.change == nil {
-				r.ok(keyed()) // takes the only token
+				r.ok(keyed()) // use up the rate limit's only token
 			} else {
 				c.change(d)
 			}
@@ -421,7 +422,7 @@ func TestRule7TheCalledChannelsLimitsApply(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, call)
 			r.add("inner", httpStep, field)
-			_, _ = r.channels["inner"].Deliver(t.Context(), &channel.Delivery{}) // takes a token
+			_, _ = r.channels["inner"].Deliver(t.Context(), &channel.Delivery{}) // use up a token of the inner channel's rate limit
 			r.refused(keyed(), 502, "step_failed")
 		})
 	}

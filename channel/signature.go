@@ -27,7 +27,8 @@ type Signature struct {
 	Secrets []Secret // any of them is accepted, so that secrets can be rotated
 }
 
-// signed is a parsed signature. One of its codes must be the HMAC of prefix and the body.
+// signed is a parsed signature. It is valid if one of its codes is the HMAC of the prefix field followed
+// by the body.
 type signed struct {
 	codes  [][]byte
 	prefix string    // "" if only the body is signed
@@ -67,7 +68,8 @@ func (s *Signature) read(h http.Header, now time.Time) (signed, error) {
 	return got, nil
 }
 
-// check returns the key that signed the body, or rejects the body.
+// check verifies a signature of the body against each secret. It returns the HMAC key that matches, or a
+// refusal if none does.
 func (s *Signature) check(got signed, body []byte) ([]byte, error) {
 	for _, secret := range s.Secrets {
 		key, err := s.key(secret)
@@ -90,7 +92,8 @@ func sign(key []byte, parts ...[]byte) []byte {
 	return mac.Sum(nil)
 }
 
-// key returns the HMAC key in a secret. It is never empty, because anyone could sign with that.
+// key returns the HMAC key that a secret holds. It rejects an empty key, because anyone could sign with
+// it.
 func (s *Signature) key(secret Secret) ([]byte, error) {
 	value, err := secret.Value()
 	if err != nil {
@@ -108,8 +111,7 @@ func (s *Signature) key(secret Secret) ([]byte, error) {
 	return key, nil
 }
 
-// Missing returns an error if a secret is missing or unusable on this node. A nil
-// signature has none.
+// Missing returns an error if a secret is missing or unusable on this node. It returns nil if s is nil.
 func (s *Signature) Missing() error {
 	if s == nil {
 		return nil
@@ -122,8 +124,9 @@ func (s *Signature) Missing() error {
 	return nil
 }
 
-// expectSignature makes the body authenticate a delivery, in place of an API key. It reads
-// the body first, so that a slow, unauthenticated sender uses none of the rate limit.
+// expectSignature replaces d.Authenticate, so that the signature of the body authenticates the delivery in
+// place of an API key. It reads the body now, before the rate limit is applied, so that a slow
+// unauthenticated sender holds no rate limit token.
 func (ch *Channel) expectSignature(d *Delivery) error {
 	got, err := ch.config.Signature.read(d.Header, ch.env.Now())
 	if err != nil {
@@ -150,10 +153,12 @@ func (ch *Channel) isChallenge(d *Delivery) bool {
 	return signatureForms[ch.config.Signature.Form].challenges && d.Header.Get(challengeHeader) != ""
 }
 
-// respondToChallenge proves that the channel has the secret. The Standard Webhooks extension
-// requires a response even to a request without a valid signature. That is safe, because the proof
-// uses a separate key. The channel uses the secret that signed the request, or else its last
-// secret.
+// respondToChallenge responds to an endpoint verification by proving that the channel has the secret. It
+// uses the secret that signed the request, or else the channel's last secret.
+//
+// The Standard Webhooks extension requires a response even if the request has no valid signature.
+// Responding is safe, because the proof is signed with a key derived from the secret, and not with the key
+// that signs events.
 func (ch *Channel) respondToChallenge(d *Delivery) error {
 	d.Webhook = true
 	if d.Read != nil {
@@ -162,7 +167,7 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 		}
 	}
 	s := ch.config.Signature
-	got, _ := s.read(d.Header, ch.env.Now()) // after an error, got has no codes and matches no secret
+	got, _ := s.read(d.Header, ch.env.Now()) // ignore the error: the result then has no codes, so it matches no secret
 	key, err := s.check(got, d.Body)
 	if err != nil {
 		if key, _ = s.key(s.Secrets[len(s.Secrets)-1]); key == nil {

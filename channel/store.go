@@ -13,7 +13,7 @@ type Claim struct {
 	Channel string
 	Key     fsm.Fingerprint
 	Owner   fsm.Owner
-	// SettledAs replaces Owner in the store when the claim is settled, unless it is zero.
+	// SettledAs, if it is not zero, replaces Owner in the store when the claim is settled.
 	SettledAs fsm.Owner
 
 	recurs bool // retries use the same owner, as they do for a Kafka record
@@ -56,7 +56,7 @@ var errRemoved = errors.New("the channel was deleted")
 // effect, unless the error is [fsm.ErrNotApplied].
 type Store interface {
 	Claim(ctx context.Context, c Claim, t Terms) (Decision, error)
-	// Settle keeps the key for a window from now.
+	// Settle marks the claimed key as processed, and keeps it for the given window, counted from now.
 	Settle(ctx context.Context, c Claim, window time.Duration) error
 	// Release frees the key, unless it is settled.
 	Release(ctx context.Context, c Claim) error
@@ -73,7 +73,7 @@ type ReadableStore interface {
 // EvictingStore is a store that may drop keys before their window ends.
 type EvictingStore interface {
 	Store
-	// Evictions returns an error only if the store does not respond.
+	// Evictions returns the store's current report. It returns an error only if the store does not respond.
 	Evictions(ctx context.Context) (Evictions, error)
 }
 

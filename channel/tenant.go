@@ -10,9 +10,9 @@ import (
 
 const tenantSources = "a path into the JSON body such as $.account, or the name of a header that holds no credential and does not start with Spooler-"
 
-// isTenantSource reports whether s is a valid tenant_from. It excludes credentials, because the
-// read scope reveals the names of tenants. It excludes the queue API's headers, because the API
-// rejects a delivery that has one.
+// isTenantSource reports whether s is a valid value for tenant_from. It excludes headers that hold
+// credentials, because any API key with the read scope can see the names of tenants. It also excludes the
+// queue API's Spooler- headers, because the API rejects a channel delivery that has one.
 func isTenantSource(s string) bool {
 	if strings.HasPrefix(s, memberPrefix) {
 		return isMember(s)
@@ -41,11 +41,12 @@ func (c *Config) TenantHeaders() (names []string) {
 	return names
 }
 
-// tenantFor returns the tenant of the message that a step stores. It returns "" if the delivery
-// has no valid tenant, because fairness is no reason to lose a message.
+// tenantFor returns the tenant of the message that a step stores, or "" if the delivery has no valid
+// tenant. An invalid tenant is not an error, because tenants only affect fair scheduling, which is not
+// worth losing a message for.
 func (l *load) tenantFor(to *EnqueueStep) (tenant string) {
 	switch {
-	case l.group != "": // The record comes from a calling channel, and its order takes precedence.
+	case l.group != "": // A calling channel gave the record a group. A message cannot have both, and the group's ordering matters more.
 	case to.TenantMember != "":
 		tenant, _ = to.TenantMember.keyIn(l.delivery.Body)
 	case len(l.delivery.Header[to.TenantHeader]) == 1:

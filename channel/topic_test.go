@@ -27,7 +27,7 @@ func (m *machine) subscribeTwoQueues(t *testing.T) {
 	}
 }
 
-// channelOf returns the channel "in", with its keys and its messages in the machine.
+// channelOf returns a channel named "in" that stores both its keys and its messages in m.
 func (m *machine) channelOf(t *testing.T, fields string) *channel.Channel {
 	t.Helper()
 	c, err := channel.Parse([]byte("{" + fields + "}"))

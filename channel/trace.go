@@ -28,7 +28,7 @@ func traceOf(ctx context.Context) fsm.TraceContext {
 	return fsm.ParseTraceContext(carrier.Get("traceparent"))
 }
 
-// An HTTP delivery is traced if its caller's span is sampled. For a record, the sampler
+// An HTTP delivery is traced if its caller's span is sampled. For a Kafka record, the tracer's own sampler
 // decides. Each http step has a client span, and each enqueue step has a producer span.
 
 // startRecord begins the span of a record's delivery.
@@ -55,8 +55,8 @@ func (ch *Channel) startSend(ctx context.Context, to *EnqueueStep) (context.Cont
 	))
 }
 
-// startRequest begins the span of an http step. The span is nil if the delivery is not traced.
-// It names only the server, because the URL can contain a secret.
+// startRequest begins the span of an http step. The span is nil if the delivery is not traced. The span
+// records the server's host and port but not the URL, because the URL can contain a secret.
 func (ch *Channel) startRequest(ctx context.Context, r *http.Request) (context.Context, trace.Span) {
 	if !ch.traces(ctx) {
 		return ctx, nil

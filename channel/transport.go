@@ -25,8 +25,8 @@ var ErrAccessDenied = errors.New("access was denied")
 // contain the URL's secrets.
 type OpenStore func(ctx context.Context, url string) (RemoteStore, error)
 
-// Intake is the interface of a loaded channel for an ingress. Records pass the same guards as
-// HTTP requests.
+// Intake holds the settings and functions through which an ingress delivers records to a loaded channel.
+// Records pass the same guards as HTTP requests.
 type Intake struct {
 	Channel   string
 	Node      string
@@ -39,20 +39,22 @@ type Intake struct {
 	Concurrency int
 	// Deliver returns once the delivery has an outcome. See [OutcomeOf].
 	Deliver func(ctx context.Context, d *Delivery) ([]byte, error)
-	// Read makes this node the only reader of a source, and processes each of its records
-	// exactly once. It is nil if the channel does not support that.
+	// Read makes this node the only reader of a source. The returned [Reading] processes each record of the
+	// source exactly once. Read is nil if the channel does not support exactly-once reading.
 	Read func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
-	// Mark is like Read, but for any channel: the ingress moves the position itself. The default is Read.
+	// Mark is like Read, but is available for any channel. The ingress uses the result only to store its
+	// position, with [Reading.MoveTo]. If Mark is nil, Read is used instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// ClusterID and Rules return the cluster's ID and its adopted log version. They are optional.
 	ClusterID func() string
 	Rules     func() fsm.Version
 	// Quorum returns nil if this node can reach a leader that has a quorum. It is optional.
 	Quorum func(ctx context.Context) error
-	// HTTPWith returns a client like HTTP with other TLS settings. [KafkaOAuth.CA] requires it.
+	// HTTPWith returns a client like the one in the HTTP field, but with the given TLS settings. It is
+	// required if [KafkaOAuth.CA] is set.
 	HTTPWith func(config *tls.Config) *http.Client
 }
 
@@ -63,8 +65,9 @@ type StartKafka func(config *KafkaIngress, in Intake) (Ingress, error)
 // Ingress fetches deliveries for a channel from an external source.
 type Ingress interface {
 	Status() KafkaStatus
-	// Replay delivers each existing dead letter once, until ctx ends or a letter has to wait. A
-	// letter that fails again becomes a new dead letter. Replay can be repeated at any time.
+	// Replay delivers each existing dead letter once. It stops early if ctx ends, or if the channel
+	// temporarily cannot accept a letter. A letter that fails again becomes a new dead letter. Replay can be
+	// repeated at any time.
 	Replay(ctx context.Context) Replayed
 	// Stop returns when all running deliveries have ended and their outcomes are committed. It
 	// cancels those deliveries when ctx ends.
@@ -77,7 +80,7 @@ type Replayed struct {
 	Repeats   int   // letters whose keys had been processed in the meantime
 	Failed    int   // letters that became dead letters again
 	Remaining int64 // letters from before the replay that are still left; -1 if unknown
-	Stopped   error // why letters are left; nil if none are, or if time ran out while the replay made progress
+	Stopped   error // why the replay stopped early; nil if it finished, or ran out of time while making progress
 }
 
 // Record describes a delivery that comes from a source of records instead of over HTTP.

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ErrKeysOfOthers means that the store's user may access only the keys of certain channels. The
-// store may still work for those.
+// ErrKeysOfOthers means that the store's user may access only the keys of certain channels. The store may
+// still work for those channels.
 var ErrKeysOfOthers = errors.New("the store's user may not access the keys of this channel")
 
 // Try tests a store by claiming, settling and releasing keys that belong to no channel. A
@@ -34,7 +34,7 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {
-			return nil // only a real delivery can test this store
+			return nil // the user may access only certain channels' keys, so only a real delivery can test this store
 		} else if err != nil {
 			return err
 		}

@@ -24,20 +24,20 @@ const (
 	contentEncoding = "Content-Encoding"
 )
 
-// bodyOmitted is set on the response to a delivery that succeeded although the last
-// server's response body could not be read.
+// bodyOmitted is a response header. It is set if a delivery succeeded, but the body of the last server's
+// response could not be read.
 const bodyOmitted = "Spoolraft-Body-Omitted"
 
 var (
-	// busyStatuses ask for the request to be sent again later.
+	// busyStatuses are the statuses with which a server asks for the request to be sent again later.
 	busyStatuses = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
-	// noResponseStatuses report a timeout or a broken connection, usually at a gateway.
+	// noResponseStatuses are the statuses that report a timeout or a broken connection, usually at a gateway.
 	noResponseStatuses = []int{http.StatusRequestTimeout, http.StatusBadGateway, http.StatusGatewayTimeout}
 )
 
-// Answer holds the status and headers that the client receives with the last body.
+// Answer holds the status and headers of the response to a successful delivery.
 type Answer struct {
-	Status int         // 2xx or a final status; 0 if it is not passed on
+	Status int         // the server's 2xx or final status; 0 if the step does not pass its status on
 	Header http.Header // nil for none
 }
 
@@ -51,7 +51,7 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 	for i := 0; i < len(ch.config.Steps) && !l.final; i++ {
 		err := ch.run(ctx, i, l, depth)
 		if err == nil && !l.final && i+1 < len(ch.config.Steps) {
-			err = l.unread // the next step needs the body
+			err = l.unread // an unreadable response body is a failure here, because the next step needs the body
 		}
 		if err == nil {
 			continue
@@ -87,9 +87,9 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 	}
 }
 
-// request sends the body to a server and replaces it with the response. The status alone
-// decides whether the step succeeded: after a 2xx the work is done, even if the rest of
-// the response is lost.
+// request runs an http step. It sends the body to a server, and replaces the body with the server's
+// response. The status alone decides whether the step succeeded: after a 2xx the work is done, even if the
+// rest of the response is lost.
 func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error) {
 	target, err := expand(s.URL, inURL)
 	if err != nil {
@@ -117,7 +117,8 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if span != nil {
 		span.SetAttributes(semconv.HTTPResponseStatusCode(status))
 	}
-	// A record has no client to pass an error to, so it fails and becomes a dead letter.
+	// A final 4xx status does not complete a Kafka record's delivery, because no client would see the error.
+	// The delivery fails instead, so that the record becomes a dead letter.
 	l.final = s.Answer.isFinal(status) && !(l.fromRecord && status >= 400)
 	switch {
 	case slices.Contains(busyStatuses, status):
@@ -159,7 +160,8 @@ func (l *load) noResponse(err error) error {
 	return temporaryError{err}
 }
 
-// setHeaders sets the headers of a step's request. Later ones take precedence.
+// setHeaders sets the headers of a step's request. If a header is set more than once below, the later
+// value wins.
 func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) error {
 	l.forwardTo(r)
 	w3c.Inject(ctx, propagation.HeaderCarrier(r.Header))
@@ -194,7 +196,8 @@ func (l *load) readBody(r *http.Response) ([]byte, error) {
 	return body, nil
 }
 
-// withURL replaces the URL in an error with the configured text, which contains no secrets.
+// withURL replaces the URL in an error with text, the URL as it was configured. That text has references
+// to secrets in place of their values.
 func withURL(err error, text string) error {
 	var e *url.Error
 	if errors.As(err, &e) {
@@ -203,11 +206,15 @@ func withURL(err error, text string) error {
 	return err
 }
 
-// keyForCall returns the key that a channel_call step passes to the called channel's steps. A
-// server would treat two requests with one key as duplicates, so only one recipient gets the
-// original key: this channel's own HTTP steps if they send it, and otherwise the first call. Every
-// other call gets a key that is derived from its position. All nodes must compute the same key, so
-// keys are derived only once the cluster has adopted ChannelOptions.
+// keyForCall returns the key that a channel_call step passes to the called channel's steps.
+//
+// A server would treat two requests with the same key as duplicates, so only one recipient gets the
+// delivery's original key. That recipient is this channel's own http steps if they send the key, and
+// otherwise the first channel_call step. Every other channel_call step gets a key that is derived from the
+// original key and the step's position.
+//
+// All nodes must compute the same key, so keys are derived only once the cluster has adopted
+// ChannelOptions.
 func (ch *Channel) keyForCall(step int, l *load) string {
 	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||
@@ -216,7 +223,7 @@ func (ch *Channel) keyForCall(step int, l *load) string {
 		return key
 	}
 	id := fsm.FingerprintOf(fmt.Sprintf("%s %d %s", ch.name, step, key))
-	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // a UUID of version 8, because some servers accept only UUIDs
+	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // format the key as a version 8 UUID, because some servers accept only UUIDs
 	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 

@@ -17,8 +17,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// realServer lets the rig call a server that reads a request, writes a raw response and
-// closes the connection. It returns the step and the number of requests.
+// realServer starts an HTTP server that reads a request, writes the given raw response and closes the
+// connection. It returns the configuration of a step that calls this server, and a counter of the server's
+// requests.
 func (r *rig) realServer(response string) (step string, requests *atomic.Int32) {
 	requests = new(atomic.Int32)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -178,7 +179,7 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 	uuid := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 	for _, c := range []struct {
 		steps           string
-		calls, original int // the number of requests, and the one that has the delivery's key
+		calls, original int // the number of requests, and the index of the request that carries the delivery's own key
 	}{
 		{item + "," + item, 2, 0}, {item + "," + send, 2, 1}, {send + "," + item, 2, 0}, {items + "," + items + "," + item, 5, 0},
 	} {
@@ -203,7 +204,7 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 		if all := slices.Compact(slices.Sorted(slices.Values(append(sent("b"), first...)))); len(all) != 2*c.calls {
 			t.Errorf("%s: two deliveries send the keys %v", c.steps, all)
 		}
-		r.rules = fsm.ChannelSettings // other nodes still send the delivery's key
+		r.rules = fsm.ChannelSettings // during an upgrade no keys are derived, because older nodes would send the delivery's own key
 		if old := slices.Compact(sent("a")); !slices.Equal(old, []string{"a"}) {
 			t.Errorf("%s: during an upgrade the keys are %v", c.steps, old)
 		}
@@ -220,7 +221,7 @@ func TestForwardedHeaders(t *testing.T) {
 	for name, c := range map[string]struct {
 		fields string
 		rules  fsm.Version
-		want   string // the first message, the headers of both requests, and the last message
+		want   string // the first message's attributes, both requests' header names, and the last message's attributes
 	}{
 		"none by default": {`"timeout_ms": 60000`, fsm.LastVersion, "map[] [Content-Type] [] map[]"},
 		"selected":        {`"forward_headers": ["x-tenant", "X-Absent"]`, fsm.LastVersion, "map[x-tenant:a, \uFFFD] [Content-Type X-Tenant] [X-Tenant] map[x-tenant:a, \uFFFD]"},
@@ -303,7 +304,7 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		delivery channel.Delivery
 		response string // the server's Content-Encoding
-		want     string // the first message, the request, the second message and the response
+		want     string // the first message's attributes, the request's encoding, the second message's attributes, and the response's encoding
 	}{
 		"request":  {channel.Delivery{Header: gzipped}, "", "map[content-encoding:gzip] [gzip] map[] []"},
 		"response": {channel.Delivery{}, "br", "map[] [] map[content-encoding:br] [br]"},

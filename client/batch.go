@@ -12,8 +12,8 @@ import (
 const (
 	// maxBatchItems is the server's limit on the items in one request.
 	maxBatchItems = 1000
-	// maxBatchBytes keeps a request well below the server's size limit. A single message may
-	// exceed it.
+	// maxBatchBytes keeps a request well below the server's size limit. A message that is larger than
+	// maxBatchBytes is sent in a request of its own.
 	maxBatchBytes = 8 << 20
 )
 
@@ -23,13 +23,13 @@ type Result struct {
 	Err error // nil if the message is stored
 }
 
-// SendBatch stores any number of messages, in requests of up to 1,000. A batch is not a
-// transaction: each message has its own result, at the same index. Only messages that failed
-// temporarily are retried, by the rules of [Client.Send]. The error is nil if all messages are
-// stored. Otherwise it wraps the first error among the results.
+// SendBatch stores any number of messages, in requests of up to 1,000. A batch is not a transaction: each
+// message has its own result, at the same index. Only messages that failed temporarily are retried, by the
+// rules of [Client.Send]. The error is nil if all messages are stored. Otherwise it wraps the first error
+// among the results.
 //
-// Once a message of a group has failed, the later ones of that group fail with
-// [PredecessorFailed], so the stored messages of each group form a prefix.
+// Once a message of a group has failed, the later messages of that group fail with [PredecessorFailed]. A
+// group's stored messages therefore never have a gap.
 func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message) ([]Result, error) {
 	return c.sendBatch(ctx, c.queuePath(queue)+"/send-batch", messages)
 }
@@ -66,9 +66,9 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 	return results, err
 }
 
-// SettleBatch settles any number of deliveries, in requests of up to 1,000. It returns one
-// error per delivery, in order, which is nil if that delivery was settled. The second result is
-// nil if all were settled. Otherwise it wraps the first error.
+// SettleBatch settles any number of deliveries, in requests of up to 1,000. The first result has one error
+// per delivery, in order, which is nil if that delivery was settled. The second result is nil if all
+// deliveries were settled. Otherwise it wraps the first of their errors.
 func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, error) {
 	defer beginSettlement(ctx)()
 	errs := make([]error, len(settles))
@@ -125,7 +125,7 @@ type batch struct {
 	failedGroups map[string]bool // groups with an item that failed and will not be retried
 }
 
-// failGroup stops the later items of item i's group.
+// failGroup records that item i has failed permanently, so that the later items of its group are not sent.
 func (b *batch) failGroup(i int) {
 	if group := b.group(i); group != "" {
 		b.failedGroups[group] = true
@@ -186,7 +186,7 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 			case b.failedGroups[b.group(i)]:
 			case c.again(o.err, b.effect(i)):
 				repeat, last = append(repeat, i), o.err
-			case o.err.Kind == PredecessorFailed && last != nil: // its predecessor is being retried
+			case o.err.Kind == PredecessorFailed && last != nil: // retry the item together with its failed predecessor
 				repeat = append(repeat, i)
 			default:
 				b.failGroup(i)
@@ -219,11 +219,12 @@ func (b *batch) part(items []int) []int {
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
-		k.effect = once // Every item is safe to retry, so the client can give up early on a leader that hangs.
+		k.effect = once // Every item is safe to retry, so the client may use a short timeout and fail over if the leader hangs.
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
-		// A node without a leader responds with 200 and fails each item.
+		// Check the items to decide whether to fail over, because a node without a leader responds with 200 and
+		// fails each item.
 		a.failOver = slices.ContainsFunc(outcomes, func(o itemOutcome) bool { return o.err != nil && shouldFailOver(o.err) })
 		return ok && len(outcomes) == len(items)
 	}
@@ -234,7 +235,8 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 	if k.fallback == nil || a.legacy {
 		return outcomes, nil
 	}
-	// A half-upgraded cluster accepts the request and rejects its items one by one.
+	// A partly upgraded cluster accepts the request, but rejects individual items with UpgradePending. Send
+	// those items again, with the fallback request.
 	var rejected, positions []int
 	for j, o := range outcomes {
 		if o.err == nil {

@@ -15,8 +15,9 @@ import (
 	"time"
 )
 
-// fakeQueue is a cluster with an endless backlog, for a consumer in virtual time. The test decides when each
-// handler returns and when each settlement request gets its response. Message n has the lease "n".
+// fakeQueue is a fake cluster with an endless backlog, for testing a consumer in virtual time. The test
+// decides when each handler returns and when each settlement request gets its response. Message n has the
+// lease "n".
 type fakeQueue struct {
 	t        *testing.T
 	requests chan settleRequest
@@ -24,13 +25,13 @@ type fakeQueue struct {
 
 	mu       sync.Mutex
 	receives []int           // how many messages each receive leased
-	finished []chan struct{} // by message; closing one lets its handler return
+	finished []chan struct{} // one channel per message; closing it lets that message's handler return
 }
 
 type settleRequest struct {
 	node     string
 	leases   []string
-	statuses chan map[string]int // by lease; the default is 204
+	statuses chan map[string]int // receives the response status for each lease; the default is 204
 }
 
 func consumeFakeQueue(t *testing.T, workers int) *fakeQueue {
@@ -124,7 +125,8 @@ func (q *fakeQueue) gate(message int) chan struct{} {
 	return q.finished[message]
 }
 
-// finish lets count handlers return, one after another.
+// finish lets the handlers of count messages return, one after another, starting with message number
+// first.
 func (q *fakeQueue) finish(first, count int) {
 	for n := range count {
 		close(q.gate(first + n))
@@ -147,7 +149,7 @@ func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 	return requests
 }
 
-// occupy puts as many requests in flight as it takes to make further settlements wait.
+// occupy puts the maximum number of settlement requests in flight, so that further settlements must wait.
 func (q *fakeQueue) occupy() []settleRequest {
 	q.t.Helper()
 	q.finish(0, maxSettleRequests)
@@ -172,7 +174,8 @@ func TestOneReceiveFillsTheFreeSlots(t *testing.T) {
 	}
 }
 
-// No virtual time passes in this test, so nothing in it waits for a timer.
+// No virtual time passes in this test, which proves that the consumer does not wait for a timer to free a
+// slot.
 func TestSlotIsFreeOnceItsMessageIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := consumeFakeQueue(t, 10)

@@ -93,7 +93,7 @@ func (m *Message) append(b []byte) []byte {
 	}
 	if m.KeyHash != "" {
 		b[at] |= sendFingerprint
-		b, _ = hex.AppendDecode(b, []byte(m.KeyHash)) // checked by sendBatch
+		b, _ = hex.AppendDecode(b, []byte(m.KeyHash)) // sendBatch has already validated the hex digits
 	}
 	if m.Traceparent != "" {
 		b[at] |= sendTrace
@@ -144,7 +144,7 @@ func (s *Settle) appendWithOptions(b []byte) []byte {
 	return append(b, s.Lease...)
 }
 
-// scan decodes a byte slice sequentially. The first failure sets bad and discards the remaining
+// scan decodes a byte slice sequentially. The first failure sets the bad field and discards the remaining
 // input.
 type scan struct {
 	text []byte
@@ -295,7 +295,7 @@ func readMetadataDelivery(s *scan) *Delivery {
 		d.PublishID = s.id()
 	}
 	if parts >= deliveryTopic<<1 {
-		s.fail() // The bytes of an unknown part must not become the start of the payload.
+		s.fail() // Reject unknown flags, because the fields that they announce would be mistaken for the start of the payload.
 	}
 	d.Payload = s.text
 	return d

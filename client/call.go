@@ -42,11 +42,11 @@ type call struct {
 	wait   time.Duration // how long the server may hold the request, as in a long poll
 	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // limits one attempt, not counting wait; 0 selects the timeout of the [pace]
+	timeout  time.Duration   // limits one attempt, not counting the wait field; 0 selects the timeout of the [pace]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 	fallback *call           // a simpler request to send if the cluster does not support this one
 
-	ownRateWait bool // the caller waits out a rate limit, so RateLimited is not retried
+	ownRateWait bool // the caller handles rate limits itself, so [Client.do] does not retry after RateLimited
 
 	// read decodes a 2xx response. It reports false if the response is not a valid API
 	// response, such as a page from a proxy.
@@ -62,7 +62,7 @@ type response struct {
 	status   int
 	header   http.Header
 	body     []byte
-	stream   io.ReadCloser // replaces body if the call sets stream
+	stream   io.ReadCloser // used instead of the body field if [call.stream] is set
 	attempts int
 	legacy   bool // whether this is the response to the call's fallback
 	// failOver is set by the call's read function if items of a batch might succeed on another node.
@@ -73,10 +73,10 @@ func (c *Client) inSpool(path string) string {
 	return "/v1/spools/" + url.PathEscape(c.config.Spool) + path
 }
 
-// do sends a request, and retries it after temporary failures if that cannot apply a change
-// twice. On success it returns a valid 2xx response. Every error is an [*Error]. If any attempt
-// had an unknown outcome, so does the error, because that attempt may have taken effect or may
-// still do so.
+// do sends a request, and retries it after temporary failures if a retry cannot apply a change twice. On
+// success it returns a valid 2xx response. Every error is an [*Error]. If any attempt had an unknown
+// outcome, the error's outcome is also [Unknown], because that attempt may have taken effect or may still
+// do so.
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	var attempts attemptLog
 	for p := c.newPace(); ; {
@@ -107,8 +107,8 @@ func (l *attemptLog) record(e *Error, p *pace) {
 	l.unknown = l.unknown || e.Outcome == Unknown
 	l.withoutReceipt = l.withoutReceipt || !e.repeatable
 	if e.Kind == StaleToken && !l.withoutReceipt && time.Since(p.start) < receiptWindow {
-		// If an earlier attempt had succeeded, the server would have remembered it and reported
-		// success again.
+		// No earlier attempt took effect. If one had, the server would have remembered it and reported success
+		// again instead of StaleToken.
 		l.unknown = false
 	}
 }
@@ -150,9 +150,9 @@ func (c *Client) newPace() *pace {
 	return &pace{c: c, start: time.Now(), timeout: min(c.firstTimeout, c.config.Timeout), pause: firstPause, attempts: 1}
 }
 
-// next waits until the next attempt is due, and reports false if the client must give up
-// instead. It moves to an untried node immediately, and pauses after a full round over the
-// nodes. If retries are off, there is only one round.
+// next waits until the next attempt is due, and reports false if the client must give up instead. There is
+// no pause before failing over to a node that has not been tried in this round. After a full round over
+// the nodes, next pauses. If retries are off, there is only one round.
 func (p *pace) next(ctx context.Context, e *Error) bool {
 	var wait time.Duration
 	tried := p.attempts
@@ -210,7 +210,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // attempt sends the request once, to the current node or directly to the leader.
 func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Error) {
 	if strings.HasPrefix(k.path, faultsPath) {
-		c.shortcut.stop() // Fault rules belong to one node, so requests must keep going to that node.
+		c.shortcut.stop() // Stop routing requests to the leader, because fault rules apply only on the node that received them.
 	}
 	node := c.node.Load()
 	current := c.nodes[int(node)%len(c.nodes)]
@@ -232,8 +232,8 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 	case err == nil || err.Status != 0 && !err.foreign:
 		c.reachedCluster.Store(true)
 	case err.foreign && !busy(err.Status) && !c.reachedCluster.Load():
-		// No node has ever responded, so this is probably an unrelated server rather than a
-		// proxy in front of the cluster.
+		// No spoolraft node has ever responded to this client. The address therefore probably belongs to an
+		// unrelated server rather than to a proxy in front of the cluster, and retrying would not help.
 		err.final = true
 		err.Message += " Check the API address."
 	}
@@ -255,8 +255,9 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout+k.wait)
 	defer cancel()
-	// A request has certainly reached no server only if the transport tried to get a connection
-	// and failed. A custom transport may not report these events.
+	// Track whether the transport tried to get a connection and whether it got one. Only if it tried and
+	// failed is it certain that the request reached no server. A custom transport may not report these events,
+	// so their absence proves nothing.
 	var asked, connected atomic.Bool
 	_, reportsConnections := c.config.Transport.(*http.Transport)
 	asked.Store(reportsConnections)
@@ -288,7 +289,7 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response,
 	return a, nil
 }
 
-// exchange sends a request. It returns an error if a transport that the user supplied panics.
+// exchange sends a request. If a user-supplied transport panics, exchange converts the panic to an error.
 func (c *Client) exchange(req *http.Request) (res *http.Response, err error) {
 	if c.config.Transport == sharedTransport() {
 		return c.http.Do(req)
@@ -304,7 +305,7 @@ func (c *Client) request(ctx context.Context, node string, k call) (*http.Reques
 	if len(k.query) > 0 {
 		target += "?" + k.query.Encode()
 	}
-	// An empty body still declares its length.
+	// Compare with nil instead of checking the length, so that an empty body is still sent with its length.
 	var body io.Reader
 	if k.body != nil {
 		body = bytes.NewReader(k.body)
@@ -350,7 +351,7 @@ func fetch[T any](ctx context.Context, c *Client, k call) (v T, err error) {
 // withJSON returns the call with v as its JSON body.
 func (k call) withJSON(v any) call {
 	k.header = http.Header{"Content-Type": {"application/json"}}
-	k.body, _ = json.Marshal(v) // The types of this package always encode.
+	k.body, _ = json.Marshal(v) // Marshaling cannot fail for the types of this package.
 	return k
 }
 

@@ -18,7 +18,8 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// No matter how a callback fails, the only worker settles its message and continues.
+// However a callback fails, the consumer's single worker must settle its message and continue with the
+// next one.
 func TestFailingCallbacks(t *testing.T) {
 	t.Parallel()
 	for how, fail := range map[string]func(*testing.T){
@@ -37,7 +38,7 @@ func TestFailingCallbacks(t *testing.T) {
 					c.Spool, c.OnRetry = s.name, func(*client.Error) { fail(t) }
 					c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
 						res, err := http.DefaultTransport.RoundTrip(r)
-						// The first message is leased by now.
+						// Drop the response to the first receive, after the server has leased the first message.
 						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 {
 							res.Body.Close()
 							if how != "block" {
@@ -57,7 +58,7 @@ func TestFailingCallbacks(t *testing.T) {
 					return nil
 				},
 			}
-			if how == "goexit" { // OnDeliveryError is called instead of OnError.
+			if how == "goexit" { // In this case, also test OnDeliveryError, which is called instead of OnError.
 				consumer.OnDeliveryError = func(*client.Delivery, error) { fail(t) }
 			}
 			consume(t, consumer, func(s client.Stats) bool { return s.AckedTotal == 1 })

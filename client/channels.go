@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Configured is a channel or a connector with its configuration. State and Reason describe
-// a channel on the node that responded.
+// Configured is a channel or a connector with its configuration. For a channel, the State and Reason
+// fields give its state on the node that responded.
 type Configured struct {
 	Name      string          `json:"name"`
 	Version   uint64          `json:"version"` // changes with every update
@@ -34,8 +34,8 @@ type ChannelStatus struct {
 	Warning string `json:"warning,omitempty"` // a risk that has caused no failure yet, such as a Redis that can evict keys
 }
 
-// ChannelKafka is the status of a channel's Kafka topics. The current figures come from the
-// brokers. The totals count events on the responding node since it loaded the channel.
+// ChannelKafka is the status of a channel's Kafka topics. The fields that end in Total count events on the
+// responding node since it loaded the channel. The other figures come from the brokers.
 type ChannelKafka struct {
 	TopicLag                *int64   `json:"topicLag"` // records that the consumer group has yet to commit; nil if unknown
 	UnreadPartitions        int      `json:"unreadPartitions"`
@@ -73,8 +73,8 @@ type Replay struct {
 	Stopped   string `json:"stopped"`   // why the replay stopped early; empty if it finished or only ran out of time
 }
 
-// replayWait covers the time that a server spends on one replay request, including its last
-// delivery.
+// replayWait is added to the timeout of a replay request. It covers the time that the server spends
+// replaying, including the last delivery.
 const replayWait = time.Minute
 
 const (
@@ -107,8 +107,8 @@ func (c *Client) ChannelStatus(ctx context.Context, name string) (ChannelStatus,
 	return fetch[ChannelStatus](ctx, c, call{method: http.MethodGet, path: channels + "/" + url.PathEscape(name) + "/status"})
 }
 
-// ReplayChannel passes the dead letters of a channel's Kafka topics through the channel again,
-// for up to half a minute. Call it again while some remain.
+// ReplayChannel passes the dead letters of a channel's Kafka topics through the channel again, for up to
+// half a minute. Call it again while [Replay.Remaining] shows that dead letters remain.
 func (c *Client) ReplayChannel(ctx context.Context, name string) (Replay, error) {
 	return fetch[Replay](ctx, c, call{effect: everyTime, method: http.MethodPost, path: channels + "/" + url.PathEscape(name) + "/replay", wait: replayWait})
 }
@@ -123,8 +123,9 @@ func (c *Client) Connector(ctx context.Context, name string) (Configured, error)
 	return fetch[Configured](ctx, c, call{method: http.MethodGet, path: connectors + "/" + url.PathEscape(name)})
 }
 
-// DeleteConnector deletes a connector. Channels that use it are quarantined until they use
-// another one, except those with the allow policy on a single node.
+// DeleteConnector deletes a connector. Channels that use it are quarantined until they are configured with
+// another connector. In a single-node cluster, channels with the allow policy instead keep their keys in
+// memory.
 func (c *Client) DeleteConnector(ctx context.Context, name string) error {
 	return c.unconfigure(ctx, connectors, name)
 }

@@ -28,12 +28,12 @@ type Config struct {
 	Key   string // the API key
 	Spool string // DefaultSpool if empty
 
-	// InOrder starts with the first node. By default a client starts with a random
+	// InOrder makes the client start with the first address in Nodes. By default a client starts with a random
 	// node, so that many clients spread over the cluster.
 	InOrder bool
-	// IgnoreLeader sends all requests to one node until that fails. By default, a client that
-	// writes through a follower looks for the leader among Nodes, in the background, and then
-	// sends and settles messages there to save a round trip.
+	// IgnoreLeader makes the client send all requests to one node until that node fails. By default, a client
+	// that writes through a follower looks for the leader among Nodes in the background. It then sends and
+	// settles messages directly at the leader, which saves a round trip.
 	IgnoreLeader bool
 
 	// Timeout limits one attempt, not counting the wait of a receive. Zero selects
@@ -46,13 +46,12 @@ type Config struct {
 	RetryFor time.Duration
 	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
-	// Repeatable uses receive keys and repeatable settlements even if RetryFor is
-	// negative, for programs with their own retry loop. Other clients always use them.
+	// Repeatable makes the client use receive keys and repeatable settlements even if RetryFor is negative. It
+	// is for programs with their own retry loop. A client whose retries are on always uses both features.
 	Repeatable bool
 
-	// Transport carries the requests, for example with custom certificates. If it is nil, the
-	// client uses a transport that all clients share. A panic in it counts as a lost
-	// connection.
+	// Transport carries the requests, for example with custom certificates. If it is nil, the client uses a
+	// transport that all clients share. A panic in the transport counts as a lost connection.
 	Transport http.RoundTripper
 }
 
@@ -72,16 +71,16 @@ type Client struct {
 type clusterState struct {
 	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
 	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // when to check for an upgrade next; nil unless [Client.isLegacy]
+	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster was upgraded; nil unless [Client.isLegacy] is true
 	shortcut       shortcut
 }
 
-// WithRetries returns a client that retries for the duration retryFor, and calls onRetry, which may be
-// nil, before each retry. It tries the next node if one does not respond within failoverAfter. That
-// limit doubles with each round over the nodes, up to [Config.Timeout]. Both durations must be
-// positive.
+// WithRetries returns a copy of c with different retry settings. The copy retries for the duration
+// retryFor, and calls onRetry, which may be nil, before each retry. It tries the next node if a node does
+// not respond within failoverAfter. That limit doubles with each round over the nodes, up to
+// [Config.Timeout]. Both durations must be positive.
 //
-// The two clients share what they learn about the cluster, such as which node responds.
+// The copy and c share what they learn about the cluster, such as which node responds.
 func (c *Client) WithRetries(retryFor, failoverAfter time.Duration, onRetry func(*Error)) *Client {
 	derived := *c
 	derived.firstTimeout = failoverAfter
@@ -112,7 +111,7 @@ func New(config Config) (*Client, error) {
 	config.Repeatable = config.Repeatable || config.RetryFor > 0
 	c := &Client{config: config, clusterState: new(clusterState), firstTimeout: config.Timeout, http: &http.Client{
 		Transport: config.Transport,
-		// Following a redirect could apply a change twice or drop its key.
+		// Do not follow redirects, because doing so could apply a change twice or drop the request's key.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	for _, address := range config.Nodes {
@@ -144,11 +143,12 @@ func parseNode(address string) (string, error) {
 const (
 	// dialTimeout is short because the client can try another node.
 	dialTimeout = 3 * time.Second
-	// idleConns is how many unused connections to one node are kept. It exceeds any likely
-	// concurrency, because the pool holds only connections that were once needed together.
+	// idleConns is the maximum number of idle connections to one node. It is set above any likely concurrency.
+	// The high limit wastes nothing, because the pool holds only connections that were once in use at the same
+	// time.
 	idleConns = 10_000
-	// idleTimeout is shorter than the server's, so that a request rarely picks a connection
-	// that the server is closing.
+	// idleTimeout is shorter than the server's idle timeout, so that a request rarely picks a connection that
+	// the server is closing.
 	idleTimeout = time.Minute
 )
 

@@ -91,8 +91,8 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return a.stream, nil
 }
 
-// ConfirmBackup reports that a backup is safely stored. The node exports the time as a metric,
-// so that an alert can fire when backups stop.
+// ConfirmBackup tells the cluster that a backup is safely stored. The node exports the time of the
+// confirmation as a metric, so that an alert can fire when backups stop.
 func (c *Client) ConfirmBackup(ctx context.Context) error {
 	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: clusterPath + "/backup/confirm", read: noBody(http.StatusNoContent)})
 	return err
@@ -146,8 +146,8 @@ func (c *Client) RemoveNode(ctx context.Context, node, instance string) error {
 	return err
 }
 
-// TransferLead transfers leadership to the named node, or to any suitable node if to is empty.
-// It returns the new leader's name.
+// TransferLead transfers leadership to the node that the to argument names, or to any suitable node if
+// that argument is empty. It returns the new leader's name.
 func (c *Client) TransferLead(ctx context.Context, to string) (leader string, err error) {
 	q := url.Values{}
 	set(q, "to", to)

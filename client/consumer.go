@@ -16,8 +16,9 @@ import (
 const DefaultDrainFor = 30 * time.Second
 
 const (
-	// pollWait is how long one receive waits. It is short because a shutdown lets receives
-	// finish: a cancelled one may still lease a message.
+	// pollWait is how long one receive waits for a message. It is short, because a shutdown waits for receives
+	// in progress to finish. A shutdown does not cancel them at once, because a cancelled receive may still
+	// lease a message.
 	pollWait = 2 * time.Second
 	// failoverAfter is how long a consumer waits for an unresponsive node before it tries the
 	// next one.
@@ -29,21 +30,22 @@ const (
 	maxRatePause = 10 * time.Second
 	// defaultAbandonAfter is the default of [Consumer.AbandonAfter].
 	defaultAbandonAfter = 2 * time.Second
-	// settleGrace is how long a settlement is still tried after the drain deadline or the end of its lease.
+	// settleGrace is how long the consumer keeps trying to settle a message after the drain deadline has
+	// passed or the lease has ended.
 	settleGrace = 5 * time.Second
 	// maxHeld limits the failed messages that the consumer keeps leased during their backoff, on a
 	// cluster that cannot delay a nack. These messages do not occupy a worker.
 	maxHeld = 1000
 )
 
-// Consumer receives messages from a queue and passes each to a handler, renewing the lease
-// while the handler runs. Delivery is at least once, so the handler must be idempotent.
+// Consumer receives messages from a queue and passes each to a handler, renewing the lease while the
+// handler runs. Delivery is at least once, so the handler must be idempotent.
 //
-// One receive fills all idle workers, and concurrent settlements share a request. A message is leased
-// only if a worker is idle, and nothing waits for a batch to fill.
+// One receive request fetches messages for all idle workers, and concurrent settlements share a request. A
+// message is leased only if a worker is idle, and the consumer never waits for a batch to fill.
 //
-// No callback can stop a consumer. It survives a panic or runtime.Goexit in any of them, and
-// waits at most two seconds for those other than Handle.
+// No callback can stop a consumer. The consumer survives a panic or runtime.Goexit in any callback, and
+// waits at most two seconds for each callback other than Handle.
 type Consumer struct {
 	Client *Client
 	Queue  string
@@ -69,13 +71,13 @@ type Consumer struct {
 	// deadline. The consumer then settles the message while the handler still runs, and the
 	// worker moves on. The default is two seconds.
 	AbandonAfter time.Duration
-	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. It is how long
-	// the messages of a crashed process wait for redelivery, at most a year. Zero selects the
-	// queue's lease timeout.
+	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. If the process crashes, its
+	// messages wait this long before they are delivered again. The maximum is a year. Zero selects the queue's
+	// lease timeout.
 	LeaseFor time.Duration
-	// Backoff returns the delay before a failed message is retried, at most a week. If it is nil
-	// or fails, the queue's retry backoff applies, or without one an exponential backoff with
-	// jitter from one second to five minutes.
+	// Backoff returns the delay before a failed message is retried. The maximum is a week. If Backoff is nil
+	// or fails, the queue's retry backoff applies. If the queue has none, the delay grows exponentially from
+	// one second to five minutes, with jitter.
 	Backoff func(d *Delivery, err error) time.Duration
 }
 
@@ -93,14 +95,13 @@ type consumerRun struct {
 	leaseForIgnored sync.Once
 }
 
-// Run consumes until ctx ends. It then stops receiving, lets running handlers finish,
-// settles their messages and returns nil. After DrainFor it cancels the remaining handlers
-// and releases their messages without counting a retry. It waits at most AbandonAfter
-// for handlers that ignore their context.
+// Run consumes until ctx ends. It then stops receiving, lets running handlers finish, settles their
+// messages and returns nil. After DrainFor it cancels the remaining handlers and releases their messages
+// without counting a retry. It waits at most AbandonAfter for handlers that ignore their context.
 //
-// Run outlasts outages, rate limits and a suspended spool. If the cluster rejects receives
-// permanently, because the queue is missing or the API key is invalid, Run shuts down in the
-// same way and returns that error.
+// Run keeps going through outages, rate limits and the suspension of its spool. If the cluster rejects
+// receives permanently, because the queue is missing or the API key is invalid, Run shuts down in the same
+// way and returns that error.
 func (c *Consumer) Run(ctx context.Context) error {
 	if c.Client == nil || c.Handle == nil {
 		return errors.New("a Consumer needs a Client and a Handle function")
@@ -146,9 +147,10 @@ func (c *Consumer) Run(ctx context.Context) error {
 	}
 }
 
-// next polls for up to count messages with one receive key. It returns when it gets some, when it knows
-// that no attempt leased any, or when the shutdown begins. If the queue is rate limited, next waits until
-// the limit allows another delivery, and then returns [RateLimited].
+// next polls for up to count messages, and uses the same receive key for all attempts. It returns when it
+// gets messages, when it is certain that no attempt leased a message, or when the shutdown begins. If the
+// queue is rate limited, next waits until the limit allows another delivery, and then returns
+// [RateLimited].
 func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
@@ -182,7 +184,8 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 	return nil, nil
 }
 
-// poll makes one receive. It also reports whether that took more than one attempt.
+// poll makes one receive request. The retried result reports whether the request took more than one
+// attempt.
 func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int) (deliveries []*Delivery, retried bool, err error) {
 	o := ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease)}
 	k := c.receiveCall(r.Queue, "/recv", o)
@@ -190,8 +193,9 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		k = c.receiveBatchCall(r.Queue, count, o)
 	}
 	k = k.keyed(key)
-	// A legacy cluster gets single receives. Its batches lack the creation time, and without a receive key,
-	// one lost response would cost every message of a batch a retry.
+	// On a legacy cluster, receive one message at a time, for two reasons. First, that cluster's batch
+	// responses lack the creation time. Second, it has no receive keys, so one lost response would use up a
+	// retry of every message in the batch.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	k.read = func(a *response) (ok bool) {
@@ -210,18 +214,19 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 			}
 		}
 		d.legacy, d.queueBackoff = a.legacy, a.header.Get(headerBackoff) == "true"
-		if !d.LeaseExpiresAt.IsZero() { // The leases were granted together, and none has been renewed yet.
+		if !d.LeaseExpiresAt.IsZero() { // All leases of this response were granted at the same time, and none has been renewed yet.
 			d.left = max(a.until(d.LeaseExpiresAt)-time.Since(arrived), time.Millisecond)
 		}
-		if len(deliveries) > 1 { // A handler that keeps its payload must not keep the whole response in memory.
+		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.
 			d.Payload = bytes.Clone(d.Payload)
 		}
 	}
 	return deliveries, a.attempts > 1, nil
 }
 
-// fastFailoverClient returns a client for requests that must finish before a lease or a
-// shutdown ends. The client does not wait for OnRetry to return.
+// fastFailoverClient returns a client that tries the next node after firstTimeout. It is for requests that
+// must finish before a lease or a shutdown ends. The returned client calls OnRetry in the background, so
+// that a slow callback cannot delay a retry.
 func (r *consumerRun) fastFailoverClient(firstTimeout time.Duration) *Client {
 	var onRetry func(*Error)
 	if own := r.Client.config.OnRetry; own != nil {
@@ -290,7 +295,8 @@ func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
 		l.settle(nack)
 		return
 	}
-	// A legacy cluster cannot delay a nack, so the message waits here under its lease.
+	// A legacy cluster cannot delay a nack, so the consumer keeps the message leased during the backoff and
+	// nacks it afterwards.
 	r.held <- struct{}{}
 	r.tasks.Go(func() {
 		sleep(r.receiving, delay)

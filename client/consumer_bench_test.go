@@ -17,7 +17,8 @@ import (
 var benchNodes = flag.String("nodes", "", "comma-separated API addresses of a cluster that accepts any key, for BenchmarkConsumer (default: a node in this process)")
 
 // BenchmarkConsumer measures how fast a consumer with an empty handler drains a backlog of 256-byte
-// messages. It uses only released names, so a copy of this file also measures an earlier client.
+// messages. It uses only the client's released API, so this file can be copied into an earlier version to
+// measure that version.
 func BenchmarkConsumer(b *testing.B) {
 	for _, slots := range []int{1, 4, 16, 256} {
 		b.Run(fmt.Sprint("slots=", slots), func(b *testing.B) {
@@ -25,7 +26,8 @@ func BenchmarkConsumer(b *testing.B) {
 			queue := "bench-" + rand.Text()
 			_, err := c.CreateQueue(b.Context(), queue, client.Settings{})
 			if err == nil {
-				// The extra messages keep long polls from delaying the shutdown.
+				// Send more messages than the benchmark needs, so that no receive is waiting on an empty queue and delays
+				// the shutdown.
 				_, err = c.SendBatch(b.Context(), queue, slices.Repeat([]client.Message{{Payload: make([]byte, 256)}}, b.N+2*slots))
 			}
 			if err != nil {

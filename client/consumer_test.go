@@ -123,7 +123,7 @@ func TestConsumerStopsIfQueueIsMissing(t *testing.T) {
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
 	var given atomic.Bool
 	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice a disconnect.
+		_, _ = io.Copy(io.Discard, r.Body) // The server notices a disconnect only after it has read the body.
 		switch {
 		case !strings.Contains(r.URL.Path, "/recv"):
 			settle(w, r)
@@ -161,8 +161,8 @@ func TestLeaseExpiresWhileClusterIsUnreachable(t *testing.T) {
 	}
 }
 
-// A handler settles its own message, and a concurrent renewal finds the lease used up. That
-// must not cancel the settlement.
+// A handler settles its own message, and a concurrent renewal then fails with stale_token. The failed
+// renewal must not cancel the settlement.
 func TestRenewalDoesNotCancelSettlement(t *testing.T) {
 	var renewals atomic.Int32
 	c := delivering(t, 300*time.Millisecond, func(w http.ResponseWriter, r *http.Request) {
@@ -208,8 +208,8 @@ func TestConsumerSurvivesProxyPages(t *testing.T) {
 	}
 }
 
-// Every response that means the lease is gone cancels the handler, whether it answers the
-// consumer's renewal or the handler's own request.
+// The consumer cancels the handler after any response that means the lease is gone. This applies to
+// responses to the consumer's renewals and to the handler's own requests.
 func TestLeaseIsGone(t *testing.T) {
 	t.Parallel()
 	for kind, status := range map[string]int{"stale_token": 410, "invalid_token": 400, "spool_not_found": 404} {
@@ -243,7 +243,8 @@ func TestLeaseIsGone(t *testing.T) {
 }
 
 // Under a rate limit, the number of receives must grow with the number of messages, and not with the
-// number of workers. This holds even if the server does not let a receive wait for the limit.
+// number of workers. This must hold even for an older server, which rejects a rate-limited receive instead
+// of holding it until the limit allows a delivery.
 func TestIdleWorkersCostNothing(t *testing.T) {
 	t.Parallel()
 	const messages, workers = 30, 100

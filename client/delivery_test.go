@@ -261,7 +261,8 @@ func TestLostResponses(t *testing.T) {
 	}
 }
 
-// staleAfterLostResponse acks a lease that has ended, and loses the first response.
+// staleAfterLostResponse acks a lease that has already ended. The first attempt fails with an injected
+// 500, so the client cannot tell whether it took effect.
 func staleAfterLostResponse(s spool) error {
 	s.send(client.Message{})
 	d := s.receive("q")

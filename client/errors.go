@@ -175,8 +175,8 @@ func responseError(a *response, change bool) *Error {
 		Details Details
 	}
 	e := &Error{Outcome: outcomeOf(a.status, change), Status: a.status, RetryAfter: retryAfter(a.header)}
-	// A gateway can also respond with 503, even in JSON and after it has forwarded the request.
-	// A node's 503 always has a Retry-After header.
+	// Treat a 503 without Retry-After as coming from a gateway, because a node's 503 always has that header. A
+	// gateway's 503 can also have a JSON body, and the gateway may already have forwarded the request.
 	if json.Unmarshal(a.body, &body) != nil || body.Message == "" || a.status == http.StatusServiceUnavailable && e.RetryAfter == 0 {
 		e = foreign(a, change)
 		e.RetryAfter = retryAfter(a.header)

@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// Receive keys, repeatable settlements and failure reasons improve a request without
-// changing what it does. A legacy cluster, one with nodes that predate them, rejects such
-// a request without carrying it out. The client then sends the request's fallback.
+// Receive keys, repeatable settlements and failure reasons are optional features: they improve a request
+// without changing what it does. A legacy cluster is a cluster with nodes that predate these features. It
+// rejects a request that uses them, without carrying the request out. The client then sends the request's
+// fallback, which is the same request without the features.
 
 const (
 	paramReceiveKey = "receiveKey"
@@ -21,8 +22,8 @@ const (
 	legacyFor = 5 * time.Second
 )
 
-// withFallback returns a copy of the call, to which the caller adds optional features. If the cluster
-// rejects those, the client sends the original call instead.
+// withFallback returns a copy of k that has k as its fallback. The caller adds optional features to the
+// copy. If the cluster rejects those features, the client sends the fallback instead.
 func (k call) withFallback() call {
 	if k.fallback == nil {
 		k.fallback = new(k)
@@ -31,7 +32,7 @@ func (k call) withFallback() call {
 	return k
 }
 
-// keyed adds a receive key, unless it is empty.
+// keyed returns k with the given receive key added. If key is empty, it returns k unchanged.
 func (k call) keyed(key string) call {
 	if key != "" {
 		k = k.withFallback()
@@ -41,8 +42,8 @@ func (k call) keyed(key string) call {
 	return k
 }
 
-// repeatable asks the server to remember the settlement, so that a retry gets the same result. It does
-// so only if the client is configured for that.
+// repeatable returns k with a parameter that asks the server to remember the settlement, so that a retry
+// gets the same result. If [Config.Repeatable] is off, it returns k unchanged.
 func (c *Client) repeatable(k call) call {
 	if c.config.Repeatable {
 		k = k.withFallback()
@@ -79,7 +80,8 @@ func unsupported(e *Error) bool {
 	return e != nil && !e.foreign && (e.Kind == UpgradePending || e.Kind == UnknownHeader || e.Status == http.StatusBadRequest && e.Kind == "")
 }
 
-// attemptOrFallback makes one attempt, in the best form that the cluster supports.
+// attemptOrFallback makes one attempt at a request. If the cluster does not support the request's optional
+// features, it sends the request's fallback instead.
 func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*response, *Error) {
 	if k.fallback == nil {
 		return c.attempt(ctx, p, k)
@@ -95,8 +97,8 @@ func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*respo
 	fallback.read = k.read
 	a, err := c.attempt(ctx, p, fallback)
 	if err != nil {
-		// The rejection may be due to the caller's mistake, so it does not prove that the cluster is a
-		// legacy one.
+		// The fallback failed too, so the first rejection may have been the caller's mistake. Do not mark the
+		// cluster as legacy.
 		return nil, err
 	}
 	if !known {

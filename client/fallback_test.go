@@ -79,7 +79,8 @@ func TestReleasedServer(t *testing.T) {
 		}
 	})
 
-	// A batch from this release has no creation times.
+	// The old server's batch responses have no creation times, so the consumer must receive messages one at a
+	// time.
 	t.Run("consumer-gets-creation-times", func(t *testing.T) {
 		s := newSpool(t, node, client.Settings{})
 		s.send(make([]client.Message, 8)...)
@@ -114,8 +115,8 @@ func TestReleasedServer(t *testing.T) {
 	})
 }
 
-// A half-upgraded cluster is slow to reject a feature, so the client uses the feature again
-// only after the cluster has listed it.
+// A partly upgraded cluster is slow to reject a feature, so the client uses the feature again only after
+// the cluster's list of features includes it.
 func TestUpgradeIsNoticed(t *testing.T) {
 	t.Parallel()
 	var listed, used atomic.Bool

@@ -127,8 +127,8 @@ func TestFaultyConsumer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A settlement names no queue, so the ack rules also affect other tests. Those tests
-	// tolerate it.
+	// An ack rule cannot be limited to one queue, because a settlement names no queue. The ack rules therefore
+	// also affect other tests, which tolerate these faults.
 	for _, rule := range []client.FaultRule{
 		{Fault: "drop", Operation: "receive", Queue: queue, Probability: 0.1},
 		{Fault: "500", Operation: "receive", Queue: queue, Probability: 0.1},

@@ -27,8 +27,8 @@ type connection struct {
 
 	evictions atomic.Pointer[evictions] // nil if the store has not reported any
 
-	// gate counts the deliveries that use the connection. If it rejects a delivery, the connection
-	// has already been replaced.
+	// gate counts the deliveries that use the connection. It rejects a delivery only after the connection has
+	// been replaced.
 	gate
 }
 
@@ -55,8 +55,8 @@ type link struct {
 	h       *Host
 	probe   func(context.Context, channel.Store) error // tests the store
 	tried   chan struct{}                              // closed when the first attempt to connect has ended
-	// connector is set only for a store that channels no longer write to. It is the name of a
-	// connector that still points to that store, or "".
+	// connector is set only for a store that channels no longer write to. It holds the name of a connector
+	// that still points to that store, or "" if there is no such connector.
 	connector atomic.Value
 
 	mu   sync.Mutex
@@ -89,8 +89,8 @@ func (l *link) end() {
 	}
 }
 
-// connect maintains a link for each connector that needs one. It returns the links that are now
-// obsolete.
+// connect starts a link for each new or changed connector of an external store, and keeps the links of
+// unchanged connectors. It returns the links that are now obsolete.
 func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 	h.connectors = make(map[string]*channel.Connector, len(documents))
 	kept := make(map[string]*link)
@@ -187,8 +187,8 @@ func (l *link) openStore(ctx context.Context, c *channel.Connector, open channel
 	return store, nil
 }
 
-// monitor tests a connected store periodically. A store can stop keeping keys while it still
-// responds, and a channel may have no delivery for hours that would reveal this.
+// monitor tests a connected store periodically. The tests are needed because a store can stop keeping keys
+// while it still responds. On an idle channel, no delivery might reveal that for hours.
 func (l *link) monitor(ctx context.Context, c *connection) {
 	for {
 		select {

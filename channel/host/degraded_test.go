@@ -49,8 +49,8 @@ func TestAStoreThatStopsKeepingKeysIsReported(t *testing.T) {
 	})
 }
 
-// expectReasons waits for the next test of the store, and checks the reasons that both channels
-// report.
+// expectReasons waits until the host has probed the store again. It then checks the reasons for
+// degradation that the channels "allow" and "deny" report.
 func (r *rig) expectReasons(log *bytes.Buffer, allow, deny string) {
 	r.Helper()
 	time.Sleep(30 * time.Second)
@@ -66,7 +66,7 @@ func (r *rig) expectReasons(log *bytes.Buffer, allow, deny string) {
 	}
 }
 
-// Reloading other channels must not cause extra attempts.
+// Reloading other channels must not cause extra attempts to start a failed ingress.
 func TestAFailedIngressIsRetriedOnSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, false)

@@ -12,8 +12,8 @@ import (
 // findTimeout bounds the wait for a channel that this node is about to load.
 const findTimeout = 5 * time.Second
 
-// Deliver passes a delivery to a channel and returns the last body. The error is a
-// [*channel.Refusal], or the error of one of the delivery's check functions.
+// Deliver passes a delivery to the named channel, and returns the body as it is after the last step. The
+// error is a [*channel.Refusal], or the error of one of the delivery's check functions.
 func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error) {
 	for {
 		x := h.table.Load().channels[name]
@@ -41,12 +41,12 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.logStepFailure(x, err)
 			return body, err
-		} // otherwise the connection has just been replaced, so look the channel up again
+		} // If enter failed, the connection has just been replaced, so look the channel up again.
 	}
 }
 
-// deliverRecord is like Deliver for an ingress, which is bound to one loaded instance of its
-// channel.
+// deliverRecord is like Deliver, for a record from an ingress. It does not look the channel up by name,
+// because an ingress belongs to one loaded instance of its channel.
 func (h *Host) deliverRecord(ctx context.Context, conn *connection, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
 	if conn != nil {
 		if !conn.enter() {
@@ -80,8 +80,8 @@ func (h *Host) deliver(ctx context.Context, ch *channel.Channel, d *channel.Deli
 // stepLogInterval is the minimum time between log lines about a channel's failing steps.
 const stepLogInterval = time.Minute
 
-// logStepFailure logs why a step failed. The client does not get the full error, because it
-// names servers.
+// logStepFailure logs why a step failed. Only the log has the full error. The client gets a shorter
+// message, because the full error names servers.
 func (h *Host) logStepFailure(x *hosted, err error) {
 	var step *channel.StepError
 	last, now := x.stepLoggedAt.Load(), time.Now().UnixNano()
@@ -131,9 +131,9 @@ func (h *Host) called(name string) (*channel.Channel, bool) {
 	return x.channel, true
 }
 
-// unknownWebhook rejects a signed delivery to a channel that this node does not know. The channel
-// may be new, but the node does not ask the leader on behalf of an unauthenticated request. It
-// returns 503, which makes the sender retry.
+// unknownWebhook rejects a signed delivery to a channel that this node does not know. The channel may have
+// just been created, but the node does not ask the leader on behalf of an unauthenticated request. The
+// refusal therefore has status 503, which makes the sender retry.
 func unknownWebhook() *channel.Refusal {
 	r := quarantined()
 	r.Message = "This node has no loaded webhook channel with this name. Nothing was processed. Check the channel's name in the URL. If the channel was just created, retry after the time in Retry-After."

@@ -120,7 +120,8 @@ func markOf(clusterID string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// dial checks the IP address that a name resolves to at the time of the connection.
+// dial connects to a server. Unless the allowlist names the server, dial checks the resolved IP address
+// against the egress rules at the time of the connection.
 func (t *stepTransport) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second}
 	if !t.config.Egress.lists(address) {
@@ -143,8 +144,8 @@ func (t *stepTransport) check(address string) error {
 	return err
 }
 
-// lenient reports whether a violation only causes a warning, if its rule was added after the first
-// release.
+// lenient reports whether the node only logs a warning, instead of rejecting, when a channel violates a
+// rule that was added after the first release.
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
 // Check rejects a configuration that contains a literal secret. It is called before the

@@ -10,11 +10,11 @@ import (
 // evictions is a store's latest report about keys that it dropped early.
 type evictions struct {
 	channel.Evictions
-	noticed time.Time // when the total was last seen to grow; zero if never
+	noticed time.Time // when a check last found that Total had grown; zero if never
 }
 
-// checkEvictions asks the store about evictions. Only one goroutine calls it at a time. If
-// the store does not respond, its previous report stands.
+// checkEvictions asks the store whether it has evicted keys. Only one goroutine calls it at a time. If the
+// store does not respond, the previous report is kept.
 func (c *connection) checkEvictions(ctx context.Context) {
 	store, ok := c.store.(channel.EvictingStore)
 	if !ok {
@@ -25,11 +25,11 @@ func (c *connection) checkEvictions(ctx context.Context) {
 		return
 	}
 	now := &evictions{Evictions: report}
-	// It is unknown when the evictions before the first check happened. They count as recent,
-	// unless the store's current settings prevent evictions.
+	// The first check cannot tell when earlier evictions happened. It counts them as recent, unless the
+	// store's current settings prevent evictions.
 	evicted := report.Possible
 	if before := c.evictions.Load(); before != nil {
-		now.noticed, evicted = before.noticed, report.Total != before.Total // a restart resets the total
+		now.noticed, evicted = before.noticed, report.Total != before.Total // any difference counts, because a restart of the store resets its total
 	}
 	if evicted && report.Total > 0 {
 		now.noticed = time.Now()

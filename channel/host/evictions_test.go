@@ -92,7 +92,7 @@ func TestARealRedisThatEvictsIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.connector(server.URL() + "/0") // a new connection is checked at once
+	r.connector(server.URL() + "/0") // changing the URL opens a new connection, which checks for evictions at once
 	await.UntilState(r, "the channel is degraded", func() (bool, any) {
 		s, _ := r.host.Status("in")
 		return strings.Contains(s.Reason, "has evicted keys"), s

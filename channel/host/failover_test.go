@@ -122,9 +122,9 @@ func (tr *traffic) flow(t *testing.T, n int) {
 	await.Until(t, "deliveries continue", func() bool { now, _ := tr.progress(); return now >= before+n })
 }
 
-// TestAReplicaIsPromotedUnderLoad shows what docs/guides/channels.md says about a failover:
-// a key that Redis confirmed but had not replicated runs again under both policies, and no
-// other key does.
+// TestAReplicaIsPromotedUnderLoad checks what docs/guides/channels.md says about a Redis failover. Under
+// both policies, a delivery runs a second time if Redis had confirmed its key but not replicated it. No
+// other delivery runs twice.
 func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	for _, policy := range []string{"allow", "deny"} {
 		t.Run(policy, func(t *testing.T) {

@@ -22,8 +22,8 @@ func (g *gate) enter() bool {
 
 func (g *gate) exit() { g.users.RUnlock() }
 
-// busy reports whether a delivery is running. It can make a concurrent enter fail, so call it
-// only just before shut.
+// busy reports whether a delivery is running. It can make a concurrent [gate.enter] fail, so call it only
+// just before [gate.shut].
 func (g *gate) busy() bool {
 	if !g.users.TryLock() {
 		return true
@@ -32,7 +32,8 @@ func (g *gate) busy() bool {
 	return false
 }
 
-// shut rejects new deliveries and waits for the others. It reports whether the gate was open.
+// shut makes the gate reject new deliveries, and waits for the running deliveries to end. It reports
+// whether the gate was open.
 func (g *gate) shut() (wasOpen bool) {
 	g.users.Lock()
 	defer g.users.Unlock()

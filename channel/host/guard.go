@@ -5,10 +5,12 @@ import (
 	"runtime/debug"
 )
 
-// guarded converts a panic in run to an error. Every node loads the same configurations, also
-// after a restart, so a library that panics on one of them would otherwise crash the whole
-// cluster. With an error, the result is always the zero value and never an interface that holds
-// a nil pointer.
+// guarded calls the run function, and converts a panic to an error. Every node loads the same
+// configurations, also after a restart. Without this guard, a library that panics on one configuration
+// would therefore crash the whole cluster.
+//
+// If guarded returns an error, its result is always the zero value, and never an interface that holds a
+// nil pointer.
 func guarded[T any](h *Host, run func() (T, error)) (result T, err error) {
 	defer func() {
 		if p := recover(); p != nil {

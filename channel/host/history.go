@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// recordTimeout bounds how long a change of a history delays the loading of channels.
+	// recordTimeout bounds a write of a [storeHistory], which delays the loading of channels.
 	recordTimeout = 2 * time.Second
-	// settleMargin is added to a store's retention, for deliveries that settle after a change.
+	// settleMargin extends the time for which a previous store is checked, because a running delivery may
+	// settle its key there after the channel has switched stores.
 	settleMargin = time.Minute
 )
 
-// location identifies a key store, whichever connector names it.
+// location identifies a key store by its backend and URL, independently of any connector's name.
 type location struct {
 	Backend string `json:"backend"`
-	URL     string `json:"url,omitempty"` // secrets in it are references
+	URL     string `json:"url,omitempty"` // has references to secrets, never their values
 }
 
 var credentials = regexp.MustCompile(`://.*@`)
@@ -34,7 +35,7 @@ func (l location) same(o location) bool {
 // storeHistory lists the stores that may have keys of a channel. It is replicated as a
 // [fsm.KeyStoresDocument], so its JSON form must stay compatible.
 type storeHistory struct {
-	Generation  uint64         `json:"generation"` // the number of changes of store
+	Generation  uint64         `json:"generation"` // how often the channel has switched stores
 	Current     location       `json:"current"`
 	RetentionMs int64          `json:"retentionMs"` // the longest time for which Current may keep a key
 	Previous    []retiredStore `json:"previous,omitempty"`
@@ -42,7 +43,7 @@ type storeHistory struct {
 
 type retiredStore struct {
 	location
-	UntilMs int64 `json:"untilMs"` // when its last key expires
+	UntilMs int64 `json:"untilMs"` // when the store's last key expires, in Unix milliseconds
 }
 
 func (s retiredStore) until() time.Time { return time.UnixMilli(s.UntilMs) }
@@ -53,7 +54,8 @@ func parseHistory(document string) (s storeHistory) {
 	return s
 }
 
-// using returns the history of a channel that now keeps its keys in l.
+// using returns the history after recording that the channel now keeps its keys in l, each for at most the
+// given retention.
 func (s storeHistory) using(l location, retention time.Duration, now time.Time) storeHistory {
 	if s.Current != (location{}) && !s.Current.same(l) {
 		s.Previous = slices.DeleteFunc(slices.Clone(s.Previous), func(p retiredStore) bool { return p.same(l) || p.until().Before(now) })
@@ -84,11 +86,12 @@ func (h *Host) locationOf(config *channel.Config) (location, bool) {
 	return location{Backend: channel.BackendRaft}, true
 }
 
-// recorder keeps the replicated histories up to date during one load. Every node tries to write
-// them, and a check of the document's version lets only one write succeed.
+// recorder keeps the replicated store histories up to date during one call of [Host.load]. Every node
+// tries to write the same changes. Each write names the document's expected version, so only one of them
+// succeeds.
 type recorder struct {
 	h      *Host
-	stored map[string]fsm.DocumentInfo // the histories that update has not seen yet
+	stored map[string]fsm.DocumentInfo // the stored histories for which [recorder.update] has not been called yet
 	failed bool                        // a write must be tried again later
 }
 
@@ -100,8 +103,8 @@ func (h *Host) newRecorder(histories []fsm.DocumentInfo) *recorder {
 	return r
 }
 
-// update returns a channel's history, and replicates it if it has changed. The result is right
-// even if the write fails.
+// update returns a channel's history, and replicates it if it has changed. The returned history is correct
+// even if replicating it fails.
 func (r *recorder) update(name string, config *channel.Config) storeHistory {
 	stored := r.stored[name]
 	delete(r.stored, name)
@@ -126,16 +129,16 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	// Histories cannot be stored until the cluster has adopted KeyStores. That event triggers no
-	// reload, so record a failure to schedule a retry.
+	// Histories cannot be stored until the cluster has adopted KeyStores. The adoption does not trigger a
+	// reload, so set r.failed, which makes [Host.load] schedule a retry.
 	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)
 	defer cancel()
 	c.Kind = fsm.KeyStoresDocument
-	// A write without a version would overwrite any document. This node may be behind, so it first
-	// asks the leader whether one exists.
+	// A write with version 0 would overwrite any existing document. This node may be behind and not know of
+	// that document yet, so ask the leader first.
 	if c.Version == 0 {
 		a, err := node.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: c.Kind, Name: c.Name})
 		if r.failed = err != nil; r.failed || a.Code == fsm.CodeOK {

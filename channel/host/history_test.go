@@ -94,7 +94,7 @@ func TestKeysSurviveEveryChangeOfStore(t *testing.T) {
 				r.startHost(r.node, redis.Open)
 				r.awaitLoaded(0)
 			}
-			if change != "memory" { // a restart forgets those keys
+			if change != "memory" { // keys in the memory store would not survive the next restart
 				keys = append(keys, policy+strings.Repeat("k", len(keys)))
 				r.expect(keys[len(keys)-1], "")
 			}
@@ -133,7 +133,8 @@ func (s *fakeRedis) Settle(ctx context.Context, c channel.Claim, window time.Dur
 	return s.MemoryStore.Settle(ctx, c, window)
 }
 
-// newFakeRedisRig returns a rig whose channel "in" has deny and keeps its keys in the store.
+// newFakeRedisRig returns a fake Redis, and a rig whose channel "in" keeps its keys there with the deny
+// policy.
 func newFakeRedisRig(t *testing.T, steps string) (*rig, *fakeRedis) {
 	r, store := &rig{T: t, node: newNode(t, false), steps: steps}, newFakeRedis()
 	r.startHost(r.node, store.open)
@@ -176,7 +177,7 @@ func TestKeysSurviveTheFirstChangeOfStoreAfterAnUpgrade(t *testing.T) {
 		r.connector("redis://h:1")
 		r.useStore("deny", "store")
 		r.expect("k", "")
-		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // this changes no document
+		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // the adoption changes no document, so it triggers no reload
 		time.Sleep(10 * time.Second)
 		r.useStore("deny", "")
 		r.expect("k", channel.KindDuplicate)
@@ -253,7 +254,7 @@ func TestDenySeesAClaimThatReachesTheOldStoreJustAfterAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, store := newFakeRedisRig(t, twoEnqueues)
 		r.useStore("deny", "")
-		time.AfterFunc(100*time.Millisecond, func() { // This is another node, which has not seen the change.
+		time.AfterFunc(100*time.Millisecond, func() { // Simulate another node that has not seen the change yet.
 			late := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k"), Owner: fsm.Owner{1}}
 			if _, err := store.Claim(t.Context(), late, channel.Terms{Window: time.Hour, Lapse: time.Minute}); err != nil {
 				t.Error(err)

@@ -25,14 +25,14 @@ type Node interface {
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	Rules() fsm.Version // returns the log version that the cluster has adopted
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	// Documents returns this node's copy of the documents. The Go channel is closed when the
-	// documents or the members change.
+	// Documents returns this node's copy of the documents of one kind. The returned Go channel is closed when
+	// the documents or the cluster's members change.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 	// Alone reports whether the cluster has no other member.
 	Alone() bool
 	ClusterID() string
-	// Upgraded reports whether the first release bootstrapped the cluster. Such a cluster still
-	// allows some configurations that newer ones reject.
+	// Upgraded reports whether the cluster was bootstrapped by spoolraft's first release. Such a cluster still
+	// allows some configurations that newer clusters reject.
 	Upgraded() bool
 }
 
@@ -45,8 +45,8 @@ type Config struct {
 	// InMemory makes memory the default key store while the node is the cluster's only member.
 	InMemory bool
 	Egress   Egress
-	// Open allows literal secrets in steps, and calls to link-local addresses and to the
-	// cluster itself. It is meant for development.
+	// Open relaxes the security rules for development. Steps may then contain literal secrets, and may call
+	// link-local addresses and the cluster itself.
 	Open   bool
 	Logger *slog.Logger
 	Tracer trace.Tracer // nil disables tracing
@@ -69,7 +69,7 @@ type Host struct {
 
 	running gate // admits deliveries until [Host.Drain]
 
-	ownCall sync.Once // limits the warning about calls to this cluster to one
+	ownCall sync.Once // ensures that a channel's call to its own cluster is logged only once
 
 	wake   chan struct{} // signals that the state of a link has changed
 	stop   chan struct{}
@@ -83,7 +83,7 @@ type Host struct {
 	stopLater context.CancelFunc
 }
 
-// table is an immutable set of channels. Its replaced channel is closed when a newer table
+// table is an immutable set of channels. The Go channel in its replaced field is closed when a newer table
 // takes over.
 type table struct {
 	channels map[string]*hosted
@@ -118,8 +118,8 @@ func newOwner() (o fsm.Owner) {
 // run loads the channels, and does so again whenever something has changed.
 func (h *Host) run() {
 	for {
-		// Read the histories first, so that none is newer than the configuration that it is
-		// compared with.
+		// Read the store histories before the configurations, so that no history is newer than the configuration
+		// that it is compared with.
 		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)
@@ -149,8 +149,8 @@ func (h *Host) requestReload() {
 	}
 }
 
-// load replaces the table, and keeps the channels that have not changed. It returns the time at
-// which it must run again, or zero.
+// load builds a new table of channels from the documents, reusing the channels that have not changed. It
+// returns the time at which load must be called again, or the zero time.
 func (h *Host) load(documents []fsm.DocumentInfo, histories *recorder) (due time.Time) {
 	old := h.table.Load()
 	now := &table{channels: make(map[string]*hosted, len(documents)), replaced: make(chan struct{})}
@@ -210,8 +210,8 @@ func (h *Host) load(documents []fsm.DocumentInfo, histories *recorder) (due time
 	return due
 }
 
-// Drain rejects new deliveries and waits for the running ones, which their channels' timeouts
-// bound. It reports whether there were any.
+// Drain rejects new deliveries and waits for the running deliveries to end. The channels' timeouts bound
+// that wait. Drain reports whether any delivery was running.
 func (h *Host) Drain() (waited bool) {
 	if waited = h.running.busy(); waited {
 		h.config.Logger.Info("the shutdown waits for running channel deliveries")

@@ -311,7 +311,7 @@ func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 	}
 	await.Until(r, "the connector has the key", func() bool {
 		c := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k")}
-		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // without terms, this claim expires at once
+		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // with zero Terms, this probing claim expires at once
 		return d.Verdict == channel.Duplicate
 	})
 }
@@ -360,7 +360,7 @@ func TestNoConfigurationCrashesANode(t *testing.T) {
 	kafka := func(c *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
 		switch c.Topics[0] {
 		case "refused":
-			return (*topic)(nil), errors.New("no such port") // the interface is not nil although the pointer is
+			return (*topic)(nil), errors.New("no such port") // this returns a non-nil interface that holds a nil pointer
 		case "panics":
 			panic("no such port")
 		default:

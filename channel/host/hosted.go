@@ -15,8 +15,8 @@ import (
 // plan changes.
 type plan struct {
 	version uint64      // the version of the channel's document
-	conn    *connection // nil if the channel needs no store or has none
-	problem problem     // why the channel cannot be loaded as configured, if anything
+	conn    *connection // nil if the channel needs no store, or its store is not available
+	problem problem     // why the channel cannot be loaded as configured; zero if it can
 	loading bool        // the connector is being tried for the first time
 
 	generation uint64 // the generation of the channel's [storeHistory]
@@ -32,7 +32,7 @@ func (p plan) same(o plan) bool {
 type hosted struct {
 	plan
 	name         string
-	config       *channel.Config  // nil if this version cannot parse the configuration
+	config       *channel.Config  // nil if this version of spoolraft cannot parse the configuration
 	channel      *channel.Channel // nil while the channel is quarantined or loading
 	previous     []previousStore
 	since        time.Time
@@ -65,7 +65,8 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	case config.Deduplication != nil:
 		p.conn, p.problem = h.storeOf(config.Deduplication)
 		p.loading = p.conn == nil && p.problem == problem{}
-		// A channel with deny must not fall back to memory, which has none of the connector's keys.
+		// A single node falls back to the memory store, unless the channel has the deny policy. That policy
+		// forbids the fallback, because the memory store has none of the connector's keys.
 		if p.problem.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
 			p.conn = h.inMemory
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// withCluster gives an ingress what it needs to keep its positions and to notice a lost quorum.
+// withCluster adds to an intake the functions that depend on the cluster. The ingress uses them to store
+// its positions in the Raft log and to notice a lost quorum.
 func (h *Host) withCluster(in channel.Intake, ch *channel.Channel) channel.Intake {
 	node := h.config.Node
 	in.Mark, in.ClusterID, in.Rules = ch.Read, node.ClusterID, node.Rules

@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// switchGrace is how long a channel waits after it is loaded, if it has recently changed its store.
-// Another node may have missed the change by a moment, and may be about to claim a key in the old
-// store.
+// switchGrace is how long a newly loaded channel with the deny policy delays deliveries, if it has
+// recently switched stores. Another node may not have seen the switch yet, and may be about to claim a key
+// in the old store. The delay lets this node's lookup find that claim.
 const switchGrace = 500 * time.Millisecond
 
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
@@ -24,7 +24,8 @@ type previousStore struct {
 	link  *link // nil for the replicated store
 }
 
-// connectPrevious returns the previous stores of a history, and adds their links to inUse.
+// connectPrevious returns the previous stores in a history whose keys have not expired. It starts a link
+// for each external store that has none, and adds the stores' links to inUse.
 func (h *Host) connectPrevious(history storeHistory, inUse map[location]*link) (stores []previousStore) {
 	for _, s := range history.Previous {
 		open := h.config.Stores[s.Backend]
@@ -46,7 +47,8 @@ func (h *Host) connectPrevious(history storeHistory, inUse map[location]*link) (
 	return stores
 }
 
-// connectorAt returns the first name of a connector that leads to a store, or "".
+// connectorAt returns the name of a connector that points to the store at l, or "" if there is none. If
+// there are several, it returns the name that sorts first.
 func (h *Host) connectorAt(l location) (first string) {
 	for name, c := range h.connectors {
 		if c != nil && l == (location{c.Backend, c.URL}) && (first == "" || name < first) {
@@ -94,8 +96,8 @@ func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	return others
 }
 
-// lookUpInCluster reads a key at the leader. It also rejects the delivery if the channel has
-// moved to a store that this node does not know yet.
+// lookUpInCluster looks up a key in the replicated store, by a read at the leader. It also rejects the
+// delivery if the channel has moved to a store that this node does not know yet.
 func (h *Host) lookUpInCluster(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
 	if h.config.Node.Rules() < fsm.KeyStores {
 		return unclaimed, nil
@@ -125,14 +127,14 @@ func storeChanged() *channel.Refusal {
 	}
 }
 
-// lookUpPrevious reads a key in the channel's previous stores. It skips one that fails, unless
-// the channel requires it.
+// lookUpPrevious looks up a key in the channel's previous stores. It skips a failing store, unless
+// [hosted.requires] reports that the channel needs that store.
 func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
 	for _, s := range x.previous {
 		d, err := unclaimed, error(nil)
 		switch {
 		case !time.Now().Before(s.until):
-		case s.link == nil && !x.config.Deduplication.Deny: // under deny, every delivery reads the cluster anyway
+		case s.link == nil && !x.config.Deduplication.Deny: // with the deny policy, the Cluster lookup has already read the replicated store
 			d, _ = h.lookUpInCluster(ctx, x, c)
 		case s.link == nil:
 		case x.requires(s):
@@ -149,13 +151,15 @@ func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (
 	return unclaimed, nil
 }
 
-// requires reports whether deliveries are rejected while a previous store fails. To stop requiring
-// such a store, for example after a failover, an operator changes or deletes its connector.
+// requires reports whether the channel rejects deliveries while the previous store s fails. It does so if
+// it has the deny policy and a connector still points to s. An operator can lift the requirement, for
+// example after a failover, by changing or deleting that connector.
 func (x *hosted) requires(s previousStore) bool {
 	return x.config.Deduplication.Deny && s.link.connector.Load() != ""
 }
 
-// lookUp reads a key once the first attempt to connect has ended, and records the store's health.
+// lookUp waits until the first attempt to connect has ended, and then looks up a key. It records the
+// result as the store's health.
 func (l *link) lookUp(ctx context.Context, c channel.Claim) (channel.Decision, error) {
 	select {
 	case <-l.tried:

@@ -32,14 +32,14 @@ var nowhere = position{Offset: -1, Epoch: noEpoch}
 // after returns the position that follows a record.
 func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch: r.LeaderEpoch} }
 
-// The metadata of a commit identifies its author. Both forms are stored in Kafka and must not
-// change.
+// The metadata of a Kafka offset commit identifies who made the commit. It has one of these two forms.
+// Both are stored in Kafka and must not change.
 const (
-	// tagPrefix is followed by the tag of the spoolraft cluster and the topic's ID.
+	// tagPrefix is followed by [ingress.clusterTag] and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag names neither a cluster nor a topic. Nodes before [fsm.ChannelOptions] recognize
-	// only this form. They treat any other as an operator's reset, and move their mark back to
-	// that commit.
+	// plainTag names neither a cluster nor a topic. Nodes that predate [fsm.ChannelOptions] recognize only
+	// this form. They treat a commit with any other metadata as an operator's reset, and move their [mark]
+	// back to that commit.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
@@ -48,8 +48,8 @@ func (i *ingress) tag(id kadm.TopicID) string {
 	return fmt.Sprintf("%s%x %x", tagPrefix, i.clusterTag(), id[:])
 }
 
-// clusterTag identifies the spoolraft cluster. It does not reveal the cluster's ID, because
-// peers use that ID to join.
+// clusterTag identifies the spoolraft cluster. It is a hash of the cluster's ID. The ID itself must not be
+// revealed, because peers use it to join the cluster.
 func (i *ingress) clusterTag() []byte {
 	sum := fsm.FingerprintOf("Kafka positions of " + i.in.ClusterID())
 	return sum[:8]
@@ -63,7 +63,7 @@ const (
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit has another cluster's tag
 	someCluster                // the commit has plainTag
-	outsider                   // an operator, another program, or a channel of an earlier release that kept no mark
+	outsider                   // the commit is by an operator, another program, or an earlier release that kept no mark
 )
 
 // commit is a consumer group's committed position in a partition.
@@ -93,8 +93,8 @@ func (i *ingress) commitOf(all kadm.OffsetResponses, at place, id kadm.TopicID) 
 	return c
 }
 
-// sameTopic reports whether a tag may belong to the topic with the given ID. A topic gets its
-// ID only when Kafka is upgraded to 2.8, so a missing ID matches every ID.
+// sameTopic reports whether a commit's tag may belong to the topic with the given ID. Topics have no ID
+// until Kafka is upgraded to 2.8, so a missing ID on either side counts as a match.
 func sameTopic(tag string, id kadm.TopicID) bool {
 	names := func(id kadm.TopicID) bool { return strings.HasSuffix(tag, fmt.Sprintf(" %x", id[:])) }
 	return id == noTopicID || names(id) || names(noTopicID)

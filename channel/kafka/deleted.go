@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// countDeleted reports offsets that Kafka deleted before the channel read them.
+// countDeleted counts and logs the offsets in the range [from, end), which Kafka deleted before the
+// channel read them.
 func (i *ingress) countDeleted(at place, from, end int64) {
 	i.count(func(stats *channel.KafkaStatus) { stats.DeletedRecords += uint64(end - from) })
 	i.warn(fmt.Errorf("offsets %d to %d of %v are gone", from, end-1, at),
@@ -24,8 +25,9 @@ type partitionID struct {
 	topicID kadm.TopicID
 }
 
-// leftover is the range of offsets that were unread when this node stopped reading a partition.
-// Only the next metadata shows whether another node continues there or the topic was deleted.
+// leftover is the range of offsets that were unread when this node stopped reading a partition. At that
+// moment, the node cannot tell whether another node will read them or the topic was deleted.
+// [ingress.countLeftovers] decides that from later metadata.
 type leftover struct {
 	from, end int64
 	since     time.Time
@@ -41,9 +43,9 @@ func (i *ingress) noteLeftover(id partitionID, from, end int64) {
 	}
 }
 
-// countLeftovers counts the leftovers of deleted topics as deleted records. It forgets a leftover
-// of any other topic once the metadata is certainly newer than the leftover, because that proves
-// that the topic was not deleted.
+// countLeftovers counts each leftover of a deleted topic as deleted records. If the topic still exists, it
+// forgets the leftover, but only once m is certainly newer than the leftover. Older metadata would not
+// prove that the topic still exists.
 func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()

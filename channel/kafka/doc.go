@@ -1,15 +1,18 @@
-// Package kafka delivers the records of Kafka topics to a channel. Each node is a member of one
-// consumer group.
+// Package kafka delivers the records of Kafka topics to a channel. Each node is a member of one consumer
+// group.
+//
+// A partition's position is stored in two places: as the group's commit in Kafka, and as a mark in the
+// Raft log. To locate a partition means to choose from these the position at which reading continues.
 //
 // These invariants hold:
 //
-//   - A position moves past a record only if the record was processed, is a known duplicate, is
-//     in the dead-letter topic, or was deleted by Kafka, which is reported. An operator's reset
-//     and "start": "newest" are the only exceptions.
-//   - A position is trusted only for the topic ID, the log history and the spoolraft cluster
-//     that it was made for. It has a leader epoch from the moment it is located.
-//   - A partition's records are processed in order: one at a time, or many at once if they
-//     share an entry of the Raft log. No partition waits for another.
+//   - A position moves past a record only if the record was processed, is a known duplicate, is in the
+//     dead-letter topic, or was deleted by Kafka. Deleted records are reported. An operator's reset and
+//     "start": "newest" are the only exceptions.
+//   - A position is trusted only for the topic ID, the log history and the spoolraft cluster that it was
+//     made for. It has a leader epoch from the moment it is located.
+//   - A partition's records are processed in order: one at a time, or many at once if they share an entry
+//     of the Raft log. No partition waits for another.
 //   - Every delivery of a record, on any node, claims its key with the same owner.
 //   - A node gives up a partition only when it is no longer processing any of its records.
 //   - A node that cannot reach a quorum soon leaves its partitions to the other nodes.

@@ -16,8 +16,8 @@ func withoutQuorum(in *channel.Intake) {
 	in.Quorum = func(context.Context) error { return fsm.ErrNotApplied }
 }
 
-// In each case, the channel is at offset 4 and has not read a record when Kafka loses all
-// records but one.
+// In each case, the channel's position is offset 4, but the channel has not read any record yet. Kafka
+// then loses all records but one.
 func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 	t.Parallel()
 	locate := func(b *lossyBroker) {
@@ -68,7 +68,7 @@ func TestAPositionGetsTheEpochOfTheRecordBeforeIt(t *testing.T) {
 	t.Parallel()
 	q, broker := fakeQueue(t, 1)
 	q.produce(0, "a", "b")
-	for _, records := range [][]string{{}, {"c"}, {"d"}} { // in epochs 1 to 3
+	for _, records := range [][]string{{}, {"c"}, {"d"}} { // produce these batches in leader epochs 1, 2 and 3
 		broker.ShufflePartitionLeaders()
 		q.produce(0, records...)
 	}

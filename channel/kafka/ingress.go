@@ -28,8 +28,8 @@ type ingress struct {
 	lastCheck lastCheck
 	replaying sync.RWMutex // each running replay holds the read lock
 
-	beginning turns           // guards begun
-	begun     map[string]bool // the topics whose starts are known to be recorded
+	beginning turns           // guards the begun map
+	begun     map[string]bool // the topics whose start positions are known to be recorded
 
 	options []kgo.Opt   // the options that all clients share
 	client  *kgo.Client // sends admin requests and produces dead letters; it joins no group
@@ -79,8 +79,8 @@ func start(config *channel.KafkaIngress, in channel.Intake, after func(time.Dura
 // tools.
 func clientID(in channel.Intake) string { return "spoolraft-" + in.Channel + "-" + in.Node }
 
-// Stop implements [channel.Ingress]. Leaving the group commits the positions, unless the broker
-// is unavailable.
+// Stop implements [channel.Ingress]. It leaves the consumer group, which commits the positions unless the
+// broker is unavailable.
 func (i *ingress) Stop(ctx context.Context) {
 	i.stop()
 	i.tasks.Wait()
@@ -98,19 +98,19 @@ func (i *ingress) run() {
 			return
 		}
 		s, err := i.join(m)
-		if err != nil { // unexpected, because start has validated the options
+		if err != nil { // unexpected, because the start function has validated the client options
 			i.warn(err, "cannot join the Kafka consumer group")
 			return
 		}
 		i.session.Store(s)
 		if s.poll(); i.working.Err() != nil {
-			return // Stop ends the session
+			return // [ingress.Stop] leaves the group
 		}
 		graceCtx, cancel := context.WithTimeout(i.working, grace)
 		s.leave(graceCtx)
 		cancel()
 		i.session.Store(nil)
-		if !sleep.For(i.working, metadataPause) { // the client serves cached metadata for this long
+		if !sleep.For(i.working, metadataPause) { // wait until the client's cached metadata has expired
 			return
 		}
 	}

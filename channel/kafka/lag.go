@@ -18,7 +18,7 @@ import (
 // checkEvery is the interval between checks of the brokers.
 const checkEvery = 10 * time.Second
 
-// lastCheck holds the results of one check of the brokers that the next check needs.
+// lastCheck holds what one call of [ingress.check] must remember for the next call.
 type lastCheck struct {
 	mu                  sync.Mutex // held during a check
 	brokers, partitions int        // the counts in Kafka's last response
@@ -32,8 +32,8 @@ type lag struct {
 	unread   int   // partitions that have no reader or could not be measured
 }
 
-// check asks the brokers for the state of the topics and updates the status. If they do not
-// provide a figure, it becomes unknown and its partitions count as unread.
+// check asks the brokers for the state of the topics and updates the status. If the brokers do not report
+// a partition's offsets, the lag becomes unknown and the partition counts as unread.
 func (i *ingress) check() {
 	last := &i.lastCheck
 	last.mu.Lock()
@@ -54,7 +54,7 @@ func (i *ingress) check() {
 	switch {
 	case err == nil:
 		last.reported = false
-	case last.reported, i.working.Err() != nil, kerr.IsRetriable(err) && !last.failed: // a leader election causes one such failure
+	case last.reported, i.working.Err() != nil, kerr.IsRetriable(err) && !last.failed: // do not log the first retriable failure, because a leader election causes one
 	default:
 		i.warn(err, "cannot measure the lag in Kafka, so records may be waiting", "group", i.config.Group)
 		last.reported = true
@@ -140,9 +140,9 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 	return l, failure
 }
 
-// noteEnd records the end of a partition that the group has assigned to this node. If the
-// client has dropped the partition, only a new client would read it. In that case noteEnd ends
-// the session and reports false.
+// noteEnd records the end offset of a partition that the group has assigned to this node. If the Kafka
+// client has dropped the partition after an error, that client will never read it again. In that case
+// noteEnd ends the session, so that a new client is created, and reports false.
 func (s *session) noteEnd(id partitionID, end int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

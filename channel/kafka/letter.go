@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// A dead letter has these headers after those of its record.
+// A dead letter has the headers of the failed record, followed by these headers.
 const (
 	errorHeader  = "Spoolraft-Error"
 	originHeader = "Spoolraft-Origin"
@@ -37,8 +37,8 @@ const (
 const (
 	// produceTimeout bounds one attempt to write a dead letter.
 	produceTimeout = 10 * time.Second
-	// maxLetterBytes is high enough that the broker, and not the client, decides what is too
-	// large.
+	// maxLetterBytes is the Kafka client's size limit for dead letters. It is high, so that the broker's limit
+	// and not the client's decides whether a letter is too large.
 	maxLetterBytes = 64 << 20
 	// letterOverhead is the allowance for the headers that a dead letter adds to its record.
 	letterOverhead = 64 << 10
@@ -77,7 +77,8 @@ func (s *session) deadLetter(r *run, record *kgo.Record, why error) bool {
 	}
 }
 
-// send produces a dead letter, and returns the parts that it had to omit.
+// send writes a dead letter to Kafka. If the letter is too large for its topic, send omits parts of the
+// record, and returns their names.
 func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, why error) (dropped string, err error) {
 	notMade := i.makeTopic(ctx, topic, record.Topic)
 	for _, dropped = range []string{dropNothing, dropBody, dropAll} {
@@ -98,8 +99,8 @@ func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, wh
 	return dropped, err
 }
 
-// letterOf builds a dead letter. Each attempt needs a new one, because the client measures a
-// record's timeout from its first attempt.
+// letterOf builds a dead letter. Each attempt to write it needs a new [kgo.Record], because the Kafka
+// client measures a record's timeout from that record's first attempt.
 func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped string) *kgo.Record {
 	letter := &kgo.Record{Topic: topic, Key: record.Key, Value: record.Value, Headers: slices.Clone(record.Headers)}
 	if dropped != dropNothing {
@@ -121,9 +122,9 @@ func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped 
 
 func originOf(r *kgo.Record) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) }
 
-// makeTopic creates a dead-letter topic, unless it exists, with a size limit that fits the
-// records of the source topic. A user without permission to create topics gets an error even if
-// the topic exists.
+// makeTopic creates a dead-letter topic, unless it exists. The new topic's size limit fits the records of
+// the source topic, which the last argument names. A Kafka user without permission to create topics gets
+// an error even if the topic exists.
 func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	if _, made := i.made.Load(topic); made {
 		return nil
@@ -133,7 +134,7 @@ func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 		text := strconv.Itoa(min(limit+letterOverhead, math.MaxInt32))
 		settings = append(settings, map[string]*string{maxBytesSetting: &text})
 	}
-	for _, s := range append(settings, nil) { // some Kafka services do not let users set the limit
+	for _, s := range append(settings, nil) { // retry without settings, because some Kafka services do not let users set the size limit
 		if _, err = i.admin.CreateTopic(ctx, -1, -1, s, topic); err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		}

@@ -140,7 +140,7 @@ func TestARecreatedDeadLetterTopicReceivesLetters(t *testing.T) {
 		t.Fatal(err)
 	}
 	await.Until(w, "a letter in another topic", func() bool {
-		w.produce(0, "b") // a letter that is written during the deletion is lost with the old topic
+		w.produce(0, "b") // keep producing, because a letter that is written during the deletion is lost with the old topic
 		id, n := state()
 		return n > 0 && id != before
 	})

@@ -18,8 +18,8 @@ var errRecreated = errors.New("the topic no longer has the ID that this node was
 const unverifiedCommit = "continuing at a Kafka offset that an earlier release committed beyond the last stored record; " +
 	"this is normal after an upgrade, but after a restore it skips records: reset the consumer group to stored_offset"
 
-// locate decides where a partition continues, and stores that position in the Raft log and in
-// Kafka before any record is processed. It retries until it succeeds or the run ends.
+// locate decides at which position to continue reading a partition. It stores that position in the Raft
+// log and in Kafka before any record is processed. It retries until it succeeds or the run ends.
 func (s *session) locate(r *run) {
 	for wait := s.newBackoff(); ; {
 		err := s.tryLocate(r.working, r.partition)
@@ -58,7 +58,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // after takeMark, no other node can store records
+	commits, err := s.fetchCommits(ctx, s.config.Group) // fetch them after takeMark, when no other node can store this partition's records any more
 	if err != nil {
 		return err
 	}
@@ -85,24 +85,26 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	return p.mark.adopt(ctx)
 }
 
-// choose decides between a partition's commit and its mark, and checks the result against the
-// log's history. It returns [nowhere] for the beginning of the partition.
+// choose returns the position at which to continue: either the partition's commit in Kafka, or its mark in
+// the Raft log. It checks that position with [ingress.keepInHistory]. It returns [nowhere] for the
+// beginning of the partition.
 func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *mark) (position, error) {
 	marked := m.position()
 	switch {
 	case c.by == noAuthor:
 	case c.by == otherCluster && m != nil, m.restored() && c.by != thisCluster && c.Offset > marked.Offset:
-		// Another spoolraft cluster processed the records up to the commit, and this cluster does
-		// not have the resulting messages.
+		// Ignore the commit. Another spoolraft cluster processed the records up to it, so this cluster does not
+		// have the resulting messages.
 		s.in.Logger.Warn("ignoring a Kafka offset that was committed for another spoolraft cluster",
 			"topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset)
 	default:
 		if c.by == someCluster && marked != nowhere && m.owner() == 0 && c.Offset > marked.Offset {
-			// Neither the commit nor the mark names its cluster. The mark is about to be
-			// overwritten, so this log line is the only record of it.
+			// Neither the commit nor the mark identifies its cluster, so the commit may belong to another cluster. Log
+			// the mark's offset, because it is about to be overwritten and an operator may need it to reset the group.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
-		// The commit is checked first, because a mark from an earlier release has no epoch.
+		// Check the commit for truncation even if the mark is further ahead, because a mark from an earlier
+		// release has no epoch to check.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
 		if err != nil || c.by == outsider || to != c.position || !markIsBetter {

@@ -12,12 +12,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// noTopicID is the topic ID that Kafka before 2.8 reports. A recreated topic looks like the old
-// one there, so such partitions have no marks.
+// noTopicID is the topic ID that Kafka before 2.8 reports. Without IDs, a recreated topic cannot be
+// distinguished from the old one, so partitions with this ID get no [mark].
 var noTopicID kadm.TopicID
 
-// sourceOf returns the name of a partition that a group reads. These names are stored in the
-// Raft log and must not change.
+// sourceOf returns the name under which the Raft log stores a consumer group's position in a partition.
+// Because these names are stored, they must not change.
 func sourceOf(cluster, group string, id kadm.TopicID, partition int32) string {
 	return fmt.Sprintf("%q %q %x %d", cluster, group, id[:], partition)
 }
@@ -47,7 +47,8 @@ func set(ctx context.Context, r *channel.Reading, value int64) error {
 	return r.MoveTo(ctx, value)
 }
 
-// mark is a partition's position in the Raft log, and therefore in every backup.
+// mark is a partition's read position as it is stored in the Raft log. Unlike a commit in Kafka, it is
+// part of every backup.
 type mark struct {
 	offset *channel.Reading
 	// origin records what the offset is valid for. Its upper 31 bits identify the spoolraft
@@ -56,23 +57,24 @@ type mark struct {
 	origin *channel.Reading
 	// self is the value that identifies this cluster in origin.
 	self int64
-	// epochs reports whether the mark stores leader epochs. It is false while the cluster may
-	// have nodes that move an offset without its epoch, because a stale epoch would look like a
-	// truncated log.
+	// epochs says whether the mark stores leader epochs. It is false while the cluster may have older nodes,
+	// which move the offset without updating the epoch. The stale epoch would then make the log look
+	// truncated.
 	epochs bool
 }
 
 const epochBits = 1<<32 - 1
 
-// takeMark takes a partition's mark over from its previous reader. It returns nil if the
-// partition cannot have one. The mark stores epochs once the cluster has adopted epochsSince.
+// takeMark makes this node the only writer of a partition's mark, in place of the partition's previous
+// reader. It returns nil if the partition cannot have a mark. The mark stores epochs once the cluster has
+// adopted the log version epochsSince.
 func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog, epochsSince fsm.Version) (*mark, error) {
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// The origin is always taken and written before the offset. If another node takes the origin
-	// over, this node can no longer record a new epoch, so it can move the offset only within the
-	// epoch that it has recorded.
+	// The origin counter is always taken and written before the offset counter. If another node takes the
+	// origin over, this node can no longer record a new epoch. This node can then move the offset only within
+	// the epoch that it has already recorded.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -101,7 +103,7 @@ func (m *mark) position() position {
 	return position{Offset: m.offset.Next(), Epoch: int32(m.origin.Next()&epochBits - 1)}
 }
 
-// restored reports whether another cluster made the mark, which means that it came from that
+// restored reports whether another cluster wrote the mark. If so, this cluster was restored from that
 // cluster's backup.
 func (m *mark) restored() bool { return m != nil && m.owner() != 0 && m.owner() != m.self }
 
@@ -113,7 +115,7 @@ func (m *mark) adopt(ctx context.Context) error {
 	return set(ctx, m.origin, m.self|m.origin.Next()&epochBits)
 }
 
-// enter records the leader epoch of the next records, before the mark moves past them.
+// enter records the leader epoch of the next records. Call it before moving the offset past those records.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
 	if !m.epochs {
 		return nil

@@ -17,8 +17,8 @@ type metadata struct {
 	topics  kadm.TopicDetails
 }
 
-// describe returns metadata that is at most [metadataPause] old. Each topic has its own error,
-// whereas package kadm fails as a whole if one topic is forbidden.
+// describe returns metadata that is at most [metadataPause] old, with a separate error for each topic. It
+// does not use package kadm, whose request fails as a whole if one topic is forbidden.
 func (i *ingress) describe(ctx context.Context, topics ...string) (metadata, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	m := metadata{topics: kadm.TopicDetails{}}
@@ -57,7 +57,7 @@ func (m metadata) available() []string {
 	return m.where(func(err error) bool { return err == nil })
 }
 
-// where returns the names of the topics whose error matches, in order.
+// where returns the sorted names of the topics for whose error the matches function returns true.
 func (m metadata) where(matches func(error) bool) (names []string) {
 	for _, t := range m.topics.Sorted() {
 		if matches(t.Err) {
@@ -67,10 +67,10 @@ func (m metadata) where(matches func(error) bool) (names []string) {
 	return names
 }
 
-// listing holds an offset for each partition that responded.
+// listing holds the offsets that the brokers returned, by partition.
 type listing struct {
 	offsets kadm.ListedOffsets
-	err     error // the reason why the other partitions did not respond
+	err     error // why the offsets of some partitions are missing
 }
 
 // list calls one of kadm's functions that list offsets, for the available topics.

@@ -21,12 +21,12 @@ const (
 type partition struct {
 	at place
 
-	// The session's mutex guards these fields. Only the current run writes position.
-	position   position // nowhere until the partition is located
+	// The session's mutex guards these fields. Only the partition's current [run] writes the position field.
+	position   position // equal to [nowhere] until the partition is located
 	committed  position
 	run        *run // nil while the partition waits for records
 	mustLocate bool // the partition must be located before it is fetched again
-	seeking    bool // the client has not been moved to position yet
+	seeking    bool // the Kafka client must still seek to the position field's offset
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
@@ -34,18 +34,18 @@ type partition struct {
 	rechecked   int64 // the offset at which a decreasing leader epoch last caused the partition to be located again
 
 	outOfRange atomic.Bool // the last fetch was outside the log
-	waiting    atomic.Bool // the record at position cannot be delivered or dead-lettered yet
+	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
 	unlocated  atomic.Bool // the last attempt to locate the partition failed
 
 	// Only the current run uses these fields.
-	mark         *mark // nil if the cluster or Kafka cannot support one
+	mark         *mark // nil if the spoolraft cluster or Kafka does not support marks
 	reportedUpTo int64 // deleted records below this offset have been counted
 }
 
 func (p *partition) moved() bool { return p.position != p.committed }
 
-// run processes the records of one poll, locates the partition if necessary, or does both. The
-// client does not fetch the partition during a run.
+// run is a background task for one partition. It processes the records of one poll, locates the partition,
+// or does both. The Kafka client does not fetch the partition during a run.
 type run struct {
 	*partition
 	working    context.Context // when it ends, the run starts no further record and stops waiting
@@ -101,8 +101,8 @@ func (s *session) relocate(p *partition) {
 	}
 }
 
-// processAll processes a batch of records, and reports whether the partition can continue after
-// it.
+// processAll processes a batch of records. It reports whether every record reached an outcome and the
+// position was stored, so that reading can continue after the batch.
 func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 	for saved := time.Now(); len(batch) > 0; {
 		n, finished := s.processSome(r, batch)
@@ -124,8 +124,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 	return true
 }
 
-// processSome processes the first records of a batch. It returns how many of them have an
-// outcome, and whether every record that it tried has one.
+// processSome processes one or more records from the start of a batch. The result n is the number of
+// records that reached an outcome. The result finished is false if a record that it tried reached none.
 func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool) {
 	if batch[0].Attrs.IsControl() || batch[0].Offset < r.position.Offset {
 		return 1, true
@@ -163,10 +163,12 @@ func (s *session) advance(p *partition, to position) {
 	p.position = to
 }
 
-// readsOnce reports whether each record is stored in the same log entry as its mark.
+// readsOnce reports whether the partition is read exactly once. That is the case if one Raft log entry
+// both stores a record's message and moves the mark.
 func (s *session) readsOnce(r *run) bool { return s.in.Read != nil && r.mark != nil }
 
-// together returns the first records of a batch that can share a log entry and a leader epoch.
+// together returns the leading records of a batch that fit into one Raft log entry and have the same
+// leader epoch.
 func together(batch []*kgo.Record) []*kgo.Record {
 	bytes := 0
 	for n, record := range batch {

@@ -56,8 +56,8 @@ func (l *partitionLog) offset(ctx context.Context, bound int64) (int64, error) {
 	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }
 
-// endOfEpoch returns the position after the last record of this epoch or an earlier one. Its
-// offset is negative if the leader does not know.
+// endOfEpoch returns the position after the last record whose leader epoch is at most epoch. The
+// position's offset is negative if the partition's leader does not know it.
 func (l *partitionLog) endOfEpoch(ctx context.Context, epoch int32) (position, error) {
 	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = l.at.partition, l.leaderEpoch, epoch
@@ -78,8 +78,8 @@ func (l *partitionLog) endOfEpoch(ctx context.Context, epoch int32) (position, e
 	return position{Offset: end.EndOffset, Epoch: end.LeaderEpoch}, kerr.ErrorForCode(end.ErrorCode)
 }
 
-// epochOf returns the epoch of the record at an offset, which is the first epoch that ends after
-// it. If there is no such record, it returns the leader's epoch.
+// epochOf returns the leader epoch of the record at an offset. It does a binary search for the first epoch
+// that ends after that offset. If there is no such record, it returns the current leader epoch.
 func (l *partitionLog) epochOf(ctx context.Context, offset int64) (int32, error) {
 	low, high := int32(0), l.leaderEpoch
 	for low < high {
@@ -97,8 +97,8 @@ func (l *partitionLog) epochOf(ctx context.Context, offset int64) (int32, error)
 	return high, nil
 }
 
-// lacks reports whether the brokers do not support a request, which is the case in some
-// Kafka-compatible services.
+// lacks reports whether the brokers lack support for a type of request. Some Kafka-compatible services do
+// not implement every type.
 func (l *partitionLog) lacks(ctx context.Context, request kmsg.Request) bool {
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, l.client)
 	if err != nil || versions.ErrorCode != 0 {

@@ -52,20 +52,21 @@ func mentions(text string, parts ...string) bool {
 	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
 }
 
-// The user gets exactly the ACLs of docs/reference/channels.md, one at a time. Each one that is
-// missing must be reported.
+// The test grants the user exactly the ACLs that docs/reference/channels.md lists, one at a time. The
+// ingress must report each ACL that is still missing.
 func TestPermissions(t *testing.T) {
 	kafkatest.Need(t)
 	t.Parallel()
 	b := kafkatest.Shared(t)
-	// Unlike t.Setenv, this works in a parallel test. No other test uses these names.
+	// Use os.Setenv, because t.Setenv does not work in a parallel test. No other test uses these variables.
 	const ca, password = channel.SecretPrefix + "LIMITED_CA", channel.SecretPrefix + "LIMITED_PASSWORD"
 	if err := errors.Join(os.Setenv(ca, b.CA.Certificate), os.Setenv(password, kafkatest.Password)); err != nil {
 		t.Fatal(err)
 	}
 	encrypted := &channel.KafkaTLS{CA: "${" + ca + "}"}
 	user := &channel.KafkaSASL{Mechanism: channel.SASLPlain, Username: kafkatest.LimitedUser, Password: "${" + password + "}"}
-	// Each case has a queue for two topics, and the second topic.
+	// The limited function returns a queue that reads two topics as the limited user, and the second of those
+	// topics.
 	limited := func(t *testing.T) (*queue, *world) {
 		t.Parallel()
 		q := newQueue(newTopic(t, 1, []string{b.Plain})).adopt()
@@ -145,7 +146,7 @@ func TestPermissions(t *testing.T) {
 
 		stops := func(cause ...string) {
 			t.Helper()
-			await.UntilState(q, "a replay that stops", func() (bool, any) { // the broker applies an ACL a moment later
+			await.UntilState(q, "a replay that stops", func() (bool, any) { // retry, because the broker applies an ACL with a short delay
 				r := i.Replay(t.Context())
 				return r.Stopped != nil && mentions(r.Stopped.Error(), cause...), r
 			})

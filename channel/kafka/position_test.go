@@ -34,15 +34,16 @@ func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	}
 }
 
-// fakeQueue reads a topic of a broker that, like Kafka 4.1, applies commits by topic name.
+// fakeQueue returns a queue that reads a topic of a fake broker. Like Kafka 4.1, that broker applies
+// commits by topic name and not by topic ID.
 func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *kfake.Cluster) {
 	t.Helper()
 	broker := newFake(t, append(options, kfake.MaxVersions(kversion.V4_0_0()))...)
 	return newQueue(newTopic(t, partitions, broker.ListenAddrs())), broker
 }
 
-// hold creates a backlog if the case needs one. It blocks deliveries once the queue has the
-// given number of messages.
+// hold does nothing unless backlog is true. In that case it blocks deliveries once the queue has capacity
+// messages, until the returned function is called.
 func (q *queue) hold(backlog bool, capacity int) (release func()) {
 	if !backlog {
 		return func() {}
@@ -66,8 +67,8 @@ func (q *queue) awaitCapacity(ctx context.Context) {
 	}
 }
 
-// awaitBegun waits until the queue holds "a b" if there is a backlog. Otherwise it waits for "a
-// b c d" and its commit.
+// awaitBegun waits for the first records to be stored. If backlog is true, it waits until the queue holds
+// "a b". Otherwise it waits until both the commit and the mark have passed all four records.
 func (q *queue) awaitBegun(backlog bool) {
 	q.Helper()
 	if backlog {
@@ -149,8 +150,8 @@ func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 	})
 }
 
-// The client itself rejects some commits for a recreated topic, so this test writes such a
-// commit directly.
+// The Kafka client rejects some commits for a recreated topic before it sends them, so this test writes
+// such a commit directly to the broker.
 func TestACommitForAnEarlierTopicIsIgnored(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
@@ -190,7 +191,8 @@ func (b *lossyBroker) flush() {
 	b.broker = newFake(b.T, kfake.DataDir(b.dir), kfake.Ports(b.port))
 }
 
-// crash loses the records since the flush, and appends others before any consumer can connect.
+// crash discards the records that were written since the last call of flush. It then appends records with
+// the given keys before any consumer can connect.
 func (b *lossyBroker) crash(newEpoch bool, keys ...string) {
 	b.broker.Close()
 	partitions := filepath.Join(b.dir, "partitions")
@@ -228,7 +230,8 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 	})
 }
 
-// Only the mark knows the log's history here, because the commit is the old cluster's.
+// The restored cluster ignores the commit, because the old cluster made it. It can therefore detect the
+// truncation only from the epoch in its mark.
 func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
@@ -275,7 +278,7 @@ func TestARestoredClusterContinuesAtItsBackup(t *testing.T) {
 		q.awaitCommitted(0, 5)
 		old.Stop(t.Context())
 		restored.consume()
-		restored.awaitStored("a b c d e") // although no new record arrives
+		restored.awaitStored("a b c d e") // the restored cluster catches up although no new record arrives
 	})
 }
 
@@ -298,8 +301,8 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	restored.awaitStored("a b c d")
 }
 
-// The previous release recognizes only its own commit metadata. After any other, it would store
-// records again.
+// The previous release recognizes only its own commit metadata. If it found a commit with other metadata,
+// it would store some records a second time.
 func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	const released = "spoolraft: the cluster's log has the position"
@@ -401,8 +404,9 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })
 }
 
-// The group keeps a member with the previous configuration, so Kafka rejects commits from
-// non-members.
+// A member with the previous configuration stays in the group. The new node therefore cannot commit the
+// added topic's start before it joins, because Kafka rejects commits from non-members while a group has
+// members.
 func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)

@@ -41,8 +41,8 @@ func (i *ingress) awaitQuorum() bool {
 	}
 }
 
-// watchQuorum ends the session when this node is cut off from its cluster. Kafka would never
-// reassign the partitions of a member that still sends heartbeats.
+// watchQuorum ends the session when this node is cut off from its spoolraft cluster. The node must leave
+// the group itself, because Kafka never reassigns the partitions of a member that still sends heartbeats.
 func (s *session) watchQuorum() {
 	for reached := time.Now(); sleep.For(s.active, probeEvery); {
 		err := s.probe(s.active)

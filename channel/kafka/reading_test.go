@@ -112,7 +112,7 @@ func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
 	for _, change := range changes {
 		change(&in)
 	}
-	copied := *q.config // tests change the configuration for the next node
+	copied := *q.config // copy the configuration, because tests change it before they start the next node
 	i, err := start(&copied, in, new(clock).after)
 	if err != nil {
 		q.Fatal(err)

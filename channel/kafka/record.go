@@ -15,9 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// finish handles a record whose first delivery returned err, and retries it if necessary. It
-// reports whether the record reached an outcome. If it did not, the position must not pass the
-// record.
+// finish handles a record whose first delivery returned err, and retries the record if necessary. It
+// reports whether the record reached an outcome: it was processed, skipped as a duplicate or
+// dead-lettered. If it did not, the partition's position must not move past the record.
 func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 	wait := s.newBackoff()
 	for failures, reported := 0, false; ; {
@@ -41,7 +41,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 			reported = true
 		}
 		if when == 0 || outcome == channel.RefusedForNow && when >= firstWait {
-			when = lastWait // the time of recovery is unknown, so use the full backoff
+			when = lastWait // the time of recovery is unknown, so let the backoff grow to its maximum
 		}
 		if !wait.pause(r.working, when) {
 			return false
@@ -77,7 +77,8 @@ func (s *session) delivery(r *kgo.Record) *channel.Delivery {
 	return s.deliveryTo(s.cluster, s.config.Group, r)
 }
 
-// deliveryTo converts a record, which a group read from a Kafka cluster, to a delivery.
+// deliveryTo converts a record to a delivery. The cluster and group arguments name the Kafka cluster and
+// the consumer group through which the record was read.
 func (i *ingress) deliveryTo(cluster, group string, r *kgo.Record) *channel.Delivery {
 	identity := fmt.Sprintf("%q %q %q %d %d", cluster, group, r.Topic, r.Partition, r.Offset)
 	key, _ := i.keyOf(r)
@@ -96,8 +97,8 @@ func (i *ingress) deliveryTo(cluster, group string, r *kgo.Record) *channel.Deli
 	return d
 }
 
-// keyOf returns a record's idempotency key, or nil if it has none. The result own is true if
-// the header is missing and the record's own key is used instead.
+// keyOf returns a record's idempotency key, or nil if it has none. The second result is true if the key
+// header is missing and the record's Kafka key is used instead.
 func (i *ingress) keyOf(r *kgo.Record) (key []byte, own bool) {
 	if i.in.KeyHeader == "" {
 		return nil, false

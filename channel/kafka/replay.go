@@ -22,23 +22,23 @@ const (
 	// records which dead letters were replayed, and divides the partitions among concurrent
 	// replays.
 	replaySuffix = ".replay"
-	// replayWait is how long a replay waits for a dead letter before it counts again. Another
-	// replay may have taken the last one.
+	// replayWait is how long a replay waits for the next dead letter before it recounts the remaining letters.
+	// The recount is needed because a concurrent replay may have taken the last letter.
 	replayWait = time.Second
 )
 
-// replay is one pass over the dead letters that existed when it began. A letter that fails
-// again is appended after those, so the pass always ends.
+// replay is one pass over the dead letters that existed when the pass began. A letter that fails again is
+// appended to its topic, beyond the end of this pass, so the pass always ends.
 type replay struct {
 	*ingress
 	group    string
 	metadata metadata
 	ends     map[place]int64 // the end of each partition when the replay began; nil until they are listed
 	left     int64           // letters that remained at the last count
-	advanced bool            // left has decreased, through this replay or another
+	advanced bool            // the number of remaining letters has decreased, through this replay or a concurrent one
 	result   channel.Replayed
 
-	mu      sync.Mutex // guards the fields below, because the member locates partitions in its own goroutine
+	mu      sync.Mutex // guards the fields below, because the Kafka client calls [replay.assigned] in its own goroutine
 	member  *kgo.Client
 	marks   map[place]*mark
 	refused map[string]error // the topics that the replay skips, each with the reason
@@ -70,7 +70,7 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.result.Remaining = r.left
-		} else { // a forbidden topic is reported last, so that the caller first completes the other topics
+		} else { // report forbidden topics only now, so that the caller's repeated replays first complete the other topics
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -138,7 +138,7 @@ func (r *replay) listEnds(ctx context.Context) (err error) {
 }
 
 func (r *replay) join() (err error) {
-	r.mu.Lock() // assigned needs r.member
+	r.mu.Lock() // block [replay.assigned] until r.member is set
 	defer r.mu.Unlock()
 	r.member, err = kgo.NewClient(append(r.groupOptions(r.group, r.metadata.available()),
 		kgo.AdjustFetchOffsetsFn(r.assigned), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
@@ -216,8 +216,8 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 			return err
 		}
 	}
-	// The mark and the commit each keep the next replay from repeating the letter, so both are
-	// tried even if one fails.
+	// Either the mark or the commit is enough to keep the next replay from repeating the letter, so write both
+	// even if one write fails.
 	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
 		return fmt.Errorf("cannot store the position after it: %w", err)
 	}
@@ -230,7 +230,7 @@ func (r *replay) isOurs(letter *kgo.Record) bool {
 	if group, ok := lastHeader(letter, groupHeader); ok {
 		return string(group) == r.config.Group
 	}
-	origin, ok := lastHeader(letter, originHeader) // the first release wrote no group header
+	origin, ok := lastHeader(letter, originHeader) // letters from the first release have no group header, so compare their source topic instead
 	topic, _, _ := strings.Cut(string(origin), "/")
 	return !ok || slices.Contains(r.config.Topics, topic)
 }
@@ -241,7 +241,7 @@ func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) err
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.requeue(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
-	once := r.in.Read != nil && m != nil // the letter is stored in the same log entry as the mark
+	once := r.in.Read != nil && m != nil // if true, one Raft log entry both stores the letter's message and moves the mark
 	if once {
 		if err := m.enter(ctx, letter.LeaderEpoch); err != nil {
 			return err
@@ -273,8 +273,8 @@ func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) err
 	return nil
 }
 
-// requeue appends a dead letter to its topic again. The copy has the new error, unless that
-// makes it too large.
+// requeue appends a dead letter to its topic again. The copy's error header is replaced with the new
+// error, unless that would make the copy too large.
 func (r *replay) requeue(ctx context.Context, letter *kgo.Record, why error) error {
 	headers := slices.Clone(letter.Headers)
 	for n := range headers {

@@ -124,7 +124,8 @@ func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	}
 }
 
-// The letter has no key, and a replay may end with a lost response from the cluster.
+// The letters have no keys, so deduplication cannot prevent repeats. Each letter must still be stored only
+// once, although some replays end because a response from the cluster is lost.
 func TestADeadLetterIsStoredOnce(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	letters := q.config.DeadLetterOf(q.topic)

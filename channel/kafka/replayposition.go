@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// assigned locates the partitions that are assigned to a replay. It leaves out those of a
-// forbidden topic.
+// assigned locates the partitions that the group assigns to a replay. It leaves out the partitions of
+// topics that the Kafka user may not read.
 func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -33,9 +33,10 @@ func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.
 	return offsets, nil
 }
 
-// locate returns where a replay continues: at an operator's reset, or else at the later of the
-// commit and the mark. The mark is needed because Kafka expires the commits of a group without
-// members, and this group has none between replays.
+// locate returns the position at which a replay continues in a partition. That is the offset of an
+// operator's reset if there is one, and otherwise the later of the commit and the mark. The commit alone
+// is not enough: Kafka expires the commits of a group without members, and the replay group has no members
+// between replays.
 func (r *replay) locate(ctx context.Context, at place) (position, error) {
 	log, err := r.logOf(ctx, at)
 	if err != nil {
@@ -80,16 +81,16 @@ func (r *replay) commit(ctx context.Context, at place, to position) error {
 	return commitAs(ctx, r.member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
 }
 
-// saveReplayed copies the replay group's commits to its marks before Kafka expires them. The
-// commits are ahead of the marks after a replay by an earlier release, and in a channel that
-// was deleted and recreated. It reports false if the caller must try again.
+// saveReplayed copies the replay group's commits to its marks, before Kafka expires the commits. A commit
+// can be ahead of its mark if an earlier release ran the replay, or if the channel was deleted and
+// recreated. saveReplayed reports false if the caller must try again.
 func (i *ingress) saveReplayed(ctx context.Context) bool {
 	group := i.config.Group + replaySuffix
 	commits, err := i.fetchCommits(ctx, group)
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Taking a mark would stop a replay that is running.
+	// Try again later if a replay is running, because taking over its marks would stop it.
 	if !i.replaying.TryLock() {
 		return false
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
 )
 
-// Every partition has failing records, including while no broker can accept their dead letters.
+// Every partition has a failing record. The broker restarts during the test, so for a while no broker can
+// accept the dead letters.
 func TestARestartOfTheBrokerStopsNoPartition(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)

@@ -96,7 +96,7 @@ func TestAKeyInFlightElsewhereIsRetriedAndNotCommitted(t *testing.T) {
 	clock.during = func(n int) {
 		if n == 3 {
 			w.uncommitted(i, 0, 0)
-			if err := store.Release(t.Context(), other); err != nil { // the first attempt has failed
+			if err := store.Release(t.Context(), other); err != nil { // simulate a failure of the delivery that held the key
 				t.Error(err)
 			}
 		}

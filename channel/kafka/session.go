@@ -21,8 +21,8 @@ const (
 	// grace is how long a delivery may continue once its partition is revoked. It is shorter
 	// than the group's rebalance timeout of one minute.
 	grace = 30 * time.Second
-	// fetchWait is how long a broker may hold a fetch. A resumed partition must wait until the
-	// current fetch returns.
+	// fetchWait is how long a broker may hold a fetch. It is short, because a partition that is resumed is not
+	// fetched until the current fetch returns.
 	fetchWait = 100 * time.Millisecond
 	// fetchBytes limits the size of one fetch. The client's default of 50 MB per broker would
 	// be too much for a small node.
@@ -53,7 +53,7 @@ type session struct {
 	mu         sync.Mutex
 	partitions map[place]*partition // the partitions that are assigned to this node
 	topicIDs   map[string]kadm.TopicID
-	dropped    map[place]bool     // the partitions that failed before the client passed them to assigned
+	dropped    map[place]bool     // the partitions that failed before the Kafka client passed them to [session.assigned]
 	wake       context.CancelFunc // interrupts a poll
 }
 
@@ -76,7 +76,7 @@ func (i *ingress) groupOptions(group string, topics []string) []kgo.Opt {
 		kgo.SessionTimeout(sessionTimeout),
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMaxBytes(fetchBytes),
-		kgo.KeepControlRecords(), // lets a commit pass the end of a transaction
+		kgo.KeepControlRecords(), // deliver transaction markers too, so that a commit can move past the end of a transaction
 		kgo.BlockRebalanceOnPoll(),
 		kgo.DisableAutoCommit(),
 	)
@@ -86,7 +86,7 @@ func (i *ingress) groupOptions(group string, topics []string) []kgo.Opt {
 func (i *ingress) memberOptions() []kgo.Opt {
 	return append(i.groupOptions(i.config.Group, i.config.Topics),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // locate chooses the offset instead
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // [session.locate] chooses the offset instead
 	)
 }
 
@@ -103,7 +103,7 @@ func (i *ingress) join(m metadata) (*session, error) {
 	s.active, s.end = context.WithCancel(i.working)
 	var life context.Context
 	life, s.kill = context.WithCancel(context.Background())
-	s.mu.Lock() // the callbacks need s.member
+	s.mu.Lock() // block the client's callbacks until s.member is set
 	defer s.mu.Unlock()
 	var err error
 	s.member, err = kgo.NewClient(append(i.memberOptions(), kgo.WithContext(life),
@@ -136,7 +136,7 @@ func (s *session) poll() {
 		fetches := s.member.PollFetches(ctx)
 		cancel()
 		s.dispatch(fetches)
-		if now := s.in.Rules(); now != rules { // an upgraded cluster stores more about each position
+		if now := s.in.Rules(); now != rules { // locate the partitions again, because a newer log version stores more about each position
 			rules = now
 			s.relocateAll()
 		}
@@ -193,7 +193,7 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.relocate(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
-			p.rechecked = records[0].Offset // epochs never decrease, unless Kafka was rolled back
+			p.rechecked = records[0].Offset // the leader epoch has decreased, which happens only if Kafka was rolled back
 			s.relocate(p)
 		default:
 			p.outOfRange.Store(false)
@@ -228,13 +228,13 @@ func (s *session) relocateAll() {
 	}
 }
 
-// report logs each fetch error that is not in reported, and adds it there.
+// report logs each fetch error that is not in the reported set, and adds the error to that set.
 func (s *session) report(fetches kgo.Fetches, reported map[string]bool) {
 	for _, e := range fetches.Errors() {
 		text := e.Topic + " " + e.Err.Error()
 		switch {
 		case reported[text], pollEnded(e.Err):
-		case logChanged(e.Err), errors.Is(e.Err, kerr.UnknownTopicID): // dispatch handles these
+		case logChanged(e.Err), errors.Is(e.Err, kerr.UnknownTopicID): // [session.dispatch] handles these errors
 		case e.Topic == "":
 			s.warn(e.Err, "this node is not in its Kafka consumer group; retrying", "group", s.config.Group)
 		default:
@@ -249,8 +249,8 @@ func pollEnded(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// seek moves the client to the positions of the located partitions, and resumes them. The
-// client allows that only between a poll and the next rebalance.
+// seek moves the Kafka client to the positions of the newly located partitions, and resumes fetching them.
+// The client allows seeking only between a poll and the next rebalance.
 func (s *session) seek() {
 	offsets, located := map[string]map[int32]position{}, map[string][]int32{}
 	s.mu.Lock()
@@ -304,7 +304,8 @@ func (s *session) revoked(ctx context.Context, _ *kgo.Client, partitions map[str
 	s.forget(among(partitions))
 }
 
-// lost drops partitions that other nodes may already be reading.
+// lost is called by the Kafka client for partitions that other nodes may already be reading. It cancels
+// their deliveries at once, and drops the partitions without a commit.
 func (s *session) lost(ctx context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	over, cancel := context.WithCancel(ctx)
 	cancel()

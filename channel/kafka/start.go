@@ -13,15 +13,17 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// beginNewest records the start of every topic before the node joins the group. It skips the
-// topics that the user may not read yet. It reports false if the ingress stops first.
+// beginNewest applies "start": "newest", if it is configured. It records the start position of every topic
+// before the node joins the group, and skips the topics that the Kafka user may not read yet. It reports
+// false if the ingress stops first.
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.working, i.config.Topics...)
 		if err == nil || forbidden(err) { // the start of a forbidden topic is recorded when one of its partitions is located
 			return true
 		}
-		// ErrReplaced is normal, because all nodes do this at the same time
+		// Do not log ErrReplaced. It is normal here, because all nodes record the start positions at the same
+		// time.
 		if i.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 			i.warn(err, "cannot record where the Kafka topics end; retrying")
 		}
@@ -31,10 +33,10 @@ func (i *ingress) beginNewest() bool {
 	}
 }
 
-// beginTopics records the current partition ends of each topic that the channel has not read
-// before. No node then mistakes a later record for an old one, even if the topic is recreated
-// or gains partitions. The error for a forbidden topic is returned only after the other topics
-// are done.
+// beginTopics records the current end offsets as the start position of each topic that the channel has not
+// read before. It does so only for "start": "newest". No node then mistakes a later record for an old one,
+// even if the topic is recreated or gains partitions. The error for a forbidden topic is returned only
+// after the other topics are done.
 func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused error) {
 	if !i.beginning.take(ctx) {
 		return ctx.Err()
@@ -48,8 +50,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// The end offsets are listed first, so that they are from before any node begins to read. They
-	// exclude the records of open transactions.
+	// List the end offsets before fetching the commits, so that the offsets date from before any node began to
+	// read. The offsets exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -68,8 +70,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is the value that earlier releases store in place of [ingress.brokersTag]. For
-// them, any value above 0 means that the topic's start has been recorded.
+// unknownBrokers is the value that earlier releases store in place of [ingress.brokersTag]. Those releases
+// take any value above 0 to mean that the topic's start has been recorded.
 const unknownBrokers = 1
 
 // brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
@@ -84,7 +86,7 @@ func (i *ingress) brokersTag() int64 {
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
-	if atBrokers == nil { // the cluster cannot store marks
+	if atBrokers == nil { // the cluster cannot store marks yet, so commit the start positions to Kafka instead
 		if err = errors.Join(err, unlisted); err != nil || len(starts) == 0 {
 			return err
 		}
@@ -95,7 +97,7 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 		return err
 	}
 	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
-		if unlisted != nil { // without its end, a whole partition would count as new
+		if unlisted != nil { // fail if an end offset is missing, because all records of that partition would count as new
 			return unlisted
 		}
 		for _, start := range starts.Sorted() {
@@ -110,8 +112,9 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 	return set(ctx, atBrokers, i.brokersTag())
 }
 
-// startsOf returns where a topic's partitions begin. They begin at their ends if the group has
-// never read the topic, and at the commits of another spoolraft cluster if there are any.
+// startsOf returns the start position of a topic's partitions. A partition with a commit by another
+// spoolraft cluster starts at that commit. If the group has no commits for the topic at all, each
+// partition starts at its end.
 func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) (kadm.Offsets, error) {
 	if topic.Err != nil && !missing(topic.Err) { // a missing topic has no old records
 		return nil, fmt.Errorf("%s: %w", topic.Topic, topic.Err)
@@ -132,8 +135,9 @@ func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.Of
 	return starts, nil
 }
 
-// storeStart stores a start in the Raft log, because Kafka rejects a non-member's commit while
-// the group has members. It keeps a start that another node has already stored.
+// storeStart stores a partition's start position in the Raft log. It cannot commit the position to Kafka,
+// because Kafka rejects a non-member's commit while the group has members. It does not overwrite a start
+// that another node has already stored.
 func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicID, start kadm.Offset) error {
 	offset, epoch, err := i.takeStart(ctx, cluster, id, place{start.Topic, start.Partition})
 	if epoch == nil || offset.Next() > 0 {
@@ -145,8 +149,8 @@ func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicI
 	return set(ctx, offset, start.At)
 }
 
-// takeStart takes the two numbers that store a partition's start: its offset, and its leader
-// epoch plus one. The epoch is nil unless both could be taken.
+// takeStart calls [ingress.take] for the two counters that store a partition's start: its offset, and its
+// leader epoch plus one. The epoch result is nil unless both counters could be taken.
 func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
 	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
 	if offset, err = i.take(ctx, source); offset != nil {
@@ -165,6 +169,6 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 		return nowhere, err
 	}
 	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})
-	start.Epoch = noEpoch // The stored epoch is the leader's at that time, which can be later than that of the last record.
+	start.Epoch = noEpoch // Discard the stored epoch: it was the leader's current epoch, which can be later than the epoch of the last record.
 	return start, err
 }

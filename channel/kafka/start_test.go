@@ -32,8 +32,8 @@ func TestANewGroupBeginsAtTheOldestRecordOrAfterTheNewest(t *testing.T) {
 	}
 }
 
-// This must also hold if a partition's leader has just been elected and cannot report its end
-// yet.
+// Old records must also be skipped if a partition's leader has just been elected and cannot report its end
+// offset yet.
 func TestNewestReadsNoOldRecords(t *testing.T) {
 	t.Parallel()
 	broker := newFake(t)
@@ -138,7 +138,7 @@ func TestNewestAppliesAgainOnlyToAnotherClusterAtOtherBrokers(t *testing.T) {
 	}
 }
 
-// setMark stores a number as another node would, and returns the previous one.
+// setMark sets the counter named source as another node would, and returns the counter's previous value.
 func (q *queue) setMark(source string, value uint64) uint64 {
 	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(source)}
 	taken := q.do(take)
@@ -147,7 +147,7 @@ func (q *queue) setMark(source string, value uint64) uint64 {
 	return taken.Max
 }
 
-// The previous release stored no start for an empty partition, and no epochs.
+// The previous release stored no start position for an empty partition, and stored no leader epochs.
 func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	for start, want := range []string{"a b c", "b c"} {

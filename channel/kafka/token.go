@@ -65,7 +65,7 @@ func (t *tokens) get(ctx context.Context) (oauth.Auth, error) {
 	if now := time.Now(); !now.Before(t.until) || t.rejected.Load() && now.Sub(t.asked) >= rejectedPause {
 		token, lasts, err := t.ask(ctx)
 		if err != nil {
-			if ctx.Err() == nil { // a canceled request must not fail other connections
+			if ctx.Err() == nil { // do not cache the error of a canceled request, because other connections would fail with it
 				t.failure, t.asked = err, time.Now()
 			}
 			return oauth.Auth{}, err
@@ -83,8 +83,8 @@ func (t *tokens) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Co
 	}
 }
 
-// ask requests a token with the client credentials grant of RFC 6749, section 4.4. A token
-// without a lifetime is used once.
+// ask requests a token with the client credentials grant of RFC 6749, section 4.4. If the response gives
+// no lifetime, the returned duration is 0, so the token is used only once.
 func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
@@ -99,7 +99,7 @@ func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, er
 	if err != nil {
 		return "", 0, err
 	}
-	q.Close = true // the next request is too far off to keep the connection open
+	q.Close = true // close the connection, because the next token request is a long time away
 	q.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	q.SetBasicAuth(url.QueryEscape(t.sasl.Username), url.QueryEscape(t.password))
 	response, err := t.client.Do(q)
@@ -118,7 +118,7 @@ func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, er
 		return "", 0, fmt.Errorf("cannot get an OAuth token: %s responded with status %d and %s",
 			t.sasl.TokenURL, response.StatusCode, t.explain(given.Error, given.Description))
 	}
-	const longest = 24 * time.Hour // a token may be revoked, so none is kept for longer
+	const longest = 24 * time.Hour // the maximum time for which a token is reused, because it may be revoked
 	seconds, _ := given.Seconds.Float64()
 	return given.Token, time.Duration(min(max(seconds, 0), longest.Seconds()) * float64(time.Second)), nil
 }

@@ -58,7 +58,7 @@ func TestConnectionsShareATokenWhileItLasts(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		from.response = `{"access_token": "%d"}`
 		get("3")
-		get("4") // these tokens have no known lifetime
+		get("4") // tokens without a known lifetime are not reused
 	})
 }
 

@@ -2,9 +2,9 @@ package kafka
 
 import "context"
 
-// turns is a fair semaphore, because a Go channel serves its waiters in order. It keeps a busy
-// partition from starving the others if there are more partitions than the concurrency limit
-// allows. A nil value has no limit.
+// turns is a semaphore that serves its waiters in order, as every Go channel does. That order keeps a busy
+// partition from starving other partitions if there are more partitions than the concurrency limit allows.
+// A nil value has no limit.
 type turns chan struct{}
 
 func newTurns(concurrency int) turns {
@@ -14,7 +14,8 @@ func newTurns(concurrency int) turns {
 	return make(turns, concurrency)
 }
 
-// take waits for the caller's turn, which lasts until give. It reports false if ctx ends first.
+// take waits for the caller's turn, which lasts until the caller calls [turns.give]. It reports false if
+// ctx ends first.
 func (t turns) take(ctx context.Context) bool {
 	if t == nil || ctx.Err() != nil {
 		return ctx.Err() == nil

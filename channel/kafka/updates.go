@@ -13,10 +13,10 @@ import (
 // updatesLogged is the minimum time between log lines about lost updates.
 const updatesLogged = time.Minute
 
-// updates detects updates that were skipped as duplicates. Most topics use an entity's ID as
-// the record key, so a second record with that key is an update and not a repeat. The table
-// holds a hash of the last processed body for each key. Keys that share a slot overwrite each
-// other.
+// updates detects updates that were wrongly skipped as duplicates. Most topics use an entity's ID as the
+// record key, so a second record with that key is an update and not a repeat. The array in the last field
+// is a hash table that holds a hash of the last processed body for each key. Keys that share a slot
+// overwrite each other.
 type updates struct {
 	seed maphash.Seed
 
@@ -25,8 +25,9 @@ type updates struct {
 	logged time.Time
 }
 
-// differs reports whether a repeat has a different body from the record that was processed. For
-// a record that is not a repeat, it stores the body's hash for later comparisons.
+// differs reports whether a record that was skipped as a duplicate has a different body from the processed
+// record with the same key. If repeat is false, the record was processed, and differs stores the hash of
+// its body for later comparisons.
 func (u *updates) differs(record *kgo.Record, repeat bool) bool {
 	key, body := maphash.Bytes(u.seed, record.Key), maphash.Bytes(u.seed, record.Value)
 	u.mu.Lock()

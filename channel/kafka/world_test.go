@@ -77,7 +77,7 @@ func newFake(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	}
 	fake, err := start()
 	for end := time.Now().Add(waitTimeout); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); fake, err = start() {
-		time.Sleep(10 * time.Millisecond) // another test is checking whether the port is free
+		time.Sleep(10 * time.Millisecond) // another test briefly holds the port to check whether it is free
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +153,8 @@ func (w *world) committed(partition int32) int64 {
 	return max(0, at.At)
 }
 
-// uncommitted fails the test if an immediate commit would pass the given offset.
+// uncommitted commits the node's positions now, and fails the test if the partition's commit is then
+// beyond offset.
 func (w *world) uncommitted(i *ingress, partition int32, offset int64) {
 	w.Helper()
 	if err := i.session.Load().commit(context.Background(), everyPartition); err != nil {

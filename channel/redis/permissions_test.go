@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// documentedRules returns the ACL rules in the reference.
+// documentedRules returns the Redis ACL rules that docs/reference/channels.md lists.
 func documentedRules(t *testing.T) []string {
 	page, err := os.ReadFile("../../docs/reference/channels.md")
 	match := regexp.MustCompile(`(?m)^ACL SETUSER spoolraft on >PASSWORD (.*)$`).FindSubmatch(page)

@@ -26,13 +26,15 @@ const timeout = 2 * time.Second
 // prefix begins the name of every Redis key.
 const prefix = "spoolraft:"
 
-// errURL omits the parser's error, because that could contain part of the password.
+// errURL reports an invalid URL. It omits the URL parser's error, which could contain part of the
+// password.
 var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix://, " +
 	"with special characters of the password percent-encoded")
 
 var errSharded = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
 
-// permissions are the commands that a channel cannot work without. The reference lists them too.
+// permissions lists the Redis commands that a channel cannot work without. The same list is in
+// docs/reference/channels.md.
 const permissions = "GET, SET, DEL, PTTL, EVAL and EVALSHA on the keys " + prefix + "*, and SELECT for a database other than 0"
 
 var (
@@ -76,14 +78,14 @@ type store struct{ client *redis.Client }
 // Open implements [channel.OpenStore]. If the connection is lost later, the next operation
 // reconnects.
 func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
-	logging.Disable() // this disables the library's global logger; it also returns every error
+	logging.Disable() // the library's global logger is redundant, because the library also returns every error
 	options, err := redis.ParseURL(url)
 	if err != nil {
 		return nil, errURL
 	}
 	options.ContextTimeoutEnabled = true
 	options.DialTimeout, options.ReadTimeout, options.WriteTimeout = timeout, timeout, timeout
-	options.DialerRetries, options.MaxRetries = 1, -1 // a hidden retry would conceal that the first attempt may have taken effect
+	options.DialerRetries, options.MaxRetries = 1, -1 // disable retries, which would conceal that a failed attempt may have taken effect
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	s := &store{redis.NewClient(options)}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -98,8 +100,8 @@ func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
 	return s, nil
 }
 
-// greet checks that the server responds, accepts the user and holds all keys. The user needs no
-// permission for PING or CLUSTER INFO.
+// greet checks that the server responds, accepts the user's credentials, and is not one shard of a Redis
+// Cluster. It succeeds even if the user lacks permission for PING or CLUSTER INFO.
 func (s *store) greet(ctx context.Context) error {
 	switch err := s.client.Ping(ctx).Err(); {
 	case err == nil, strings.Contains(err.Error(), "NOPERM ") && strings.Contains(err.Error(), "'ping'"):
@@ -145,9 +147,9 @@ func (s *store) Close() error { return s.client.Close() }
 // forgotten. REST is "settled" or a number of milliseconds. An unsettled claim lapses when the
 // key's remaining lifetime falls to that number.
 
-// rejectTaken is the first part of the scripts claim and lookup. Each returns two values. The first
-// is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until the other claim
-// lapses. The second is the owner that holds the key.
+// rejectTaken is the common first part of the Lua scripts "claim" and "lookup". Both scripts return two
+// values. The first value is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until
+// the other claim lapses. The second value is the owner that holds the key.
 const rejectTaken = `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if rest == 'settled' then return {-1, owner} end
@@ -163,7 +165,7 @@ return {0, ''}`)
 var lookup = redis.NewScript(rejectTaken + `
 return {0, ''}`)
 
-// The scripts settle and release return 0 if the owner does not hold the claim.
+// The Lua scripts "settle" and "release" return 0 if the owner does not hold the claim.
 var settle = redis.NewScript(`
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if owner ~= ARGV[1] then return 0 end

@@ -113,8 +113,9 @@ func (r *rig) deliver(key, kind string, runs int) {
 	}
 }
 
-// bothPolicies runs a test with allow and with deny. It passes the error kind and the number of
-// runs to expect for a delivery while the store is unavailable.
+// bothPolicies runs a test once with the allow policy and once with the deny policy. It tells the test
+// what to expect of a delivery while the store is unavailable: the error kind, and how often the step
+// runs.
 func bothPolicies(t *testing.T, test func(r *rig, refused string, run int)) {
 	t.Run("allow", func(t *testing.T) { t.Parallel(); test(newRig(t, "allow"), "", 1) })
 	t.Run("deny", func(t *testing.T) { t.Parallel(); test(newRig(t, "deny"), "dedup_unavailable", 0) })
@@ -151,8 +152,8 @@ func TestASuccessIsSettledAfterARestartOfRedis(t *testing.T) {
 	})
 }
 
-// After a flush, known keys are processed again. A running delivery must not overwrite a claim
-// that another owner has made since.
+// After Redis is flushed, repeats of known keys are processed again. A delivery that was running during
+// the flush must not overwrite a claim that another owner has made since.
 func TestAFlushedServerForgets(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.deliver("a", "", 1)
@@ -207,7 +208,7 @@ func TestErrorsDoNotRevealThePassword(t *testing.T) {
 	}
 }
 
-// All of these servers respond to PING.
+// All of these servers respond to PING, so a connection test alone would accept them.
 func TestAServerThatCannotStoreKeysIsExplained(t *testing.T) {
 	owner := byte(0)
 	try := func(s *store) error {

@@ -38,7 +38,7 @@ type Broker struct {
 	packages, dir string
 
 	process *os.Process
-	alive   *os.File      // closing it kills the broker, which also happens when the test process exits
+	alive   *os.File      // the write end of a pipe; the broker is killed when it is closed, or when the test process exits
 	ended   chan struct{} // closed when the process has exited
 }
 
@@ -148,7 +148,7 @@ func start(t testing.TB, dir string, size int) ([]*Broker, error) {
 
 // java returns a Java command line that is tuned for a fast start and little memory.
 func (b *Broker) java(args ...string) []string {
-	java, _ := testtool.Find(testtool.Java) // install has already found Java
+	java, _ := testtool.Find(testtool.Java) // the install function has already verified that Java exists
 	return append([]string{
 		java, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(b.packages, "*"),
@@ -217,7 +217,7 @@ func (b *Broker) Restart() error {
 		if ctx.Err() != nil {
 			output, _ := os.ReadFile(b.file("log"))
 			return fmt.Errorf("the Kafka broker does not respond: %w\n%s", err, output[max(0, len(output)-4_000):])
-		} // otherwise try again, because another test may have held one of the ports briefly
+		} // Otherwise try again, because another test may have held one of the ports briefly.
 	}
 }
 
@@ -272,7 +272,7 @@ func (b *Broker) await(ctx context.Context) error {
 	}
 	defer client.Close()
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{} // no topics; package kadm is not used, because it would cache the first response
+	request.Topics = []kmsg.MetadataRequestTopic{} // Request no topics. The raw request avoids package kadm, which would cache the first response.
 	for {
 		m, err := request.RequestWith(ctx, client)
 		if err == nil && slices.ContainsFunc(m.Brokers, func(one kmsg.MetadataResponseBroker) bool { return one.NodeID == b.id }) {

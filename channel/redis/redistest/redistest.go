@@ -61,7 +61,7 @@ func (s *Server) Restart() {
 			s.t.Fatalf("redis-server does not respond on %s:\n%s", s.address, log)
 		}
 		select {
-		case <-s.ended: // another test briefly held the port to see if it was free
+		case <-s.ended: // start the server again; it exits if another test briefly holds the port to see whether it is free
 			log = s.start()
 		default:
 		}

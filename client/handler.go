@@ -34,7 +34,7 @@ type permanentError struct{ error }
 
 func (e permanentError) Unwrap() error { return e.error }
 
-// logPanic keeps a panic visible in a program that has no error callback.
+// logPanic logs a handler's panic, so that the panic is visible in a program that has no error callback.
 func logPanic(d *Delivery, err error) {
 	if p, ok := errors.AsType[*panicError](err); ok {
 		log.Printf("spoolraft: message %s: %v", d.ID, p)
@@ -45,7 +45,7 @@ func failureReason(err error) string {
 	if p, ok := errors.AsType[*panicError](err); ok {
 		return fmt.Sprintf("panic: %v", p.value)
 	}
-	return fmt.Sprint(err) // Unlike err.Error, this survives a nil pointer in the interface.
+	return fmt.Sprint(err) // Unlike err.Error, fmt.Sprint does not panic if err holds a nil pointer.
 }
 
 // handle runs the handler in its own goroutine, so that the consumer can abandon it after its timeout
@@ -63,12 +63,12 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 		defer cancel()
 	}
 
-	own := *d // An abandoned handler may still write to its copy.
+	own := *d // The handler gets a copy, because it may still write to it after it is abandoned.
 	var returned error
 	err := isolate(waiting, "the handler", func() {
 		returned = r.Handle(ctx, &own)
-		// The error's methods are the user's code too. Call them here, where a panic is
-		// recovered.
+		// The methods of the returned error are the user's code too, and may panic. Call them once here, where
+		// isolate recovers the panic.
 		_, _ = errors.Is(returned, errExited), failureReason(returned)
 	})
 	if err == nil {
@@ -87,7 +87,8 @@ const (
 	longestDelay      = 7 * 24 * time.Hour // the longest delay that the server accepts
 )
 
-// backoff returns the delay before a retry, and whether it comes from the user's function.
+// backoff returns the delay before a retry. The second result reports whether [Consumer.Backoff] chose the
+// delay.
 func (r *consumerRun) backoff(d *Delivery, cause error) (_ time.Duration, own bool) {
 	if r.Backoff != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), callbackWait)

@@ -114,7 +114,7 @@ func TestPanicAfterLostLease(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
 	reported := s.consumeOne(client.Consumer{LeaseFor: 2 * time.Second, Handle: func(ctx context.Context, d *client.Delivery) error {
-		_ = s.Discard(t.Context(), d.Lease) // If this fails, the lease has expired, which has the same effect.
+		_ = s.Discard(t.Context(), d.Lease) // Discard fails only if the lease has expired, so the lease is lost either way.
 		<-ctx.Done()
 		panic("oops")
 	}})

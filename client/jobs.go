@@ -17,14 +17,14 @@ const (
 // Job is an action that the cluster applies to all messages of a queue that are in one state.
 // It continues if the client disconnects. The caller sets the fields before Status.
 type Job struct {
-	ID     string `json:"id"` // The caller chooses the ID, so that retries open the job only once.
+	ID     string `json:"id"` // The caller chooses the ID, so that a retried request does not open a second job.
 	Action string `json:"action"`
 	// State selects delayed, visible or failed messages. If it is empty, RecoverAll selects
 	// failed messages and the other actions select all three.
 	State string `json:"state"`
 	To    string `json:"to"` // for MoveAll: the target queue
-	// AsOf is taken from [Counts], and makes the job skip messages that arrived or entered the
-	// state later. The default is the time at which the job opens.
+	// AsOf is a value of [Counts.AsOf]. The job skips the messages that arrived or entered the state after
+	// those counts were taken. By default, it skips those that do so after the job opens.
 	AsOf string `json:"asOf"`
 
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: redrive each message to the queue it failed in

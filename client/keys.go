@@ -41,7 +41,7 @@ func (c *Client) PutKey(ctx context.Context, k Key) (Key, error) {
 	terms := struct {
 		Name   string   `json:"name"`
 		Scopes []string `json:"scopes"`
-		Spools []string `json:"spools,omitzero"` // An empty list is sent as it is, because an omitted one means all spools.
+		Spools []string `json:"spools,omitzero"` // An empty list must be sent, because an omitted list means all spools.
 	}{k.Name, k.Scopes, k.Spools}
 	return fetch[Key](ctx, c, call{effect: once, method: http.MethodPut, path: keysPath + "/" + k.ID}.withJSON(terms))
 }

@@ -8,28 +8,28 @@ import (
 	"time"
 )
 
-// A follower forwards each write to the leader, which costs a round trip. When responses say
-// that they come from a follower, the client asks its other addresses in the background, and
-// takes a shortcut to the one that says it leads.
+// A follower forwards each write to the leader, which costs a round trip. When responses say that they
+// come from a follower, the client probes its other addresses in the background to find the leader. It
+// then sends writes directly to the leader. This file calls that route the shortcut.
 //
-// The shortcut is separate from failover. Retries, reads and long polls stay with the client's
-// current node, because a follower notices within seconds that its leader hangs, while a long
-// poll at that leader would not. The caller's requests never serve as probes.
+// The shortcut is separate from failover. Retries, reads and long polls still go to the client's current
+// node. The reason is that a follower notices within seconds that its leader hangs, whereas a long poll
+// sent directly to that leader would keep waiting. The client never uses the caller's requests as probes.
 
 const (
 	headerLeader = "Spooler-Leader"
 
-	// searchAfter is the number of consecutive forwarded writes that start a search. A program
-	// that makes fewer would exit before it could benefit.
+	// searchAfter is the number of consecutive forwarded writes after which the client searches for the
+	// leader. A program that makes fewer writes would exit before it could benefit from a search.
 	searchAfter = 3
 	// The pause between searches doubles until a write goes directly to the leader. Searching often
 	// would be wasteful if the client lacks the leader's address or seldom writes.
 	firstSearchPause, maxSearchPause = time.Second, time.Minute
-	// avoidFor is how long searches skip an address at which the shortcut has failed. Such a
-	// node may still respond to probes.
+	// avoidFor is how long searches skip an address at which the shortcut has failed. A node that fails
+	// requests may still respond to probes, so a search could otherwise choose it again.
 	avoidFor = 30 * time.Second
-	// shortcutTimeout limits a probe, and a retriable request that takes the shortcut. The
-	// other nodes replace a hung leader in less time.
+	// shortcutTimeout is the timeout of a probe, and of a retriable request that takes the shortcut. It is
+	// longer than the other nodes need to replace a hung leader.
 	shortcutTimeout = 3 * time.Second
 	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only
 	// if the leader has responded within this time. A follower takes longer than that to notice a hung
@@ -43,14 +43,15 @@ type shortcut struct {
 	off       bool
 	leader    string    // the leader's address; "" if there is no shortcut
 	heard     time.Time // when the leader last responded
-	forwarded int       // consecutive writes at a follower
+	forwarded int       // the number of consecutive writes that went to a follower
 	searching bool
 	notBefore time.Time
 	pause     time.Duration
 	avoided   map[string]time.Time // for each address, the time until which searches skip it
 }
 
-// suitsShortcut reports whether a call changes messages and does not wait.
+// suitsShortcut reports whether a request may go directly to the leader. That is the case if it changes
+// messages and is not a long poll.
 func (k call) suitsShortcut() bool {
 	return k.method == http.MethodPost && k.effect != reads && k.wait == 0 && strings.HasPrefix(k.path, "/v1/spools/")
 }
@@ -68,7 +69,8 @@ func endsSoon(ctx context.Context) bool {
 	return ok && time.Until(deadline) < 2*shortcutTimeout
 }
 
-// address returns the leader's address, or "" if there is no shortcut for a write.
+// address returns the leader's address, or "" if a write must not take the shortcut. The argument says
+// whether the write can be retried.
 func (s *shortcut) address(retriable bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +87,8 @@ func (s *shortcut) stop() {
 	s.off = true
 }
 
-// failed abandons the shortcut if it leads to an address at which a request has failed.
+// failed notes that a request to an address has failed. If the shortcut leads to that address, failed
+// drops the shortcut and makes searches avoid the address.
 func (s *shortcut) failed(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +138,8 @@ func (s *shortcut) searched(leader string) {
 	s.searching, s.notBefore = false, s.heard.Add(s.pause)
 }
 
-// findLeader returns the candidate that leads, or "". It asks all of them at once, so that a
-// hung one does not delay the others.
+// findLeader returns the address of the candidate that is the leader, or "". It probes all candidates
+// concurrently, so that a hung node does not delay the search.
 func (c *Client) findLeader(candidates []string) string {
 	probe := call{method: http.MethodHead, path: "/v1/features", timeout: min(c.config.Timeout, shortcutTimeout), read: noBody(http.StatusOK)}
 	results := make(chan string, len(candidates))

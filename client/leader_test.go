@@ -14,7 +14,8 @@ import (
 	wait "github.com/spoolraft/spoolraft/test/await"
 )
 
-// The client knows the nodes only through proxies, under a path that the nodes never see.
+// The client reaches the nodes only through proxies, whose URLs have a path prefix that the nodes never
+// see. It must still find the leader.
 func TestClientFollowsTheLeader(t *testing.T) {
 	nodes, err := startCluster(t.TempDir(), 3)
 	if err != nil {
@@ -51,7 +52,7 @@ func TestClientFollowsTheLeader(t *testing.T) {
 
 	next := (slices.Index(nodes, last.Load()) + 2) % len(nodes)
 	wait.Until(t, "leadership moves", func() bool {
-		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // The result is checked through Leads instead.
+		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // The error is ignored, because the next line checks who leads.
 		return nodes[next].member.Leads()
 	})
 	reachLeader("the client follows a transfer")

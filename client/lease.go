@@ -8,23 +8,25 @@ import (
 	"time"
 )
 
-// minFailoverAfter is the least time that a node gets to respond, however short the lease.
+// minFailoverAfter is the minimum timeout of an attempt to renew or settle a lease, even if the lease is
+// very short.
 const minFailoverAfter = 500 * time.Millisecond
 
-// keptLease is a lease that a consumer renews in the background until settle or close.
+// keptLease is a lease that a consumer renews in the background until it calls [keptLease.settle] or
+// [keptLease.close].
 type keptLease struct {
 	run      *consumerRun
 	delivery *Delivery
 	client   *Client
 
-	ctx    context.Context // ends when the lease is lost and at the drain deadline
+	ctx    context.Context // ends when the lease is lost or the drain deadline passes
 	cancel context.CancelCauseFunc
 
-	stopRenewing func() // returns when no renewal is running
+	stopRenewing func() // stops the renewals and waits for a renewal in progress
 
-	// The handler's own settlement holds a read lock on settlements while it is in flight. A
-	// concurrent renewal may find that this settlement has ended the lease. It then waits for the lock
-	// before it cancels the handler's context, so that the settlement still gets its response.
+	// settlements is read-locked while a settlement that the handler itself requested is in flight. A
+	// concurrent renewal may find that this settlement has ended the lease. The renewal then takes the write
+	// lock before it cancels the handler's context, so that the settlement still gets its response.
 	settlements sync.RWMutex
 }
 
@@ -41,13 +43,15 @@ func beginSettlement(ctx context.Context) (end func()) {
 	return l.settlements.RUnlock
 }
 
-// leaseGone reports whether the error of a request with a lease means that the lease has ended.
-// A restored cluster rejects earlier leases as invalid, and may lack their spool.
+// leaseGone reports whether a request failed because its lease has ended. Besides a stale token, it
+// accepts the errors of a cluster that was restored from a backup. Such a cluster rejects earlier leases
+// as invalid, and may not have their spool.
 func leaseGone(err error) bool {
 	return errors.Is(err, StaleToken) || errors.Is(err, InvalidToken) || errors.Is(err, SpoolNotFound)
 }
 
-// noteLeaseError cancels a handler if its own request has found that its lease is gone.
+// noteLeaseError cancels a handler's context if the handler made a request with its own lease, and err
+// shows that the lease has ended.
 func noteLeaseError(ctx context.Context, lease string, err error) {
 	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && lease == l.delivery.Lease && leaseGone(err) {
 		go l.loseAfterSettlements()
@@ -56,7 +60,7 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	attemptTimeout := failoverAfter
-	if d.left > 0 { // A sixth of the lease allows four attempts between the first renewal and the end of the lease.
+	if d.left > 0 { // A timeout of a sixth of the lease leaves time for four attempts at the first renewal.
 		attemptTimeout = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
@@ -65,8 +69,8 @@ func (r *consumerRun) keep(d *Delivery) *keptLease {
 	return l
 }
 
-// startRenewing renews the lease whenever a third of its remaining time has passed. Most messages are
-// settled before that, so it starts no goroutine until then.
+// startRenewing renews the lease whenever a third of its remaining time has passed. It starts no goroutine
+// until the first renewal is due, because most messages are settled earlier.
 func (l *keptLease) startRenewing() (stop func()) {
 	left := l.delivery.left
 	if left == 0 {
@@ -90,8 +94,8 @@ func (l *keptLease) startRenewing() (stop func()) {
 	}
 }
 
-// renewBefore tries to renew the lease until it ends. It returns the new remaining time, or 0 if there
-// is nothing more to renew.
+// renewBefore retries a renewal until it succeeds or the lease ends. It returns the lease's new remaining
+// time, or 0 if the lease needs no further renewal.
 func (l *keptLease) renewBefore(ctx context.Context, end time.Time) time.Duration {
 	leased, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
@@ -105,7 +109,7 @@ func (l *keptLease) renewBefore(ctx context.Context, end time.Time) time.Duratio
 			return renewed
 		}
 		if leaseGone(err) {
-			go l.loseAfterSettlements() // This runs in the background, because close must not wait for an abandoned handler's request.
+			go l.loseAfterSettlements() // In a new goroutine, so that keptLease.close never waits for an abandoned handler's request.
 			return 0
 		}
 		if ctx.Err() == nil {
@@ -122,8 +126,8 @@ func (l *keptLease) loseAfterSettlements() {
 	l.cancel(ErrLeaseLost)
 }
 
-// settle retries a settlement while the lease lasts and the drain deadline allows, and for
-// settleGrace after that. It then closes the lease.
+// settle sends a settlement and retries it after temporary errors. It gives up settleGrace after the lease
+// is lost or the drain deadline passes. Finally it closes the lease.
 func (l *keptLease) settle(s Settle) {
 	defer l.close()
 	ctx, cancel := withGrace(l.ctx, settleGrace)
@@ -137,8 +141,8 @@ func (l *keptLease) settle(s Settle) {
 	case err == nil:
 	case !leaseGone(err):
 		l.run.report(l.delivery, err)
-	// A stale token after an unknown outcome is not reported. An earlier attempt probably succeeded,
-	// on a cluster that does not remember settlements.
+	// Do not report a stale token that follows an attempt with an unknown outcome. That attempt probably
+	// succeeded, and a cluster that does not remember settlements then rejects the retry as stale.
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}

@@ -21,12 +21,12 @@ type MessageInfo struct {
 	Handle         string    `json:"handle"`   // set only if handles were requested
 	MovedFrom      Origin    `json:"movedFrom,omitzero"`
 	Reason         string    `json:"reason,omitempty"` // the latest failure reason
-	Topic          string    `json:"topic,omitempty"`  // set if the message is a copy of a publish
+	Topic          string    `json:"topic,omitempty"`  // the topic that the message was published to, if any
 	PublishID      string    `json:"publishId,omitempty"`
 }
 
-// Origin describes where a message had failed before it was dead-lettered or moved by a [Job].
-// It is zero for all other messages.
+// Origin describes where a message failed before it was dead-lettered or moved by a [Job]. It is zero for
+// a message that was never moved in either way.
 type Origin struct {
 	Queue     string    `json:"queue"`
 	Retries   int       `json:"retries"`
@@ -42,7 +42,7 @@ type MessageList struct {
 	State   string // delayed, visible, pending, failed or unavailable; empty for any state
 	Limit   int    // the page size, 1 to 1,000
 	After   string // the message id after which the page starts
-	Handles bool   // whether to return handles, which can inspect, recover or cancel a message
+	Handles bool   // whether to return handles, with which the caller can inspect, recover or cancel a message
 }
 
 // Messages lists the messages of a queue by id, without payloads.

@@ -12,17 +12,17 @@ import (
 // Metadata is what a received or inspected message carries besides its payload.
 type Metadata struct {
 	Attributes map[string]string `json:",omitempty"`
-	// AttributesOmitted reports that the attributes exceed the 2 KiB that fit in a header.
-	// Batch receives and receives with a receive key return them regardless.
+	// AttributesOmitted reports that Attributes is missing because the attributes exceed the 2 KiB that fit in
+	// a header. Batch receives, and receives with a receive key, return attributes of any size.
 	AttributesOmitted bool `json:",omitempty"`
 
 	Group     string `json:",omitempty"`
-	Reason    string `json:",omitempty"` // why the latest attempt failed, if its consumer said
+	Reason    string `json:",omitempty"` // why the latest attempt failed, if the consumer gave a reason
 	MovedFrom Origin `json:",omitzero"`  // where the message failed before it was moved here
 
 	Tenant    string `json:",omitempty"`
-	Topic     string `json:",omitempty"` // the topic that stored this copy; empty if the message was sent to the queue
-	PublishID string `json:",omitempty"` // the same in all copies of one publish
+	Topic     string `json:",omitempty"` // the topic that the message was published to; empty if it was sent to the queue
+	PublishID string `json:",omitempty"` // shared by the copies of a published message in all queues
 }
 
 const (

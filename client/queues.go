@@ -15,8 +15,8 @@ type RateLimit struct {
 	Burst          int   `json:"burst"`
 }
 
-// RetryBackoff is a queue's exponential backoff. Retry n waits between d/2 and d, where d is
-// InitialSeconds doubled n-1 times, up to MaxSeconds.
+// RetryBackoff is a queue's exponential backoff. The delay before the nth retry is between d/2 and d. For
+// the first retry, d is InitialSeconds. It doubles with each further retry, up to MaxSeconds.
 type RetryBackoff struct {
 	InitialSeconds int `json:"initialSeconds"`
 	MaxSeconds     int `json:"maxSeconds"`
@@ -28,7 +28,7 @@ type RetryBackoff struct {
 type Settings struct {
 	LeaseTimeoutSeconds *int       `json:"leaseTimeoutSeconds,omitempty"` // 0 means that leases never expire
 	MaxRetries          *int       `json:"maxRetries,omitempty"`
-	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0 rejects sends with a key
+	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0 makes the queue reject sends that have a deduplication key
 	RetentionSeconds    *int       `json:"retentionSeconds,omitempty"`
 	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"` // the zero value removes the limit
 	Paused              *bool      `json:"paused,omitempty"`        // A paused queue delivers nothing, but all other operations work.
@@ -39,12 +39,13 @@ type Settings struct {
 
 	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them.
 	DeadLetterExpired *bool `json:"deadLetterExpired,omitempty"`
-	// TenantConcurrency limits the leases of each tenant, or is 0 for no limit. Messages without
-	// a tenant count as one tenant.
+	// TenantConcurrency is the maximum number of messages that each tenant may have leased at a time, or 0 for
+	// no limit. All messages without a tenant count as one tenant.
 	TenantConcurrency *int `json:"tenantConcurrency,omitempty"`
 }
 
-// body returns the settings in the form that the API expects, which removes a setting with null.
+// body returns the settings in the form that the API expects. The API removes a setting whose value is
+// null, so body encodes a zero RetryBackoff or an empty DeadLetterQueue as null.
 func (s Settings) body() any {
 	return struct {
 		Settings
@@ -95,7 +96,7 @@ type Queue struct {
 type QueueCounts struct {
 	Queue
 	Stats Counts    `json:"stats"`
-	SQS   *SQSQueue `json:"sqs,omitempty"` // nil in listings, and if SQS clients have set nothing
+	SQS   *SQSQueue `json:"sqs,omitempty"` // nil in listings, or if SQS clients have set no tags or attributes
 }
 
 // SQSQueue holds the tags of a queue, and those SQS attributes that have no native setting.
@@ -118,8 +119,9 @@ type Counts struct {
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
 
-	// QuietSince is the time since which some tenant has had a deliverable message but no lease. If it
-	// is long ago, the queue has too few consumers. It is zero in a queue without named tenants.
+	// QuietSince is the time since which some tenant has had a deliverable message but no leased message. A
+	// time long ago means that the queue has too few consumers. QuietSince is zero in a queue without named
+	// tenants.
 	QuietSince time.Time `json:"quietSince,omitzero"`
 }
 
@@ -241,8 +243,8 @@ func (c *Client) deleteQueue(ctx context.Context, queue, uid, mode string) error
 	return err
 }
 
-// onceWith returns the effect of a deletion. A deletion is idempotent only if it names its
-// target by a unique id that is never reused.
+// onceWith returns the effect of a deletion request, given the unique id of its target or "". A deletion
+// is idempotent only if it names its target by an id that is never reused.
 func onceWith(name string) effect {
 	if name == "" {
 		return everyTime

@@ -22,7 +22,7 @@ type Delivery struct {
 	Traceparent    string // see [Message]; empty if the sender gave none
 	Metadata
 
-	// Only a [Consumer] sets these.
+	// Only a [Consumer] sets the following fields.
 	left         time.Duration // the lease's remaining time on arrival; 0 if it never expires
 	legacy       bool          // whether the cluster did not support the receive key
 	queueBackoff bool          // whether the queue has its own retry backoff
@@ -38,10 +38,10 @@ type ReceiveOptions struct {
 	// order. The default is 1.
 	PerGroup int
 
-	// Key is the receive key, for programs that retry receives themselves: repeating a receive
-	// with its key returns the same leases. Generate it with [crypto/rand.Text], and keep it
-	// until you get messages or [ReceiveKeySpent], or call [Client.AbandonReceive]. It has no
-	// effect on a cluster without receive keys. If it is empty, the client manages the key.
+	// Key is the receive key, for programs that retry receives themselves. Repeating a receive with the same
+	// key returns the same leases. Generate the key with [crypto/rand.Text]. Reuse it until a receive returns
+	// messages or [ReceiveKeySpent], or until you call [Client.AbandonReceive]. The key has no effect on a
+	// cluster that does not support receive keys. If Key is empty, the client manages the key.
 	Key string
 }
 
@@ -72,8 +72,9 @@ func (c *Client) ReceiveWith(ctx context.Context, queue string, o ReceiveOptions
 	})
 }
 
-// ReceiveBatch leases up to max messages, 1 to 1,000, waiting up to a minute for the
-// first. It returns none if none arrived. It handles failures as [Client.Receive] does.
+// ReceiveBatch leases up to max messages, where max is 1 to 1,000. It waits up to a minute for the first
+// message, and returns an empty result if no message arrived. It handles failures as [Client.Receive]
+// does.
 func (c *Client) ReceiveBatch(ctx context.Context, queue string, max int, wait time.Duration) ([]*Delivery, error) {
 	return c.ReceiveBatchWith(ctx, queue, max, ReceiveOptions{Wait: wait})
 }
@@ -97,7 +98,7 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 // on a receive whose outcome is unknown; otherwise its messages wait for their leases to expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 	if c.isLegacy() {
-		return nil // The key was never sent.
+		return nil // The client sends no receive keys to a legacy cluster.
 	}
 	deliveries, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if err != nil && !errors.Is(err, ReceiveKeySpent) && !errors.Is(err, RateLimited) {
@@ -113,11 +114,12 @@ func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 
 const (
 	maxReceiveKey = 256
-	// abandonFor limits the cleanup after a cancelled receive.
+	// abandonFor is how long a cancelled receive may take to release the messages that it leased.
 	abandonFor = time.Second
 )
 
-// withReceiveKey runs a receive with the caller's key, or else with one that it manages.
+// withReceiveKey runs a receive with the receive key in o. If o has none and [Config.Repeatable] is set,
+// withReceiveKey generates a key, and abandons the receive if ctx ends while the outcome is unknown.
 func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o ReceiveOptions, receive func(key string) (T, error)) (received T, err error) {
 	if err := o.check(); err != nil {
 		return received, invalid(err)
@@ -133,7 +135,7 @@ func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o Recei
 	if ctx.Err() != nil && errors.Is(err, Unknown) {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonFor)
 		defer cancel()
-		_ = c.AbandonReceive(cleanup, queue, key) // err already says that a message may be leased.
+		_ = c.AbandonReceive(cleanup, queue, key) // A failure can be ignored, because err already says that a message may be leased.
 	}
 	return received, err
 }
@@ -145,11 +147,11 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 		q.Set("perGroup", strconv.Itoa(o.PerGroup))
 	}
 	h := http.Header{}
-	if c.config.RetryFor > 0 { // The client would retry a 429 anyway, so the server may as well wait.
+	if c.config.RetryFor > 0 { // Ask the server to wait for the rate limit, because the client would retry a 429 anyway.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
-	// If the client abandons a receive without a key, a message can stay leased to nobody. Each
-	// attempt therefore gets the full timeout.
+	// Each attempt gets the full timeout. If the client gave up early on a receive without a receive key, a
+	// message could stay leased although no consumer has it.
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 
@@ -186,11 +188,12 @@ func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Deliv
 	return d, nil
 }
 
-// fetchAttributes gets attributes that were too large for a header by repeating the receive as a batch.
+// fetchAttributes gets the attributes that were too large for a header. It repeats the receive as a batch
+// receive with the same key, because a batch response has the attributes in its body.
 func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Delivery) error {
 	replayed, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if e, failed := errors.AsType[*Error](err); failed {
-		e.Outcome = Unknown // the message is leased, whatever happened to the second request
+		e.Outcome = Unknown // The first request leased the message, whatever happened to the second.
 		return e
 	}
 	if len(replayed) > 0 && replayed[0].Lease == d.Lease {
@@ -236,15 +239,15 @@ func (a *response) instant(header string) time.Time {
 	return at
 }
 
-// These constants bound the length of a lease that expires.
+// These are the minimum and the maximum length of a lease that expires.
 const (
 	shortestLease = time.Second
 	longestLease  = 365 * 24 * time.Hour
 )
 
-// until returns the remaining time of the lease in a response. Older servers omit that time, or report
-// decades just after a restart. In those cases, until estimates it by the clock of the responding
-// node.
+// until returns the remaining time of the lease in a response, given the time at which the lease expires.
+// Older servers omit the remaining time, or report decades just after a restart. In those cases, the
+// result is an estimate from the Date header of the response.
 func (a *response) until(at time.Time) time.Duration {
 	if ms, err := strconv.ParseInt(a.header.Get(headerRemaining), 10, 64); err == nil && ms <= longestLease.Milliseconds() {
 		return max(time.Duration(ms)*time.Millisecond, time.Millisecond)

@@ -155,8 +155,8 @@ func TestFailsOverToOtherNodes(t *testing.T) {
 	}
 }
 
-// With retries off, the client tries each other node once, in order, as long as the request
-// certainly had no effect.
+// With retries off, the client still fails over. It tries each node once, in order, as long as the earlier
+// attempts certainly had no effect.
 func TestEachNodeIsTriedOnceWithoutRetries(t *testing.T) {
 	keyed := client.Message{Key: "k"}
 	for _, tt := range []struct {
@@ -204,7 +204,8 @@ func TestCustomTransport(t *testing.T) {
 	}
 }
 
-// If the client gives up on the first request of a large batch, it does not send the rest.
+// A large batch takes several requests. If the client gives up on the first request, it does not send the
+// remaining ones.
 func TestBatchWithoutCluster(t *testing.T) {
 	messages := make([]client.Message, 5000)
 	for i := range messages {

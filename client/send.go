@@ -52,20 +52,21 @@ type Message struct {
 	// KeyHash is an alternative to Key: the first 16 bytes of the key's SHA-256, in hex.
 	KeyHash string
 
-	// Traceparent is the sender's trace context in the W3C format, as OpenTelemetry propagators
-	// write it. Receivers get it with the message. If it is empty, the header that an
-	// instrumented Transport sets applies. The server ignores a malformed value, as the W3C
-	// standard requires. Nodes of the first release reject the field in a batch.
+	// Traceparent is the sender's trace context in the W3C format, as OpenTelemetry propagators write it.
+	// Receivers get it with the message. If it is empty and an instrumented Transport sets the traceparent
+	// header, the message gets that header's value. The server ignores a malformed value, as the W3C standard
+	// requires. Nodes of the first release reject a batch that uses this field.
 	Traceparent string
 
 	Delay  time.Duration // how long the message stays invisible, rounded up to whole seconds
 	Handle bool          // whether to request a handle
 
-	// Attributes are up to 32 strings that are delivered with the payload and count toward
-	// its size limit. [Client.AckAndSend] accepts at most 32 KiB of them, encoded as JSON.
+	// Attributes are up to 32 named strings that are delivered with the payload. They count toward the
+	// payload's size limit. [Client.AckAndSend] accepts at most 32 KiB of attributes, measured as JSON.
 	Attributes map[string]string
-	// Group makes the message part of an ordered group, whose messages are delivered one
-	// at a time in the order they were stored: 1 to 128 printable ASCII characters without spaces.
+	// Group names the ordered group that the message belongs to. The messages of a group are delivered one at
+	// a time, in the order in which they were stored. The name has 1 to 128 printable ASCII characters and no
+	// spaces.
 	Group string
 	// Tenant names the customer or class of work that the message belongs to. A receive serves
 	// the tenant with the fewest messages in flight. The name has the syntax of a Group, and a
@@ -73,8 +74,8 @@ type Message struct {
 	Tenant string
 }
 
-// key returns Key without surrounding spaces. HTTP strips them from a header, and a batch must
-// use the same key as a single send.
+// key returns Key without surrounding spaces. HTTP strips such spaces from the header of a single send, so
+// a batch must strip them too in order to use the same key.
 func (m *Message) key() string { return strings.Trim(m.Key, " ") }
 
 func (m *Message) effect() effect {
@@ -91,9 +92,9 @@ type Sent struct {
 	Handle    string // set if a handle was requested and the message is not a duplicate
 	Attempts  int
 
-	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the
-	// server did not report it: for a duplicate, in a batch, and if the attributes exceed 2 KiB,
-	// because the client then sends a batch.
+	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the server did not
+	// report the number, which is the case for a duplicate and for a message in a batch. The client also sends
+	// a single message as a batch if its attributes exceed 2 KiB.
 	Copies *int
 }
 
@@ -123,7 +124,8 @@ func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message)
 	return c.ackAndSend(ctx, lease, headerQueue, queue, m)
 }
 
-// ackAndSend names the destination in the given header, which is headerQueue or headerTopic.
+// ackAndSend implements AckAndSend and AckAndPublish. It sends the destination's name in the given header,
+// which is headerQueue or headerTopic.
 func (c *Client) ackAndSend(ctx context.Context, lease, header, destination string, m Message) (Sent, error) {
 	defer beginSettlement(ctx)()
 	k := m.call(c.inSpool("/ack-and-send"))

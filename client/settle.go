@@ -13,8 +13,8 @@ import (
 // Op is an operation on a lease.
 type Op byte
 
-// The ways to settle a delivery, and to extend its lease. Each does what the [Client]
-// method of the same name does.
+// These operations settle a delivery or extend its lease. Each does the same as the [Client] method of the
+// same name.
 const (
 	OpAck Op = iota + 1
 	OpNack
@@ -35,7 +35,7 @@ type Settle struct {
 	// Delay is how long the message stays invisible after an OpRelease or OpNack. Zero means no
 	// delay after a release, and the queue's retry backoff after a nack.
 	Delay time.Duration
-	// Backoff is like Delay, but overrides the queue's retry backoff even if it is zero.
+	// Backoff is like Delay, except that a zero duration also overrides the queue's retry backoff.
 	Backoff *time.Duration
 	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
 	// with the message, if the cluster supports failure reasons.
@@ -74,9 +74,9 @@ func (s *Settle) delaySeconds() (seconds int64, given bool) {
 
 // Ack settles a delivery as done and removes the message.
 //
-// Like every settlement, it is retried if its response is lost, and repeating it within
-// two minutes succeeds again. [StaleToken] with the outcome [Refused] means that the lease
-// ended in some other way. With the outcome [Unknown], the cluster could not tell whether an
+// Like every settlement, an ack is retried if its response is lost, and repeating it within two minutes
+// succeeds again. The error [StaleToken] with the outcome [Refused] means that the lease ended in some
+// other way. [StaleToken] with the outcome [Unknown] means that the cluster could not tell whether an
 // earlier attempt succeeded.
 func (c *Client) Ack(ctx context.Context, lease string) error {
 	return c.Settle(ctx, Settle{Lease: lease, Op: OpAck})
@@ -130,14 +130,14 @@ func (c *Client) settleCall(s Settle) call {
 	return k
 }
 
-// Renew makes a lease last for the queue's lease timeout from now. It returns when the
-// lease expires, or zero for never. The lease token stays the same.
+// Renew extends a lease, so that it expires one lease timeout of its queue from now. It returns the new
+// expiry time, or the zero time if the lease never expires. The lease token stays the same.
 func (c *Client) Renew(ctx context.Context, lease string) (time.Time, error) {
 	return c.RenewFor(ctx, lease, 0)
 }
 
-// RenewFor is [Client.Renew] with a lease length, which may also shorten the lease. It is
-// rounded up to whole seconds; 0 stands for the queue's lease timeout.
+// RenewFor is like [Client.Renew], but makes the lease expire after leaseFor, which may also shorten the
+// lease. leaseFor is rounded up to whole seconds, and 0 selects the queue's lease timeout.
 func (c *Client) RenewFor(ctx context.Context, lease string, leaseFor time.Duration) (time.Time, error) {
 	at, _, err := c.renew(ctx, lease, leaseFor)
 	return at, err

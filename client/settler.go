@@ -10,24 +10,26 @@ import (
 const (
 	// maxSettleRequests is how many shared requests may be in flight before settlements wait for one to end.
 	maxSettleRequests = 4
-	// maxSettleWait limits that wait, so that slow requests do not hold up later settlements.
+	// maxSettleWait is the longest that settlements wait for a request in flight to end, so that slow requests
+	// do not hold up later settlements.
 	maxSettleWait = 20 * time.Millisecond
 )
 
 // settler lets a consumer's concurrent settlements share requests. It never waits for a batch to fill:
 // settlements accumulate only while earlier requests are in flight.
 //
-// Only first attempts are shared. A settlement that fails is retried alone and at its own pace, so it
-// cannot delay the others of its request.
+// Only first attempts share a request. A settlement that fails is retried alone and on its own schedule,
+// so it cannot delay the other settlements of the shared request.
 type settler struct {
-	ctx      context.Context // of the shared requests, which only their timeouts end
+	ctx      context.Context // used for shared requests; never cancelled, so only a timeout ends them
 	inFlight chan struct{}   // a semaphore with maxSettleRequests slots
 
 	mu   sync.Mutex
 	open *sharedSettle // the request that settlements can still join, or nil
 }
 
-// sharedSettle is one request. The settlement that opens it also sends it, at its own pace.
+// sharedSettle is one request that carries several settlements. The goroutine that adds the first
+// settlement also sends the request, using that settlement's [pace].
 type sharedSettle struct {
 	settles  []Settle
 	outcomes []itemOutcome
@@ -39,7 +41,8 @@ func newSettler(ctx context.Context) *settler {
 	return &settler{ctx: context.WithoutCancel(ctx), inFlight: make(chan struct{}, maxSettleRequests)}
 }
 
-// settle is like [Client.Settle], but makes the first attempt even if ctx ends.
+// settle is like [Client.Settle], but shares its first attempt with other settlements, and makes that
+// attempt even if ctx ends.
 func (q *settler) settle(ctx context.Context, c *Client, s Settle) error {
 	var attempts attemptLog
 	p := c.newPace()
@@ -63,7 +66,8 @@ func (q *settler) share(p *pace, s Settle) *Error {
 	return request.outcomes[i].err
 }
 
-// join adds a settlement to the open request, or opens one. It returns the request and the index in it.
+// join adds a settlement to the open request, and opens a new request if there is none or it is full. It
+// returns the request and the settlement's index in it.
 func (q *settler) join(s Settle) (*sharedSettle, int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -81,7 +85,7 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 		defer func() { <-q.inFlight }()
 	case <-time.After(maxSettleWait):
 	}
-	runtime.Gosched() // Settlements that are ready to run can still join.
+	runtime.Gosched() // Yield, so that runnable goroutines can still add their settlements.
 	q.mu.Lock()
 	if q.open == request {
 		q.open = nil
@@ -91,8 +95,8 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 	request.shortcut = p.shortcut
 }
 
-// attemptSettles makes one attempt at settlements that fit into one request. A lone one is a single
-// request, which proxies, metrics and fault rules know by its operation.
+// attemptSettles makes one attempt to send settlements that fit into one request. It does not send a lone
+// settlement as a batch, so that proxies, metrics and fault rules can see its operation.
 func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
 	if len(settles) == 1 {
 		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))

@@ -54,7 +54,8 @@ func (s *scriptedNodes) client(t *testing.T, config Config) *Client {
 	return c
 }
 
-// write sends a request and waits for any leader search that it starts to settle.
+// write sends a request. If the request starts a leader search, write waits until the search has ended or
+// is blocked.
 func write(t *testing.T, c *Client, of effect, wait time.Duration) error {
 	_, err := c.do(t.Context(), call{effect: of, wait: wait, method: http.MethodPost, path: c.inSpool("/ack"), read: noBody(http.StatusOK)})
 	synctest.Wait()

@@ -6,15 +6,17 @@ import (
 	"sync"
 )
 
-// maxReceives limits a consumer's concurrent batch receives. More would only make the batches smaller.
+// maxReceives limits a consumer's concurrent batch receives. More concurrent receives would only make each
+// batch smaller.
 const maxReceives = 4
 
-// slots accounts for a consumer's capacity. A slot is taken from before the receive that may fill it
-// until its message is settled, so the consumer never leases a message that it cannot start.
+// slots tracks how many more messages a consumer can handle, with one slot for each message. A receive
+// takes its slots before it starts, and a slot stays taken until its message is settled. The consumer
+// therefore never leases a message that it cannot start to handle.
 //
-// It also limits the concurrent receives to a window, so that their number depends on the supply of
-// messages and not on the number of slots. A receive that gets messages widens the window by one, and
-// an empty one halves it.
+// The number of concurrent receives is limited by a window, so that it depends on the supply of messages
+// and not on the number of slots. A receive that gets messages widens the window by one, and an empty
+// receive halves it.
 type slots struct {
 	client *Client
 	total  int
@@ -22,7 +24,7 @@ type slots struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	free     int
-	window   int // at least 1
+	window   int // how many receives may run at a time; at least 1
 	receives int
 	limited  bool // whether the latest receive hit the rate limit
 }
@@ -42,8 +44,8 @@ func (s *slots) limits() (messages, receives int) {
 	return maxBatchItems, maxReceives
 }
 
-// beginReceive waits until a receive may start, and takes free slots for it. It returns their number,
-// or 0 if ctx has ended by then. Only one goroutine may call it.
+// beginReceive waits until a receive may start, and takes free slots for it. It returns the number of
+// slots taken, or 0 if ctx has ended during the wait. Only one goroutine may call it.
 func (s *slots) beginReceive(ctx context.Context) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +53,7 @@ func (s *slots) beginReceive(ctx context.Context) int {
 		s.changed.Wait()
 	}
 	s.mu.Unlock()
-	runtime.Gosched() // The other settlements of a shared request are about to free their slots too.
+	runtime.Gosched() // Yield, so that the other settlements of a shared request can free their slots first.
 	s.mu.Lock()
 	if ctx.Err() != nil {
 		return 0

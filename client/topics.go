@@ -13,7 +13,7 @@ import (
 // TopicSettings holds the settings for creating or updating a topic. A nil field selects the
 // default for a new topic, and leaves an existing topic's value unchanged.
 type TopicSettings struct {
-	DedupWindowSeconds *int  `json:"dedupWindowSeconds,omitempty"` // The default is 300, and 0 rejects publishes with a key.
+	DedupWindowSeconds *int  `json:"dedupWindowSeconds,omitempty"` // The default is 300. With 0, the topic rejects publishes that have a key.
 	RequireMatch       *bool `json:"requireMatch,omitempty"`       // If true, a publish that would reach no queue fails with [NoSubscription].
 }
 
@@ -70,9 +70,9 @@ func (c *Client) subscriptionPath(topic, queue string) string {
 	return c.topicPath(topic) + "/subscriptions/" + url.PathEscape(queue)
 }
 
-// Publish stores a copy of a message in every subscribed queue whose filter matches. It stores either
-// all of these copies or none. It is retried like [Client.Send]. The message's key belongs to the
-// topic, and the message cannot request a handle.
+// Publish stores a copy of a message in every subscribed queue whose filter matches. It stores either all
+// of these copies or none. It is retried like [Client.Send]. The topic, and not each queue, remembers the
+// deduplication key. The message cannot request a handle.
 func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
 	return c.send(ctx, c.topicPath(topic)+"/publish", m)
 }
@@ -103,8 +103,8 @@ func (c *Client) UpdateTopic(ctx context.Context, topic, uid string, s TopicSett
 	return fetch[Topic](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.topicPath(topic), query: q}.withJSON(s))
 }
 
-// DeleteTopic removes a topic with its subscriptions and keys. Its copies stay in their queues.
-// The uid works as in [Client.UpdateTopic].
+// DeleteTopic removes a topic with its subscriptions and deduplication keys. Messages that were published
+// to it stay in their queues. The uid works as in [Client.UpdateTopic].
 func (c *Client) DeleteTopic(ctx context.Context, topic, uid string) error {
 	q := url.Values{}
 	set(q, "uid", uid)
@@ -122,10 +122,11 @@ func (c *Client) Topics(ctx context.Context, l List) (Page[Topic], error) {
 	return fetch[Page[Topic]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/topics"), query: l.query()})
 }
 
-// Subscribe makes a topic copy later publishes to an existing queue. If the queue already
-// subscribes, all of its options are replaced.
+// Subscribe subscribes an existing queue to a topic, so that the queue gets a copy of each message
+// published from now on. If the subscription exists, Subscribe replaces all of its options.
 func (c *Client) Subscribe(ctx context.Context, topic, queue string, o SubscribeOptions) (Subscription, error) {
-	// The server stores the filter as text, so its comparison operators should stay readable.
+	// Turn off HTML escaping. The server stores the filter as text, and the operators < and > should stay
+	// readable there.
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false)

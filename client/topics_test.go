@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// newTopicSpool returns a spool with the topic "t", to which the queues "q" and "paid" subscribe.
-// Only messages with the attribute type=paid reach the second.
+// newTopicSpool returns a spool with the topic "t", to which the queues "q" and "paid" subscribe. The
+// queue "paid" gets only the messages with the attribute type=paid.
 func newTopicSpool(t *testing.T) spool {
 	t.Helper()
 	s := newSpool(t, address, client.Settings{})
@@ -50,7 +50,8 @@ func TestPublishReportsItsCopies(t *testing.T) {
 	if again, err := s.Publish(ctx, "t", m); err != nil || !again.Duplicate || again.ID != first.ID || again.Copies != nil {
 		t.Errorf("the repeat returned %+v, %v", again, err)
 	}
-	// These attributes fit only in a batch, whose outcomes have no count.
+	// These attributes are too large for a header, so the client sends a batch. The response to a batch does
+	// not report the number of copies.
 	if large, err := s.Publish(ctx, "t", client.Message{Attributes: map[string]string{"a": strings.Repeat("x", 3000)}}); err != nil || large.Copies != nil {
 		t.Errorf("the large publish returned %+v, %v", large, err)
 	}
@@ -97,7 +98,8 @@ func TestCopiesNameTheirTopic(t *testing.T) {
 	}
 }
 
-// wantInEveryFormat checks the metadata of the only message in "q", whose payload must be "x".
+// wantInEveryFormat reads the only message in "q" by an inspection, a single receive, a batch receive and
+// a consumer. Each must return the wanted metadata and the payload "x".
 func (s spool) wantInEveryFormat(want client.Metadata) {
 	s.t.Helper()
 	check := func(format string, got client.Metadata, payload []byte) {
@@ -141,7 +143,7 @@ func TestTopicAdministration(t *testing.T) {
 		client.TopicNotFound:        second(s.Publish(ctx, "q", client.Message{})),
 		client.NoSubscription:       second(s.Publish(ctx, "t", client.Message{})),
 		client.SubscriptionNotFound: s.Unsubscribe(ctx, "t", "q"),
-		// A filter that cannot be encoded must not turn into a subscription without one.
+		// A filter that cannot be encoded must cause an error, and not an unfiltered subscription.
 		client.Failed: second(s.Subscribe(ctx, "t", "paid", client.SubscribeOptions{Filter: json.RawMessage(`{type: paid}`)})),
 	} {
 		if !errors.Is(err, want) {

@@ -52,8 +52,8 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// Every error kind in the manual has a constant, except those of channel deliveries, which this
-// package does not make.
+// Every error kind in the manual has a constant. The exceptions are the errors of channel deliveries,
+// because this package never makes such a delivery.
 func TestKinds(t *testing.T) {
 	page, err := os.ReadFile("../docs/reference/errors.md")
 	if err != nil {
@@ -134,7 +134,8 @@ func TestKeySpaces(t *testing.T) {
 	}
 }
 
-// The payload is the rest of an item, so a part that the client cannot decode would corrupt it.
+// The client must reject a delivery whose flags announce an unknown field. The payload is whatever follows
+// the known fields, so the unknown field would become part of the payload.
 func TestAnUnknownPartOfADeliveryIsRejected(t *testing.T) {
 	for flags, want := range map[byte]bool{0: true, deliveryTopic << 1: false} {
 		item := []byte{1, 1, 0, 0, 1, 'l', 0, flags, 'x'}

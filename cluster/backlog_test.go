@@ -104,7 +104,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		await.Until(t, "nothing is left on the disk of "+name(n), func() bool {
-			runtime.GC() // A file is deleted when it is garbage collected.
+			runtime.GC() // A payload file is deleted only when its Go object is garbage collected.
 			left, err := os.ReadDir(filepath.Join(n.cfg.DataDir, storage.BacklogDir))
 			return err == nil && len(left) == 0
 		})

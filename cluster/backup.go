@@ -20,7 +20,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if n.cfg.Memory.Critical() {
-		return nil, propose.ErrCritical // The image would keep messages in memory after they are acked.
+		return nil, propose.ErrCritical // The image would keep messages in memory even after they are acked.
 	}
 	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // This read obtains the leader's applied index.
 	if err != nil {
@@ -48,16 +48,17 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	return backup{image, (&salvager{n: n, image: image}).salvage}, nil
 }
 
-// salvager supplies the payloads of a backup that this node cannot read.
+// salvager obtains payloads for a backup from other members if this node cannot read its own copy.
 type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
-	locator *fsm.Locator // finds moved messages in a later state; created on demand
+	locator *fsm.Locator // finds messages that have moved since the image was taken; created on demand
 	reached bool         // whether the members without a link have been dialed
 }
 
-// A member that is ahead may have moved a message to another queue. This node then retries
-// until it has applied the move too.
+// A member that is further ahead in the log may already have moved a message to another queue, which
+// changes the message's id. These constants control how this node retries the fetch until it has applied
+// the move too.
 const (
 	salvageAttempts = 5
 	salvagePause    = 100 * time.Millisecond
@@ -91,7 +92,7 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 	if _, exists := now.BirthOf(id); exists {
 		return id, true
 	}
-	if b.locator != nil { // Try the existing locator first, because building one visits every moved message.
+	if b.locator != nil { // Try the existing locator first, because building a new one visits every moved message.
 		if found, exists := b.locator.Find(birth.ID); !exists || found != id {
 			return found, exists
 		}
@@ -100,10 +101,12 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 	return b.locator.Find(birth.ID)
 }
 
-// salvage decides what a backup does about a payload that this node cannot read.
+// salvage fetches a payload from another member after this node failed to read it with the error unread.
+// If no member supplies it and the local copy is bad, the backup leaves the payload out. After any other
+// read error, the backup fails.
 func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
 	text, ok := b.fetch(s)
-	if !ok && !b.reached { // The last good copy may be behind a partition that has just healed.
+	if !ok && !b.reached { // Dial the unlinked members, because a partition may have just healed.
 		b.reached = true
 		b.n.mesh.Reach()
 		text, ok = b.fetch(s)

@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// backedUp takes a backup of a node, and returns its bytes and the state machine that it
-// contains.
+// backedUp takes a backup of a node, and returns the backup's bytes and the state machine that it
+// contains. If the callback is not nil, it runs after the backup is taken and before it is written.
 func backedUp(t *testing.T, n *Node, before func()) (data []byte, m *fsm.Machine) {
 	t.Helper()
 	saved, err := n.Backup(within(t))
@@ -93,8 +93,8 @@ func TestBackup(t *testing.T) {
 		t.Errorf("%v, whose lease is over, is not delivered again: %v", lease.ID, all)
 	}
 
-	// A restore never replaces a running node's directory, and replaces another only on
-	// request.
+	// A restore never replaces the directory of a running node. It replaces any other non-empty directory only
+	// if Replace is set.
 	again := func() *fsm.Machine {
 		m, err := snapshot.Read(bytes.NewReader(data))
 		if err != nil {

@@ -8,17 +8,17 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// mayBootstrapAlone returns an error if this node would bootstrap a single-node cluster
-// although --join names another node. Both clusters could then accept the same keyed send. It
-// ignores addresses that may be the node's own, and names that do not resolve, which may belong
-// to nodes that do not exist yet.
+// mayBootstrapAlone returns an error if this node would bootstrap a single-node cluster although --join
+// names another node. There would then be two clusters, and both could accept the same keyed send. The
+// check ignores addresses that may be the node's own. It also ignores names that do not resolve, because
+// they may belong to nodes that do not exist yet.
 func (c *Config) mayBootstrapAlone(lookup func(host string) ([]string, error)) error {
 	if c.Expect != 1 || c.Discovery != nil {
 		return nil
 	}
 	_, own, err := discovery.SplitAddress(c.Gossip.Listen, discovery.DefaultPort)
 	if err != nil {
-		return nil // Gossip reports the invalid address.
+		return nil // Gossip reports the invalid address when it starts.
 	}
 	for _, address := range c.Gossip.Join {
 		host, port, err := discovery.SplitAddress(address, discovery.DefaultPort)

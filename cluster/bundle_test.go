@@ -19,7 +19,7 @@ func TestABatchIsOneCommandInTheLog(t *testing.T) {
 	makeQueue(t, leader, "q")
 	c.settled()
 	seen := leader.replica.AppliedIndex()
-	newOps := func() (ops []fsm.Op) { // The leader may add entries without commands at any time.
+	newOps := func() (ops []fsm.Op) { // This skips entries without commands, which the leader may add at any time.
 		for ; seen < leader.replica.AppliedIndex(); seen++ {
 			b, err := fsm.DecodeBatch(leader.store.Cache.Held(seen + 1).Data)
 			if err != nil {

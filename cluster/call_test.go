@@ -103,8 +103,8 @@ func TestCallOfManyEntries(t *testing.T) {
 	c.settled()
 }
 
-// Clients retry keyed calls while leadership moves. Each key ends up with exactly one message,
-// the one that its response named.
+// Clients retry batches of keyed sends while leadership moves. Each key must end up with exactly one
+// message.
 func TestCallsThroughAHandover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

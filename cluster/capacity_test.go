@@ -237,8 +237,8 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	}
 }
 
-// The records that make a request repeatable (receipts) may use the reserved memory. Workers therefore
-// keep their rate even if their work frees no memory.
+// Receipts, the records that make a request repeatable, may use the memory that is reserved for the growth
+// of stored messages. Workers are therefore not slowed down even if their work frees no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
@@ -255,7 +255,7 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	u.used["a"].Store(85<<20 - 200<<10) // The reserve takes the node beyond 85%.
+	u.used["a"].Store(85<<20 - 200<<10) // Together with the reserve, the usage exceeds 85% of the limit.
 	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {
 		if err := release(); err != nil {

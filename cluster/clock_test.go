@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// One node is down, and the clocks of the other two differ by an hour. Whichever of them leads,
-// even right after its start, nothing expires early, deadlines follow the elapsed time, and the
-// operator gets a warning.
+// One node is down, and the clocks of the other two differ by an hour. Nothing may expire early, deadlines
+// must follow the elapsed time, and the operator must get a warning. This holds whichever node leads, even
+// if it has just started.
 func TestAWrongClockBesideADeadNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -63,7 +63,8 @@ func TestAWrongClockBesideADeadNode(t *testing.T) {
 	same("in the end")
 }
 
-// A node whose clock differs still reports the leader's time, by which leases expire.
+// A follower whose clock differs from the leader's still reports the leader's time, because leases expire
+// by that time.
 func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -75,9 +76,9 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 	})
 }
 
-// TestLaggingLogTimeShortensNothing lets two hours pass that the monotonic clock does not
-// see. The cluster must reject a send until it knows the time, and then keep both message
-// and key for their full hour.
+// TestLaggingLogTimeShortensNothing advances the wall clocks by two hours, but not the monotonic clock.
+// The cluster must reject a send until it knows the time. It must then keep the message and its
+// deduplication key for the full hour that the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	t.Parallel()
 	const gap = 2 * time.Hour

@@ -117,7 +117,7 @@ func TestRestart(t *testing.T) {
 			}
 			c.leader()
 			c.settled()
-			// All stop at once and come back with other addresses.
+			// All nodes stop at once and restart with other addresses.
 			c.stopAll()
 			c.startAll()
 			c.leader()
@@ -129,8 +129,9 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// Skipping an entry would lose a message or bring back an acked one. Applying an entry twice
-// would duplicate messages, because they have no keys.
+// After restarts, each entry must be applied exactly once. Skipping an entry would lose a message or bring
+// back an acked one. Applying an entry twice would duplicate messages, because the test sends them without
+// deduplication keys.
 func TestRestartsApplyEachEntryOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -22,9 +22,9 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 	}
 }
 
-// On a nearly full disk, deleting a queue frees its space without using more than the disk reserve.
-// The test varies the queue's share of the payload files. It also restarts the node before the files
-// have been compacted.
+// On a nearly full disk, deleting a queue frees its space without using more than the disk reserve. The
+// cases differ in how much of the payload files belongs to the deleted queue. One case also restarts the
+// node before the files have been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	for _, tc := range []struct {
 		kept, deleted int

@@ -27,9 +27,8 @@ type Config struct {
 	PeerListen string // the host:port for Raft and forwarded requests
 	Advertise  string // the host or host:port that peers dial; derived from PeerListen if empty
 
-	// Private makes the node listen for peers on loopback only, whatever hosts its listen
-	// addresses name. It has no effect on a node that has ever listened on the network, because
-	// other nodes may have joined it.
+	// Private makes the node listen for peers only on loopback, ignoring the hosts in its listen addresses. It
+	// has no effect on a node that has ever listened on the network, because other nodes may have joined it.
 	Private bool
 
 	Gossip    discovery.GossipConfig // used if Discovery is nil
@@ -93,7 +92,7 @@ type tuning struct {
 	goneAfter    time.Duration // how long a member may be silent before it is reported and can be replaced
 	promoteAfter time.Duration // how long a new node has to keep up before it votes
 
-	minFreeBytes  uint64        // with less free disk space, the leader rejects all writes
+	minFreeBytes  uint64        // the free disk space below which the leader rejects all writes
 	snapshotBytes int64         // the minimum growth of the log between snapshots
 	clockLimit    time.Duration // the largest tolerated clock step, or offset from the quorum
 	version       fsm.Version   // the last log version that this node reports as supported
@@ -106,11 +105,12 @@ type tuning struct {
 	wrapFSM       func(raft.ConfigurationStore) raft.ConfigurationStore // may be nil
 }
 
-// maxLeaderSilence is how long a follower waits for a silent leader. The leader's lease has ended by
-// then, and Raft's own election has not begun.
+// maxLeaderSilence is how long a follower waits before it considers a silent leader lost. The value lies
+// between Raft's leader lease and its heartbeat timeout. The leader's lease has therefore ended by then,
+// and Raft has not begun its own election.
 func (t *tuning) maxLeaderSilence() time.Duration { return (t.lease + t.heartbeat) / 2 }
 
-// useHooks connects the node to the simulator, if that has started it.
+// useHooks installs the simulator's hooks. h is nil unless the simulator has started the node.
 func (t *tuning) useHooks(h *seam.Hooks) {
 	if h != nil {
 		h.Storage(&t.Tuning)

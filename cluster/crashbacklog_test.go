@@ -17,7 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// worker is the node that compacts, repairs and receives a transfer in backlogLife.
+// worker is the node whose work backlogLife records. It compacts payload files, repairs payloads and
+// receives a backlog from the other nodes.
 const worker = "c"
 
 // episode is a range of operations on a recorded disk during which the worker did one thing.
@@ -29,7 +30,8 @@ type episode struct {
 	filling  bool // files may be absent or partial
 }
 
-// onRoot keeps the nodes' data below one directory, and few payloads in memory.
+// onRoot configures the nodes to keep their data below the directory root, and to keep few payloads in
+// memory.
 func onRoot(root string, scrubRate int64) func(string, *Config) {
 	return func(name string, cfg *Config) {
 		smallMemory(name, cfg)
@@ -37,7 +39,8 @@ func onRoot(root string, scrubRate int64) func(string, *Config) {
 	}
 }
 
-// backlogLife records three nodes on one disk, so that a crash point is a power cut for all.
+// backlogLife runs three nodes and records their disk operations. The nodes share one disk, so that a
+// crash point is a power cut for all of them.
 func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	dir := t.TempDir()
 	d = mountRecorded(t, dir)
@@ -128,7 +131,7 @@ func (d *recordedDisk) crashesDuring(e episode, random *rand.Rand, all bool) (po
 	const sample = 40
 	for _, i := range random.Perm(e.to - e.from) {
 		crashes := slices.DeleteFunc(d.crashes(e.from+i+1), func(c crashPoint) bool {
-			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // This crash point loses no operation of the episode.
+			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // Drop a crash point that loses only operations from before the episode.
 		})
 		if all {
 			points = append(points, crashes...)
@@ -142,8 +145,8 @@ func (d *recordedDisk) crashesDuring(e episode, random *rand.Rand, all bool) (po
 	return points
 }
 
-// checkPayloads opens a data directory and reads every payload of its newest snapshot. A file
-// under its final name must be complete, because a node that starts relies on that.
+// checkPayloads opens a data directory and reads every payload of its newest snapshot. A payload file that
+// has its final name must be complete, because a starting node assumes that it is.
 func (e episode) checkPayloads(dataDir string) error {
 	cfg := alone(dataDir, "")
 	cfg.NodeID = worker

@@ -34,9 +34,9 @@ func (c crashPoint) String() string {
 	return fmt.Sprintf("after %d operations", c.ops)
 }
 
-// crashes returns the possible disk states after the given number of operations. The unsynced
-// operations may all survive or all be lost, any one of them may be lost, or the last may be
-// torn.
+// crashes returns the possible disk states after the given number of operations. They differ in what
+// happens to the operations that were not fsynced: all survive, all are lost, a single one is lost, or the
+// last one is torn.
 func (d *recordedDisk) crashes(ops int) []crashPoint {
 	flushed := make(map[int]int) // for each file, how many operations its latest fsync covers
 	var open []int
@@ -83,7 +83,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 
 const sectorBytes = 512
 
-// leave writes the files that survive a crash into a directory.
+// leave fills a directory with the files as they would be after the crash c.
 func (d *recordedDisk) leave(c crashPoint, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -128,11 +128,12 @@ func write(files []*diskFile, file int, path string) error {
 // crashSegment is the size of the log's files. It is small so that many of them fill up.
 const crashSegment = 4 << 10
 
-// survives checks that the directory of a crashed node still has the entries and the vote that the
-// node may have acknowledged. It then writes more entries and reopens the directory.
+// survives checks that the directory of a crashed node still has the entries and the vote that the node
+// may have acknowledged. It then writes more entries and reopens the directory.
 //
-// The expected values come from the mark files as they were at the crash, with no write lost. A node
-// updates those files after each fsync and before it responds.
+// held is the expected last index and vote is the expected vote. Both come from the mark files as they
+// were at the crash, with no write lost. A node updates those files after each fsync and before it
+// responds, so they cover everything that it has acknowledged.
 func survives(dir string, held uint64, vote []byte) error {
 	cfg := alone(dir, "")
 	cfg.tuning.Segment = crashSegment
@@ -291,9 +292,9 @@ func TestCrashPoints(t *testing.T) {
 	}
 }
 
-// The test crashes a single-node cluster at each disk operation from its bootstrap on, and
-// restarts the whole node. It must have every acknowledged send, even if the payload has moved
-// to a file, and must accept more.
+// The test crashes a single-node cluster at each disk operation, starting with the bootstrap, and restarts
+// the whole node each time. The node must have every acknowledged send, even if the payload has moved to a
+// file, and must accept new sends.
 func TestCrashPointsOfALoneNode(t *testing.T) {
 	long(t)
 	dir := t.TempDir()

@@ -52,8 +52,8 @@ func (b *brokenLog) GetLog(index uint64, l *raft.Log) error {
 	return b.LogStore.GetLog(index, l)
 }
 
-// A node that cannot store its vote stops with a one-line error, where Raft would panic. The
-// other nodes keep running.
+// A node that cannot store its vote stops with a one-line error, instead of the panic that Raft would
+// raise. The other nodes keep running.
 func TestVotesCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*brokenStable)
@@ -246,7 +246,7 @@ func TestDiskFailsAtStart(t *testing.T) {
 	if d := (storage.DiskError{}); !errors.As(err, &d) || strings.Contains(err.Error(), "empty") || !strings.Contains(err.Error(), "log.db") {
 		t.Errorf("it says %v", err)
 	}
-	// Raft may also be the first to encounter the error.
+	// The same must hold if Raft is the first to encounter the error.
 	cfg = alone(dir, storage.Bolt)
 	cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return &failingLater{LogStore: s} }
 	n, err = Start(t.Context(), cfg)

@@ -35,7 +35,7 @@ func TestEveryNodeSignalsAChangedDocument(t *testing.T) {
 	}
 }
 
-// A message that arrives through a channel wakes a long poll like any other.
+// A message that arrives through a channel wakes a long poll, as any other message does.
 func TestAClaimedSendWakesAWaitingReceive(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

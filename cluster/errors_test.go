@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// If a leader is known, the error names it instead of saying that there is none.
+// If a command is refused while a leader is known, the error names that leader instead of saying that
+// there is none.
 func TestARefusalNamesTheLeaderThatIsKnown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.leaderWait = 0 })

@@ -114,7 +114,8 @@ func (n *fabricNode) Dial(ctx context.Context, address string) (net.Conn, error)
 	return &fabricConn{Conn: conn, f: n.f, from: n.name, to: to, closed: make(chan struct{})}, nil
 }
 
-// fabricConn is the dialer's end, where both directions are controlled.
+// fabricConn is the dialer's end of a connection. The fabric controls both directions of the connection at
+// this end.
 type fabricConn struct {
 	net.Conn
 	f        *fabric

@@ -42,7 +42,7 @@ func answersNothing(t *testing.T, leader *Node, readers ...*Node) {
 // applyGate keeps one node from applying entries.
 type applyGate struct{ mu sync.RWMutex }
 
-// at installs the gate in a node.
+// at returns a configuration function that installs the gate in the named node.
 func (g *applyGate) at(node string) func(string, *Config) {
 	return func(name string, cfg *Config) {
 		if name == node {
@@ -70,8 +70,8 @@ func (f gatedFSM) Apply(l *raft.Log) any {
 	return f.ConfigurationStore.Apply(l)
 }
 
-// The test elects a node that has stored acknowledged entries but has not applied them. It must
-// not serve until it has, because it knows neither the message nor its key.
+// The test elects a node that has stored acknowledged entries but has not applied them. The node must not
+// serve until it has applied them, because until then it knows neither the message nor its key.
 func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	t.Parallel()
 	var applying applyGate

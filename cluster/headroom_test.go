@@ -33,7 +33,7 @@ func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 			mustDo(t, leader, keyed("q", "backlog", strings.Repeat(".", backlogBytes)))
 			c.settled()
 			await.Until(t, "the follower knows the size of its next snapshot", func() bool { return small.disk.NextSnapshotBytes() > backlogBytes })
-			// The free space stays the same, whatever the follower writes.
+			// size resizes the disk so that its free space stays the same, whatever the follower has written.
 			size := func() { sizes[others[0]].Store(diskTaken(small.cfg.DataDir) + backlogBytes/2) }
 			await.Until(t, "the follower rejects entries", func() bool {
 				size()

@@ -22,7 +22,8 @@ type historian struct {
 	read    func(context.Context, fsm.Query) (fsm.Answer, error) // queries this node's own state
 }
 
-// run takes samples, except while the node is catching up or partitioned: its state is stale then.
+// run samples the statistics until stop is closed. It takes no sample while the node is catching up or
+// partitioned, because the node's state is then stale.
 func (h *historian) run(stop <-chan struct{}) {
 	lifecycle.Every(time.Second, stop, func() {
 		if h.memory.Due(h.replica.NowMs()) && h.ready() == nil {
@@ -58,7 +59,8 @@ func waitingSince(q fsm.SavedQueue, nowMs int64) int64 {
 	return 0
 }
 
-// query returns this node's history or, if that is incomplete, the longest that a peer has.
+// query returns this node's history. If that history is incomplete, query asks the peers, and returns the
+// history that reaches back furthest.
 func (h *historian) query(ctx context.Context, q history.Query) (history.Answer, error) {
 	best, err := h.local(ctx, q)
 	if err != nil || best.Whole {
@@ -90,7 +92,7 @@ func (h *historian) local(ctx context.Context, q history.Query) (history.Answer,
 	if err != nil || now.Code != fsm.CodeOK {
 		return history.Answer{}, err
 	}
-	queues := now.Queues[:min(len(now.Queues), len(q.Queues))] // Without names, the read returns the first queue.
+	queues := now.Queues[:min(len(now.Queues), len(q.Queues))] // If q names no queues, the read still returns one, so drop it.
 	numbers := make([]uint64, len(queues))
 	for i := range queues {
 		numbers[i] = queues[i].Stats.AsOf.Last.Queue

@@ -15,8 +15,8 @@ import (
 // This file holds the callbacks through which the storage, the transport and the replica reach the
 // parts above them.
 
-// storageHooks returns the callbacks that the data directory uses. The node opens the directory before
-// it builds its parts, so some callbacks check that their part exists.
+// storageHooks returns the callbacks that the data directory uses. The node opens the directory before it
+// builds its other parts, so some callbacks check that the part they call is not nil.
 func (n *Node) storageHooks() storage.Hooks {
 	return storage.Hooks{
 		Fsync: n.onLogWritten, Fatal: n.onStorageError, Stop: n.life.Tasks().Stopping(),
@@ -50,16 +50,16 @@ func (n *Node) onLogWritten(took time.Duration) {
 	}
 }
 
-// onResults settles the commands of an applied entry that wait at this node.
+// onResults passes the results of an applied entry to the callers on this node that wait for them.
 func (n *Node) onResults(l *raft.Log, a *replica.Applied) {
 	n.batcher.OnApplied(l.Data, a)
 	n.forwarder.OnApplied(l.Extensions, a.Results)
 	n.noticed.OnEnded(l.Index)
 }
 
-// onApplied updates the memory budget, the long polls and the metrics after a batch. It does not
-// count the duplicates in entries that were already in the log at startup, because the previous
-// process counted them.
+// onApplied updates the memory budget, the long polls and the metrics after a batch has been applied. It
+// does not count deduplication hits in entries that were already in the log at startup, because the
+// previous process counted them.
 func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 	n.capacity.OnApplied(b, a.Results)
 	n.waits.Applied(b, a.Results)
@@ -83,10 +83,10 @@ func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
 	return 0
 }
 
-// lastNoticed returns the index of the last entry that a follower may have applied before this leader
-// has, or 0 if this node does not lead. A follower learns of a commit from a commit notice (see
-// package peer) or from the ordinary commit index. The leader sends a commit index as soon as it has
-// fsynced the entry, even if it has not applied the entry yet.
+// lastNoticed returns the index of the last entry that a follower may have applied before this leader has,
+// or 0 if this node does not lead. A follower can get ahead in two ways. It can receive a commit notice
+// (see package peer). It can also receive the ordinary commit index, which the leader sends as soon as it
+// has fsynced a committed entry, possibly before it has applied that entry.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.Leadership(); l != nil {
 		return max(n.transport.Noticed(l.Term), n.store.Log.Late.Limit(n.raft.CommitIndex()))
@@ -112,7 +112,8 @@ func (n *Node) acceptsPipeline(id member.ID) bool {
 	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries
 }
 
-// appliedSnapshot returns the last entry of the newest snapshot, or zeros until Raft has applied it.
+// appliedSnapshot returns the index and term of the last entry in the newest snapshot. It returns zeros
+// until Raft has applied that snapshot.
 func (n *Node) appliedSnapshot() (index, term uint64) {
 	if r, s := n.raft.Instance(), n.store.Log.Snapshot(); r != nil && s.Index <= r.AppliedIndex() {
 		return s.Index, s.Term
@@ -120,7 +121,7 @@ func (n *Node) appliedSnapshot() (index, term uint64) {
 	return 0, 0
 }
 
-// acceptedCluster is the cluster whose nodes may connect. It is "" until Raft runs.
+// acceptedCluster returns the id of the cluster whose nodes may connect, or "" until Raft runs.
 func (n *Node) acceptedCluster() string {
 	if n.raft.Instance() == nil {
 		return ""

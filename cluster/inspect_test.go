@@ -154,12 +154,12 @@ func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
 	}
 }
 
-// The test applies every kind of damage that stops a node, except damage to its votes. The
-// inspection must name each and read whatever is intact.
+// The test causes every kind of damage that stops a node, except damage to its votes. The inspection must
+// report each kind of damage and read whatever is intact.
 func TestInspectReportsDamage(t *testing.T) {
 	t.Parallel()
 	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
-	survive := map[string]int{ // how many of the 8 sends are still readable; other cases leave fewer
+	survive := map[string]int{ // the readable sends, out of 8; unlisted cases leave fewer than 8
 		"bit in an entry": 7, "bit in an entry, bolt": 7, "bit in the last entry": 7,
 		"page in the list of log files overwritten": 8, "identity missing": 8, "identity garbled": 8,
 		"bit in a snapshot": 8, "snapshot's description garbled": 8, "snapshots missing": 8,

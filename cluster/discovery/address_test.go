@@ -77,8 +77,8 @@ func TestConfirmedAddress(t *testing.T) {
 		is("a copy was started", clone)
 		d.Confirm(original)
 		is("the original speaks", original)
-		// This happens if a restarted node's first messages overtake the last ones of its
-		// previous process.
+		// The clone is confirmed after the original. This order occurs if the first messages of a restarted node
+		// overtake the last messages of its previous process.
 		d.Confirm(clone)
 		is("the later start speaks", clone)
 	}

@@ -43,12 +43,12 @@ type Service interface {
 	Update(self Peer)
 	// Peers returns the other nodes that are currently alive.
 	Peers() []Peer
-	// Heard records an announcement that arrived by some means other than discovery. It is
-	// ignored if a newer one is already known.
+	// Heard records an announcement that did not arrive through discovery. It ignores the announcement if a
+	// newer one is already known.
 	Heard(p Peer)
-	// Confirm records the address of the process that currently acts as a member. It overrides the
-	// announcements of any other process with that member's id, even newer ones. Those came from a
-	// copy of the node, or from a process that has ended.
+	// Confirm records the address of the process that currently acts as a member. That address overrides the
+	// announcements of any other process with the member's id, even newer announcements. Such a process is a
+	// copy of the node, or has ended.
 	Confirm(p Peer)
 	// Forget drops the record of a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)
@@ -119,8 +119,8 @@ func (m *hubMember) Peers() (peers []Peer) {
 	return peers
 }
 
-// Forget implements [Service]. It does nothing, because the hub is shared and ends with its
-// process.
+// Forget implements [Service]. It does nothing, because all nodes share the hub's records, and the records
+// end with the process anyway.
 func (m *hubMember) Forget(string, string) {}
 
 func (m *hubMember) Address(nodeID, instanceID string) (string, bool) {

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A removed node that still gossips is forgotten once it stops. One that is already gone is
-// forgotten immediately.
+// If a removed node still gossips, its peers forget it once it stops. If it has already stopped, they
+// forget it immediately.
 func TestGossipForgetsRemovedNodes(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string) Peer {

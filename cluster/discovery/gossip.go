@@ -48,11 +48,11 @@ type Gossip struct {
 	mu      sync.Mutex
 	list    *memberlist.Memberlist
 	self    Peer
-	alive   map[string]Peer // by memberlist's name, which is the Raft id
+	alive   map[string]Peer // indexed by the node's name in memberlist, which is its member id
 	known   map[string]knownPeer
 	leaving map[string]bool // nodes to forget once they are no longer alive
 	seeds   map[string]bool // the resolved join addresses
-	unsaved bool            // whether known has changed since it was saved
+	unsaved bool            // whether the known map has changed since it was last saved
 	bound   string          // address of the gossip port
 	host    string          // the host at which other nodes reach this one
 	stop    chan struct{}
@@ -209,9 +209,9 @@ func (g *Gossip) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// NotifyConflict implements memberlist.ConflictDelegate. If a node returns with a new address,
-// memberlist treats it as a second node until it declares the first one dead, which takes many
-// seconds. In the meantime, the node's announcements arrive here.
+// NotifyConflict implements memberlist.ConflictDelegate. If a node returns with a new address, memberlist
+// reports a name conflict until it declares the node at the old address dead, which takes many seconds. In
+// the meantime the node's announcements arrive only here, so NotifyConflict records the new address.
 func (g *Gossip) NotifyConflict(_, other *memberlist.Node) {
 	if p, ok := peerOf(other); ok {
 		g.learn(p, other.Address())
@@ -246,8 +246,8 @@ func (g *Gossip) Confirm(p Peer) {
 	}
 }
 
-// learn records a peer's address, unless a newer one is known. It drops a peer that belongs to another
-// cluster. Contacting that peer again would merge the gossip of the two clusters permanently.
+// learn records a peer's address, unless a newer one is known. It forgets a peer that belongs to another
+// cluster, because contacting that peer again would merge the gossip of the two clusters permanently.
 func (g *Gossip) learn(p Peer, gossip string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -290,7 +290,7 @@ func (g *Gossip) Forget(nodeID, instanceID string) {
 	g.forget(id)
 }
 
-// forget is Forget with the lock held.
+// forget drops a node's record at once. The caller holds the lock.
 func (g *Gossip) forget(id string) {
 	delete(g.leaving, id)
 	if _, known := g.known[id]; known {

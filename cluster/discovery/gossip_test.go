@@ -27,7 +27,7 @@ func TestSplitAddress(t *testing.T) {
 	}
 }
 
-// memberlist holds its locks while it reports changes, so calling it with our lock held would
+// memberlist holds its own locks while it reports changes, so calling it while Gossip.mu is held would
 // deadlock.
 func TestGossipDoesNotDeadlockWithMemberlist(t *testing.T) {
 	t.Parallel()

@@ -16,8 +16,8 @@ const (
 	roundsBeforeWarning = 3 // failed rounds before a warning is logged
 )
 
-// keepJoining periodically contacts the peers that are missing, and the join addresses while
-// this node is alone. Gossip by itself would not reconnect the two sides of a partition.
+// keepJoining periodically contacts the known peers that are not alive. While this node is alone, it also
+// contacts the join addresses. Gossip by itself would not reconnect the two sides of a partition.
 func (g *Gossip) keepJoining() {
 	defer g.done.Done()
 	for alone := 0; ; alone++ {
@@ -35,7 +35,7 @@ func (g *Gossip) keepJoining() {
 		var err error
 		select {
 		case err = <-joined:
-		case <-g.stop: // A join to an unreachable machine blocks for ten seconds.
+		case <-g.stop: // Do not wait for the join, which blocks for ten seconds on an unreachable machine.
 			return
 		}
 		if len(g.Peers()) > 0 {
@@ -52,7 +52,8 @@ func (g *Gossip) keepJoining() {
 	}
 }
 
-// locate resolves the join addresses, so that the nodes at them can be recognized as seeds.
+// locate resolves the join addresses, so that [Gossip.Peers] can set [Peer.Seed] for the nodes at those
+// addresses.
 func (g *Gossip) locate(seeds []string) {
 	for _, s := range seeds {
 		host, port, err := SplitAddress(s, DefaultPort)
@@ -68,20 +69,20 @@ func (g *Gossip) locate(seeds []string) {
 	}
 }
 
-// join contacts each address separately. Otherwise one address that responds, such as this
-// node's own, would hide the errors of the others.
+// join contacts each address in a separate call to memberlist. In a single call, one address that
+// responds, such as this node's own, would hide the errors of the other addresses.
 func (g *Gossip) join(addresses []string) error {
 	var failed []error
 	for _, a := range addresses {
 		if _, err := g.list.Join([]string{a}); err != nil {
-			failed = append(failed, errors.Unwrap(err)) // The error wraps a list of one error.
+			failed = append(failed, errors.Unwrap(err)) // Unwrap, because memberlist wraps the error in a list.
 		}
 	}
 	return errors.Join(failed...)
 }
 
-// renewKeys makes the ring hold exactly these keys, in this order. It only ever removes the
-// last key, because removing any other shifts the slice under concurrent readers.
+// renewKeys makes the ring hold exactly these keys, in this order. It removes keys only from the end of
+// the ring, because removing any other key would shift the slice while other goroutines read it.
 func renewKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	if slices.EqualFunc(ring.GetKeys(), keys, bytes.Equal) {
 		return nil
@@ -104,8 +105,9 @@ func renewKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	return nil
 }
 
-// missing returns the addresses to contact. These are the known peers that are not alive, and
-// also the join addresses if no live peer can belong to this cluster.
+// missing returns the addresses to contact. The first result has the addresses of the known peers that are
+// not alive. The second has the join addresses, but only if there is no live peer or all live peers belong
+// to other clusters.
 func (g *Gossip) missing() (ask, seeds []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 )
 
-// gossipLogger returns a logger for memberlist that writes to l. Its warnings become info
-// lines, because a node that gossip misses is harmless. Its errors become debug lines, because
-// any host can cause them by sending malformed packets.
+// gossipLogger returns a logger for memberlist that writes to l. It logs memberlist's warnings at info
+// level, because it does no harm if gossip loses contact with a node. It logs memberlist's errors at debug
+// level, because any host can cause them by sending malformed packets.
 func gossipLogger(l *slog.Logger) *log.Logger { return log.New(gossipWriter{l}, "", 0) }
 
 type gossipWriter struct{ log *slog.Logger }

@@ -9,22 +9,22 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 )
 
-const routeTimeout = 2 * time.Second // limits the resolution of names
+const routeTimeout = 2 * time.Second // the time allowed for resolving the names of the join addresses
 
 // networkInfo describes a machine's networks.
 type networkInfo struct {
 	// private returns the address that memberlist announces by default, or "" if there is none,
 	// and whether that address belongs to a bridge.
 	private func() (address string, bridge bool)
-	// towards returns the source address from which the machine reaches another, or nil if
-	// there is no route.
+	// towards returns the source address that this machine uses to reach the given address, or nil if there is
+	// no route.
 	towards func(address string, deadline time.Time) net.IP
 }
 
-// ownAddress chooses the address to advertise if none is configured. It prefers the machine's
-// private address. A container bridge has the same address on every machine, however. If the
-// private address is a bridge's or there is none, ownAddress uses the source address of the
-// route to a join address.
+// ownAddress chooses the address to advertise if none is configured. It prefers the machine's private
+// address, unless that address belongs to a container bridge, because a bridge has the same address on
+// every machine. Without a suitable private address, it uses the source address of the route to a join
+// address.
 func (s networkInfo) ownAddress(join []string) (string, error) {
 	private, bridge := s.private()
 	if private != "" && !bridge {

@@ -39,7 +39,7 @@ func TestOwnAddress(t *testing.T) {
 				case unreachable:
 					return nil
 				}
-				return addressTowards(address, deadline) // loopback
+				return addressTowards(address, deadline) // The remaining addresses are loopback addresses.
 			},
 		}
 		got, err := s.ownAddress(tt.join)

@@ -17,7 +17,7 @@ func startGossip(t *testing.T, dir string, self Peer, join ...string) *Gossip {
 	return g
 }
 
-// crash stops discovery without announcing it.
+// crash stops gossip without announcing that the node is leaving.
 func crash(g *Gossip) {
 	close(g.stop)
 	g.done.Wait()
@@ -32,7 +32,8 @@ func testPeer(id string, change func(*Peer)) Peer {
 	return p
 }
 
-// Any host can send any bytes as an announcement.
+// Any host can send arbitrary bytes as an announcement. decodePeer must never accept one with an invalid
+// id.
 func FuzzPeer(f *testing.F) {
 	said, err := json.Marshal(testPeer("a", nil))
 	if err != nil {

@@ -25,8 +25,8 @@ type Controller struct{ cfg Config }
 // New returns a controller.
 func New(cfg Config) *Controller { return &Controller{cfg} }
 
-// Accept passes commands to the batcher or settles them at once. A receive that would find
-// nothing needs no log entry. Accept overwrites the slice.
+// Accept passes commands to the batcher or settles them itself. For example, it settles a receive that
+// would find nothing, because such a receive needs no log entry. Accept overwrites the slice.
 func (a *Controller) Accept(items ...*propose.Item) {
 	a.weigh(items)
 	items = a.rejectIfFull(a.trimIfFull(a.cfg.Versions.Filter(items)))
@@ -61,8 +61,9 @@ func (a *Controller) weigh(items []*propose.Item) {
 	}
 }
 
-// copyBytes estimates the size of a publish's copies beyond the first. A duplicate counts as
-// nothing, so that a client makes progress by repeating a batch that was only partly accepted.
+// copyBytes estimates the extra bytes that a publish stores because it copies its message to more than one
+// queue. It returns 0 for a duplicate. A client that repeats a partly accepted batch then makes progress,
+// because the stored messages take up less of the leader's queue.
 func (a *Controller) copyBytes(c *fsm.Command, subscriptions int) (bytes int) {
 	if c.Op == fsm.OpSendInOrder {
 		for i := range c.Sends() {
@@ -92,14 +93,16 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
 
-// replays reports whether an earlier receive with the same receive key was granted messages, which
-// this receive would return again. Call it after checking the queue for messages. In the opposite
-// order, both checks would miss a grant that happens between them.
+// replays reports whether an earlier receive with the same receive key was granted messages, which this
+// receive would return again. Call it after checking the queue for messages. In the opposite order, a
+// grant between the two checks would be missed by both: the key would not be known yet, and the messages
+// would already be gone.
 func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
 }
 
-// settleEmptyReceive settles a receive that found nothing, once leadership has been verified.
+// settleEmptyReceive continues a receive that found nothing, after a leadership check whose result is in
+// the argument leads. It checks the queue again, and submits the receive if the queue now has work for it.
 func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 	p, _ := a.cfg.Replica.Receivable(i.Command().Spool, i.Command().Queue)
 	switch {
@@ -114,17 +117,17 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 	}
 }
 
-// rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the
-// others. A retry of a send that is already stored must still be reported as a duplicate. A deposed
-// leader may not know that the send is stored, so this node confirms its leadership before it rejects
-// a keyed send.
+// rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the other
+// commands. A retry of a send that is already stored must still be reported as a duplicate. A deposed
+// leader may not know that the send is stored, so this node confirms its leadership before it rejects a
+// command. Only unkeyed sends and bundles of sends are rejected without that check.
 func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {
 		return items
 	}
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
-		if i.Command().Op == fsm.OpSendMany { // The caller then proposes the sends one by one.
+		if i.Command().Op == fsm.OpSendMany { // The dispatcher then offers the bundle's sends one by one.
 			i.Resolve(full.Refusal())
 			return true
 		}
@@ -149,9 +152,9 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// adds reports whether a command would grow the state. A deduplication key is first in flight and then
-// in the state, so adds checks the two in that order and cannot miss the key. An ack-and-send
-// eventually frees capacity, so it counts only when memory is critical.
+// adds reports whether a command would grow the state. A deduplication key is first in flight and later in
+// the state. Checking the two places in that order ensures that the key is not missed while it moves. An
+// ack-and-send eventually frees capacity, so it counts as growth only when memory is critical.
 func (a *Controller) adds(c *fsm.Command) bool {
 	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
 }
@@ -176,10 +179,10 @@ func (a *Controller) ration(i *propose.Item) bool {
 	return count > 0
 }
 
-// trimIfFull reduces commands to what a full cluster can still accept. It removes the reason text from
-// a settlement, so that the settlement succeeds and frees capacity. It cuts an ordered send off before
-// its first new message, so that the messages stored by an earlier attempt are still reported as
-// duplicates.
+// trimIfFull reduces commands to what a full cluster can still accept. It removes the reason text from a
+// settlement, so that the settlement succeeds and frees capacity. It truncates an ordered send before the
+// first message that is not stored yet, so that the messages that an earlier attempt stored are still
+// reported as duplicates.
 func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {

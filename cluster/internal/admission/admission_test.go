@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// leader is the request path of a single node that has a queue named q.
+// leader holds the parts that a command passes through on a single node. The node has a queue named q.
 type leader struct {
 	*parttest.Node
 	t          *testing.T
@@ -121,7 +121,8 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 	}
 }
 
-// The copies of this batch exceed what the leader queues at one time.
+// Each message of the batch is copied to many queues, so the whole batch exceeds the leader's command
+// queue. Each repetition of the batch must store more of its messages.
 func TestRepeatingABatchWithALargeFanOutMakesProgress(t *testing.T) {
 	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})

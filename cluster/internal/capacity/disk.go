@@ -13,16 +13,17 @@ import (
 type DiskConfig struct {
 	Dir          string
 	LogPath      string // the path of the Raft log
-	MinFreeBytes uint64 // with less free space, all writes are rejected
+	MinFreeBytes uint64 // the free space below which all writes are rejected
 	Log          *slog.Logger
 
 	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
 	Borrowed func() int64                                     // see [backlog.Compactor.Borrowed]
 }
 
-// Disk watches the free disk space, so that the leader can reject writes before the disk is full. A
-// log write that fails halfway would leave its outcome unknown. The leader rejects the commands that
-// grow the state first. It accepts the other commands for much longer, because they free space.
+// Disk watches the free disk space, so that the leader can reject writes before the disk is full. A log
+// write that fails halfway would leave its outcome unknown. When the disk becomes low, the leader rejects
+// the commands that grow the state. It accepts the other commands until the disk is full, because they
+// free space.
 type Disk struct {
 	cfg DiskConfig
 
@@ -35,7 +36,7 @@ type Disk struct {
 	logBytes                        atomic.Int64
 }
 
-// NewDisk measures the disk for the first time.
+// NewDisk returns a Disk that has taken its first measurement.
 func NewDisk(cfg DiskConfig) *Disk {
 	d := &Disk{cfg: cfg}
 	d.Check()
@@ -45,7 +46,8 @@ func NewDisk(cfg DiskConfig) *Disk {
 // Full reports whether the free space is too small for any write.
 func (d *Disk) Full() bool { return d.full.Load() }
 
-// Low reports whether only the reserve is left.
+// Low reports whether the free space has dropped to the disk reserve, which is the space that a node needs
+// in order to free more.
 func (d *Disk) Low() bool { return d.low.Load() }
 
 // FreeBytes returns the free space at the last check.
@@ -72,14 +74,14 @@ func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 // NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
 func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
 
-// The basic disk reserve is keptBytes, or 1/keptPart of a small disk.
+// The disk reserve is at least keptBytes, or 1/keptPart of the disk if that is smaller.
 const (
 	keptBytes = 1 << 30
 	keptPart  = 4
 )
 
-// kept returns the size of the disk reserve. To free space, a node must first write log
-// entries, a compaction step and a snapshot.
+// kept returns the size of the disk reserve, for a disk of the given size. The reserve covers what a node
+// must write before it can free any space: log entries, a compaction step and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
 }
@@ -97,14 +99,14 @@ func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.kept
 // Tight reports whether the disk is full enough that freeing space is worth extra work.
 func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.sizeBytes.Load()/4 }
 
-// minStepBytes is how much a compaction step may write even if that briefly takes the disk
-// below its minimum. Otherwise a disk at its minimum could never recover.
+// minStepBytes is how much a compaction step may write even if the free space then briefly drops below
+// MinFreeBytes. Otherwise a disk with only MinFreeBytes left could never be compacted.
 const minStepBytes = 16 << 20
 
-// CompactionStep returns the limits for a compaction step that begins now. It subtracts the next
-// snapshot and the minimum free space from the disk reserve. The step may use half of the remainder,
-// which leaves the other half to the log. The fuller the disk, the more a step may copy for each byte
-// that it frees: 1, 3 or 19 bytes.
+// CompactionStep returns the limits for a compaction step that begins now. It subtracts the next snapshot
+// and the minimum free space from the disk reserve. The step may use half of the remainder, which leaves
+// the other half to the log. The fuller the disk, the more live data a file may hold and still be
+// compacted: 50%, 75% or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
 	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
 	space := int64(min(free, kept)) - d.snapshotSpace()

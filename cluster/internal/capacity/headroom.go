@@ -12,22 +12,23 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// neededAfterStall is how long a follower keeps appending after the leader could not commit.
+// neededAfterStall is how long a follower assumes that the quorum needs it after the leader has failed to
+// commit in time. The follower accepts entries during that period.
 const neededAfterStall = time.Minute
 
 // ErrHeadroom is the error with which a follower rejects entries to keep space for a snapshot.
 var ErrHeadroom = fmt.Errorf("the rest of the disk is kept for a snapshot: %w", syscall.ENOSPC)
 
-// Headroom makes a follower reject log entries before they use up the disk space that its next
-// snapshot needs. Only a snapshot frees the log, so a disk that the log has filled would stay full
-// however small the state became. If the cluster needs the follower for its quorum, the follower keeps
-// accepting entries.
+// Headroom makes a follower reject log entries before they use up the disk space that its next snapshot
+// needs. The log can be truncated only after a snapshot. If the log filled the disk, the disk would
+// therefore stay full, even after the state had shrunk. If the cluster needs the follower for its quorum,
+// the follower keeps accepting entries.
 type Headroom struct {
 	disk *Disk
 	raft *raftview.View
 	mesh *mesh.Mesh
 
-	spare       atomic.Bool   // the other voters commit without this node
+	spare       atomic.Bool   // whether the other voters can commit without this node
 	proposed    mesh.Progress // recent samples of the leader's last index
 	neededUntil time.Time
 }

@@ -21,7 +21,7 @@ type Config struct {
 	Replica  *replica.Replica
 	Raft     *raftview.View
 	Mesh     *mesh.Mesh
-	Interval time.Duration // how often the decision is renewed if nothing has changed
+	Interval time.Duration // how often [Monitor.Run] calls Update if nothing has changed
 	Log      *slog.Logger
 
 	MemoryLimit func(member.ID) int64 // returns the limit that a member last reported, or 0
@@ -47,8 +47,8 @@ func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
 
-// Exhausted reports whether a member has almost no memory left even if the memory that is reserved for
-// the growth of stored messages counts as free.
+// Exhausted is like [Monitor.Critical], but counts the memory that is reserved for the growth of stored
+// messages as free.
 func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -70,8 +70,9 @@ func (c *Monitor) Resources() mesh.Resources {
 	}
 }
 
-// Run keeps the decision current. It notifies the other members as soon as this node becomes
-// full, because at full load more messages than fit would arrive before the next ping.
+// Run calls Update periodically and whenever the memory budget changes. It pings the other members as soon
+// as this node becomes full. Under heavy load, the node would otherwise run out of capacity before the
+// next periodic ping.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	tick := time.NewTicker(c.cfg.Interval)
 	defer tick.Stop()
@@ -86,7 +87,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 		case <-tick.C:
 		case <-changed:
 		case <-stop:
-			c.cfg.Memory.Reserve(-c.reserved.Swap(0)) // Other nodes in the process may share the budget.
+			c.cfg.Memory.Reserve(-c.reserved.Swap(0)) // Return the reservation, because other nodes may share the budget.
 			return
 		}
 	}
@@ -94,7 +95,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 
 // Update decides whether the cluster can store more.
 func (c *Monitor) Update() {
-	c.reserve() // A snapshot may have replaced the state.
+	c.reserve() // Recompute the reservation, because a snapshot may have replaced the state.
 	now := c.fullNode()
 	was := c.full.Swap(now)
 	c.critical.Store(c.isCritical(0))
@@ -116,8 +117,8 @@ func (c *Monitor) isCritical(except int64) bool {
 	})
 }
 
-// fullNode returns a member for which sends must be rejected, or nil. Any member without
-// memory counts, because it has to apply whatever is committed.
+// fullNode returns a member that makes the cluster full, or nil. A single member that is out of memory is
+// enough, because every member has to apply whatever is committed.
 func (c *Monitor) fullNode() *fsm.FullNode {
 	if c.cfg.Memory.Full() {
 		return &fsm.FullNode{Name: c.cfg.Raft.Self().Node(), On: fsm.OnMemory}
@@ -141,8 +142,8 @@ func (c *Monitor) lacksMemory(id member.ID) bool {
 	return limit > 0 && budget.IsFull(c.cfg.Memory.Used(), limit, was != nil && was.Name == id.Node())
 }
 
-// fullDisk returns a voter with a nearly full disk, if the voters with free space are not a
-// quorum. Otherwise that voter merely falls behind when its disk fills.
+// fullDisk returns a voter with a low disk if the voters with free space are too few for a quorum. If they
+// form a quorum, it returns nil, because a voter whose disk fills up then merely falls behind.
 func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	voters, withSpace := c.cfg.Raft.PeerVoters(), 0
 	count := func(id member.ID, low bool) {
@@ -170,7 +171,8 @@ func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
 	c.reserve()
 }
 
-// footprint estimates the memory that a batch has added. A publish counts once for each copy.
+// footprint estimates the memory that a batch has added. A published message counts once for each queue
+// that it was copied to.
 func footprint(b *fsm.Batch, results []fsm.Result) (bytes int64) {
 	for i := range b.Commands {
 		bytes += int64(b.Commands[i].Footprint() * max(len(results[i].Targets), 1))

@@ -16,12 +16,14 @@ import (
 )
 
 const (
-	// failoverPoll is how often a follower without a working link to its leader reconsiders.
+	// failoverPoll is how often a follower without a working link to its leader checks whether to start an
+	// election.
 	failoverPoll = 10 * time.Millisecond
-	// canvassTime is how long a follower waits for the other voters' positions, so it also bounds
-	// the age of a position that it acts on.
+	// canvassTime is how long a follower waits for the other voters to report their [position]. The follower
+	// therefore never acts on a position that is older than this.
 	canvassTime = 200 * time.Millisecond
-	// rivalTime is how long a follower leaves each better placed voter to start the election.
+	// rivalTime is how long a follower delays its own election for each rival, so that the rival can start
+	// first. See [tally] for what a rival is.
 	rivalTime = 200 * time.Millisecond
 )
 
@@ -31,8 +33,9 @@ type FailoverConfig struct {
 	Mesh *mesh.Mesh
 	Log  *slog.Logger
 
-	// MaxSilence is how long a leader may send nothing. It must exceed Raft's leader lease. A leader
-	// that a quorum has not heard for so long is then stepping down anyway.
+	// MaxSilence is how long a leader may send nothing before a follower considers it lost. It must exceed
+	// Raft's leader lease. A leader that has had no contact with a quorum for that long is then already
+	// stepping down.
 	MaxSilence time.Duration
 
 	DiskStalled   func() bool
@@ -41,20 +44,21 @@ type FailoverConfig struct {
 	StartElection func() bool          // see [peer.Transport.StartElection]
 }
 
-// Failover starts an election as soon as a quorum of the voters has lost the leader. Raft's own
-// timers need up to three heartbeat timeouts for that, and take over if this election fails.
+// Failover starts an election as soon as a quorum of the voters has lost the leader. Raft's own timers
+// need up to three heartbeat timeouts to start one. They still apply if this election fails.
 type Failover struct {
 	cfg      FailoverConfig
-	proposed atomic.Uint64 // the term of the last election that it started, which Raft may still be storing
+	proposed atomic.Uint64 // the term of the last election that this node started; Raft may not have stored it yet
 }
 
 // NewFailover returns a failover that does nothing until it runs.
 func NewFailover(cfg FailoverConfig) *Failover { return &Failover{cfg: cfg} }
 
-// position is what a voter reports to a follower that has lost the leader.
+// position is a voter's term, log length and view of the leader. The voter reports it to a follower that
+// has lost the leader.
 type position struct {
 	term, lastIndex uint64
-	lost            bool // It has lost the leader too, and is able to vote.
+	lost            bool // whether the voter has lost the leader too, and is able to vote
 }
 
 func (p position) encode() []byte {
@@ -84,21 +88,22 @@ func (f *Failover) position() position {
 	return position{term: max(r.CurrentTerm(), f.proposed.Load()), lastIndex: r.LastIndex(), lost: lost}
 }
 
-// silence returns how long no leader has sent anything. Raft does not see the heartbeats that arrive
-// while it waits for the disk.
+// silence returns the time since this node last received anything from a leader. It also asks the
+// transport, because Raft does not see the heartbeats that arrive while Raft waits for the disk.
 func (f *Failover) silence() time.Duration {
 	return min(time.Since(f.cfg.Raft.Instance().LastContact()), time.Since(f.cfg.LastHeartbeat()))
 }
 
-// hasExited reports whether the leader's connections have ended in both directions, and a new one
-// has failed. A firewall or a proxy can cause the same, so one node's finding decides nothing.
+// hasExited reports whether the leader's process seems to have exited: its connections have ended in both
+// directions, and dialing it again has failed. A firewall or a proxy can cause the same symptoms, so an
+// election still requires that a quorum has lost the leader.
 func (f *Failover) hasExited(leader member.ID) bool {
 	return f.cfg.Mesh.Contact(leader).Failure != nil && !f.cfg.IsCalledBy(leader)
 }
 
 // Run watches the leader until stop is closed.
 func (f *Failover) Run(stop <-chan struct{}) {
-	var supported time.Time // since when a quorum would elect this node, or zero
+	var supported time.Time // the time since which a quorum would elect this node, or zero
 	for f.pause(stop) {
 		switch elected, rivals := f.canvass(stop); {
 		case !elected:
@@ -133,7 +138,8 @@ func (f *Failover) pause(stop <-chan struct{}) bool {
 	return true
 }
 
-// canvass asks the other voters for their positions if this node has lost its leader, and tallies them.
+// canvass asks the other voters for their positions and returns the result of [tally]. It asks only if
+// this node is a voter and has lost its leader.
 func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	own, leader, voters := f.position(), f.cfg.Raft.RemoteLeader(), f.cfg.Raft.PeerVoters()
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(f.cfg.Raft.Self()), Address: raft.ServerAddress(f.cfg.Raft.Self())}
@@ -147,13 +153,14 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	return tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
 }
 
-// ask returns the positions that arrive in time. Earlier releases report none.
+// ask requests the voters' positions, and returns those that arrive within canvassTime. Voters that run an
+// earlier release do not support the request.
 func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]position {
 	type response struct {
 		from  member.ID
 		frame peer.Frame
 	}
-	responses, open := make(chan response, 2*len(voters)), 0 // A response can race with the end of its link.
+	responses, open := make(chan response, 2*len(voters)), 0 // A closing link can call the callback a second time.
 	for _, id := range voters {
 		if l := f.cfg.Mesh.Link(id); l != nil && l.Supports(peer.FrameCanvass) {
 			open++
@@ -179,13 +186,14 @@ func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]p
 	return positions
 }
 
-// tally reports whether a quorum has lost the leader and would vote for self. It also counts the
-// rivals, whose logs are longer or whose ids break the tie. Two candidates would split the vote.
+// tally reports whether a quorum has lost the leader and would vote for self. It also counts the rivals. A
+// rival is a voter with a longer log, or with an equally long log and a smaller id. The caller lets rivals
+// start first, because two simultaneous candidates would split the vote.
 func tally(self member.ID, own position, others map[member.ID]position, voters int) (elected bool, rivals int) {
 	votes := 1
 	for id, p := range others {
 		if p.term > own.term {
-			return false, 0 // An election has begun.
+			return false, 0 // Another election has already begun.
 		}
 		if p.lost && p.lastIndex <= own.lastIndex {
 			votes++
@@ -197,7 +205,7 @@ func tally(self member.ID, own position, others map[member.ID]position, voters i
 	return 2*votes > voters, rivals
 }
 
-// stand starts an election, unless Raft has given up the leader by itself.
+// stand starts an election, unless Raft's own timer has already made it drop the leader.
 func (f *Failover) stand() {
 	leader, term := f.cfg.Raft.RemoteLeader(), f.cfg.Raft.Term()
 	if leader != "" && f.cfg.StartElection() {

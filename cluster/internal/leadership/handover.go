@@ -20,7 +20,8 @@ const (
 	stepDownTime = 500 * time.Millisecond
 )
 
-// Successor returns the eligible voter that lacks the fewest payloads and has the longest log, or "".
+// Successor returns the eligible voter that lacks the fewest payload bytes, or "" if no voter is eligible.
+// Among equal voters, it chooses the one with the longest log.
 func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
 	var best mesh.View
 	for _, id := range l.cfg.Raft.PeerVoters() {
@@ -32,9 +33,9 @@ func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
 	return to
 }
 
-// HandOver transfers leadership to an eligible voter. It does not use Raft's own transfer. If
-// the target's disk stalls, that can stay in progress forever, and the process then rejects
-// every command in this and all later terms (hashicorp/raft#696).
+// HandOver transfers leadership to an eligible voter. It does not use Raft's own leadership transfer,
+// which can stay in progress forever if the target's disk stalls. Raft would then reject every command on
+// this node, in this and all later terms (hashicorp/raft#696).
 func (l *Role) HandOver(ctx context.Context, eligible mesh.Eligibility) error {
 	to, r := l.Successor(eligible), l.cfg.Raft.Instance()
 	if r == nil || to == "" {
@@ -67,8 +68,9 @@ func (l *Role) HandOver(ctx context.Context, eligible mesh.Eligibility) error {
 	return nil
 }
 
-// stepDown asks another voter to start an election, which is faster than an election timeout.
-// It does not wait for the result. If the request fails, the followers time out as usual.
+// stepDown asks another voter to start an election, which is faster than an election timeout. It waits up
+// to stepDownTime for the request, and does not wait for the election. If the request fails, the followers
+// time out as usual.
 func (l *Role) stepDown() {
 	to := l.Successor(mesh.UpToDate)
 	if to == "" {
@@ -87,7 +89,8 @@ func (l *Role) stepDown() {
 	}
 }
 
-// hasWholeLog reports whether a member has this node's last entry. If not, it asks for a new status.
+// hasWholeLog reports whether a member has this node's last entry. If the member's last status does not
+// show that entry, hasWholeLog pings the member to get a newer status.
 func (l *Role) hasWholeLog(id member.ID) bool {
 	if v, ok := l.cfg.Mesh.View(id); ok && v.Last >= l.cfg.Raft.Instance().LastIndex() {
 		return true
@@ -98,8 +101,8 @@ func (l *Role) hasWholeLog(id member.ID) bool {
 	return false
 }
 
-// pause rejects new commands and completes those in flight, whose outcome a transfer would make
-// unknown. resume accepts commands again if this node is still the leader.
+// pause rejects new commands and waits briefly for the commands in flight, because a transfer would make
+// their outcome unknown. The returned function accepts commands again if this node is still the leader.
 func (l *Role) pause(ctx context.Context) (resume func()) {
 	current := l.cfg.Raft.Leadership()
 	l.cfg.Batcher.SetOpen(false)
@@ -128,8 +131,8 @@ func (l *Role) WatchDiskSpace(stop <-chan struct{}) {
 	})
 }
 
-// CheckDiskSpace returns an error if this leader's disk is full. If another voter is about to
-// take over, the error is fsm.ErrNoLeader, so that the commands are offered to that one.
+// CheckDiskSpace returns an error if this leader's disk is full. If another voter is about to take over,
+// the error is [fsm.ErrNoLeader], so that callers retry their commands at the new leader.
 func (l *Role) CheckDiskSpace() error {
 	switch {
 	case !l.cfg.Disk.Full():

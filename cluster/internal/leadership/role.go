@@ -48,7 +48,7 @@ type Config struct {
 type Role struct {
 	cfg Config
 
-	mu           sync.Mutex // held while service is opened or closed
+	mu           sync.Mutex // held while the node starts or stops serving as the leader
 	diskStalled  atomic.Bool
 	stallChanged chan bool
 }
@@ -66,7 +66,8 @@ type tenure struct {
 // DiskStalled reports whether the disk watchdog has taken this node out of Raft.
 func (l *Role) DiskStalled() bool { return l.diskStalled.Load() }
 
-// Run follows Raft's leadership notifications and the disk watchdog.
+// Run starts and stops serving as the leader, in response to Raft's leadership notifications and to the
+// disk watchdog.
 func (l *Role) Run(stop <-chan struct{}) {
 	r := l.cfg.Raft.Instance()
 	var current *tenure
@@ -156,8 +157,8 @@ func (l *Role) begin(next *tenure) {
 // prepare applies an entry of the new term, which proves that all earlier entries are applied
 // too. In a new cluster it then initializes the state machine.
 func (l *Role) prepare(next *tenure) error {
-	// Log time will continue from this node's log time. If that lagged, new messages would
-	// expire early.
+	// Check the clocks first, because the cluster's log time will continue from this node's. If this node's
+	// log time lagged, new messages would expire early.
 	if _, err := l.cfg.Clock.Compare(); err == logtime.ErrClocksUnknown {
 		return err
 	}

@@ -19,7 +19,8 @@ func (b *Broadcast) Wait() <-chan struct{} {
 	return b.ch
 }
 
-// Call registers f for the next Fire, and drop cancels the registration. f must not block.
+// Call registers f to run at the next Fire. The returned function cancels the registration. f must not
+// block.
 func (b *Broadcast) Call(f func()) (drop func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

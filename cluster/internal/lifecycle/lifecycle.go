@@ -19,7 +19,7 @@ type Lifecycle struct {
 	tasks    Tasks
 
 	startMu sync.Mutex
-	ended   bool // Raft must not be started any more
+	ended   bool // whether End was called, after which Raft must not start
 
 	suspendRaft func()
 	hasFailed   atomic.Bool
@@ -47,7 +47,8 @@ func (l *Lifecycle) Failed() <-chan error { return l.failed }
 // HasFailed reports whether the node has halted.
 func (l *Lifecycle) HasFailed() bool { return l.hasFailed.Load() }
 
-// UnlessEnded runs start, unless the node is shutting down.
+// UnlessEnded calls the given function and returns its error. After [Lifecycle.End], it returns
+// [ErrClosing] instead.
 func (l *Lifecycle) UnlessEnded(start func() error) error {
 	l.startMu.Lock()
 	defer l.startMu.Unlock()
@@ -57,7 +58,7 @@ func (l *Lifecycle) UnlessEnded(start func() error) error {
 	return start()
 }
 
-// End waits for a start in progress, and prevents any later one.
+// End waits for a call of [Lifecycle.UnlessEnded] that is in progress, and makes all later calls fail.
 func (l *Lifecycle) End() {
 	l.startMu.Lock()
 	defer l.startMu.Unlock()
@@ -85,7 +86,7 @@ func (l *Lifecycle) Halt(err error) (first bool) {
 	}
 }
 
-// Requests counts the requests in progress, so that a shutdown can drain them.
+// Requests is a gate that admits requests and counts those in progress, so that a shutdown can drain them.
 type Requests struct {
 	mu      sync.Mutex
 	active  int
@@ -128,7 +129,7 @@ func (g *Requests) Close() {
 	}
 }
 
-// Closing returns a channel that is closed when no new request is admitted.
+// Closing returns a channel that is closed once the gate stops admitting requests.
 func (g *Requests) Closing() <-chan struct{} { return g.closing }
 
 // Drained returns a channel that is closed when the gate is closed and its last request has ended.
@@ -181,8 +182,8 @@ func Every(interval time.Duration, stop <-chan struct{}, f func()) {
 	}
 }
 
-// AwaitStop runs f, which stops something, but abandons it when ctx ends: a stalled disk must
-// not keep the process alive.
+// AwaitStop runs f, which stops a part of the node. If ctx ends first, AwaitStop returns an error without
+// waiting for f, so that a stalled disk cannot keep the process alive.
 func AwaitStop(ctx context.Context, what string, f func()) error {
 	done := make(chan struct{})
 	go func() {

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Clock is the source of log time. An error in either direction makes messages, keys and leases expire
-// early. If the time runs ahead, those that are already stored expire. If it lags, new ones get old
-// timestamps, and they expire when the time catches up.
+// Clock is the source of log time. If log time is wrong in either direction, messages, keys and leases
+// expire early. If it runs ahead, the stored ones expire at once. If it lags, new ones get old timestamps,
+// and they expire when log time catches up.
 //
-// Log time therefore follows the clocks on which a quorum of the voters agrees. Without such a quorum,
-// it continues from the last agreement by the monotonic clock. If no running node remembers an
-// agreement, or the wall clocks have moved far beyond it, log time is not trusted and the leader
-// proposes no commands.
+// Log time therefore follows the wall clocks if a quorum of the voters agrees on the time. Without such a
+// quorum, log time is the last agreed time plus the time that has elapsed on the monotonic clock. If no
+// running node remembers an agreement, or the wall clocks are far ahead of that estimate, log time is not
+// trusted and the leader proposes no commands.
 type Clock struct {
 	read  func() time.Time
 	limit time.Duration
@@ -42,7 +42,7 @@ type comparison struct {
 type basis uint8
 
 const (
-	byNothing     basis = iota // this node knows of no agreement, so log time stands still
+	byNothing     basis = iota // this node knows of no agreement, so log time is not trusted
 	byElapsedTime              // log time continues from the last agreement
 	byQuorum                   // a quorum of clocks agrees
 	byOwnClock                 // there is no other voter
@@ -52,19 +52,20 @@ const (
 type clockReading struct {
 	name    string
 	wall    time.Time
-	logTime time.Time // zero if that node does not trust its own, or does not report it
+	logTime time.Time // zero if the voter does not trust its log time, or does not report it
 }
 
-// NewClock returns a clock that is not trusted until a [Monitor] has compared it. read returns the
-// wall clock, and two clocks agree if they differ by no more than limit.
+// NewClock returns a clock that is not trusted until a [Monitor] has compared it with the other voters'
+// clocks. The function read returns this node's wall clock. Two clocks agree if they differ by no more
+// than limit.
 func NewClock(read func() time.Time, limit time.Duration) *Clock {
 	c := &Clock{read: read, limit: limit}
 	c.last.Store(&comparison{at: time.Now(), time: time.UnixMilli(0)})
 	return c
 }
 
-// timeOfDay returns the wall clock without its monotonic reading, which would hide a clock
-// step.
+// timeOfDay returns the wall clock without its monotonic reading. With that reading, the difference
+// between two times would not show a clock step.
 func (c *Clock) timeOfDay() time.Time { return c.read().Round(0) }
 
 // Now returns log time, whether or not it is trusted.
@@ -80,9 +81,9 @@ func (c *Clock) Now() time.Time {
 	return steady
 }
 
-// Trusted reports whether log time may stamp an entry. A forward step of the wall clock
-// suspends trust until the next comparison, because the monotonic clock stands still while
-// a host sleeps.
+// Trusted reports whether log time may be used as the timestamp of an entry. After a forward step of the
+// wall clock, it reports false until the next comparison. Such a step may mean that the host has slept,
+// and the monotonic clock does not count that time.
 func (c *Clock) Trusted() bool {
 	switch last := c.last.Load(); last.basis {
 	case byNothing:
@@ -144,11 +145,11 @@ func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (tim
 	return 0, clocks
 }
 
-// Dispute is the error for clocks that have no quorum agreeing on the time.
+// Dispute is the error that reports that no quorum of the voters' clocks agrees on the time.
 type Dispute struct {
 	names    []string
 	offsets  []time.Duration // each clock's offset from this node's
-	blocking bool            // log time is not trusted
+	blocking bool            // whether log time is untrusted as a result
 }
 
 // Error names the clocks, the effect and the remedy.
@@ -165,9 +166,9 @@ func (d *Dispute) Error() string {
 		"Fix time synchronisation on these machines, or start the voters that are down", strings.Join(clocks, ", "), effect)
 }
 
-// agreement finds the largest group of offsets that differ from each other by at most limit. If that
-// group is a quorum, agreement returns its median. If there are several such groups, it chooses the
-// one that is closest to the previous offset, which is the last argument.
+// agreement finds the largest group of offsets that differ from each other by at most limit. If that group
+// is a quorum, agreement returns its median. If there are several such groups, it returns the median that
+// is closest to the previous offset, which the caller passes as the last argument.
 func agreement(offsets []time.Duration, quorum int, limit, before time.Duration) (offset time.Duration, ok bool) {
 	offsets = slices.Sorted(slices.Values(offsets))
 	for size := len(offsets); size >= quorum && !ok; size-- {

@@ -22,14 +22,14 @@ func TestAgreement(t *testing.T) {
 		ok      bool
 	}{
 		{s(0, 1, -1), 2, 0, 0, true},
-		{s(0, 3600, 3601), 2, 0, 3600, true},    // This node's clock is wrong.
-		{s(0, 3600), 2, 0, 0, false},            // One of two clocks is wrong.
-		{s(0, 3600), 2, 3600, 0, false},         // The previous offset does not break the tie.
-		{s(0, 4), 2, 5, 4, true},                //
-		{s(0, 10, 20), 2, 0, 0, false},          //
-		{s(0, 1, 60, 61), 3, 0, 0, false},       // Neither pair is a quorum.
-		{s(0, 4, 8, 12, 16), 2, 13, 12, true},   // The pair closest to the previous offset wins.
-		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true}, //
+		{s(0, 3600, 3601), 2, 0, 3600, true}, // This node's clock is wrong.
+		{s(0, 3600), 2, 0, 0, false},         // One of two clocks is wrong.
+		{s(0, 3600), 2, 3600, 0, false},      // The previous offset does not break the tie.
+		{s(0, 4), 2, 5, 4, true},
+		{s(0, 10, 20), 2, 0, 0, false},
+		{s(0, 1, 60, 61), 3, 0, 0, false},     // Neither pair is a quorum.
+		{s(0, 4, 8, 12, 16), 2, 13, 12, true}, // The pair closest to the previous offset wins.
+		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true},
 	} {
 		got, ok := agreement(x.offsets, x.quorum, limit, time.Duration(x.before)*time.Second)
 		if ok != x.ok || ok && got != time.Duration(x.want)*time.Second {

@@ -26,7 +26,7 @@ type Config struct {
 	Log    *slog.Logger
 
 	PingInterval time.Duration
-	PeerTimeout  time.Duration // an older reading is ignored
+	PeerTimeout  time.Duration // the age beyond which a peer's clock reading is ignored
 
 	AppliedMs func() int64                                  // returns the time of the last applied entry
 	HandOver  func(context.Context, mesh.Eligibility) error // transfers leadership
@@ -70,8 +70,9 @@ func (c *Monitor) Compare() (offset time.Duration, err error) {
 	return c.cfg.Clock.compare(now, readings, voters/2+1)
 }
 
-// Check returns why log time may not stamp an entry, or nil if it may. While readings
-// are missing, it returns fsm.ErrNoLeader, so that callers retry as they do during an election.
+// Check returns an error if log time may not be used as the timestamp of an entry. While too few voters
+// have reported their time, the error is [fsm.ErrNoLeader], so that callers retry as they do during an
+// election.
 func (c *Monitor) Check() error {
 	if c.cfg.Clock.Trusted() {
 		return nil
@@ -123,8 +124,8 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 	}
 }
 
-// NowMs returns log time as far as this node knows it. Leases expire by the leader's time, so a
-// follower prefers what the leader last reported to its own estimate.
+// NowMs returns log time as far as this node knows it. A follower uses the time that the leader last
+// reported instead of its own estimate, because leases expire by the leader's time.
 func (c *Monitor) NowMs() int64 {
 	trusted := c.Check() == nil
 	now := c.cfg.Clock.Now()
@@ -133,7 +134,7 @@ func (c *Monitor) NowMs() int64 {
 	case known && leader.LogTimeMs != 0:
 		return leader.LogTime().UnixMilli()
 	case known && (!trusted || leader.Now().Sub(now).Abs() <= 2*c.cfg.Clock.limit):
-		return leader.Now().UnixMilli() // Released versions report only their wall clock.
+		return leader.Now().UnixMilli() // A leader of an earlier release reports only its wall clock.
 	case trusted:
 		return now.UnixMilli()
 	default:

@@ -12,8 +12,8 @@ import (
 const (
 	// MaxInitialMembers is the largest number of nodes that can bootstrap a cluster together.
 	MaxInitialMembers = 9
-	// maxSeen is the largest number of discovered nodes that join searches for the initial
-	// members.
+	// maxSeen limits the search for the initial members of an existing cluster. The function [join] tries
+	// every subset of the discovered nodes, and skips that search if there are more than maxSeen nodes.
 	maxSeen = 16
 )
 
@@ -25,11 +25,11 @@ type verdict struct {
 	warn           bool        // whether an operator must act
 }
 
-// judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see
-// the same peers choose the same initial members, so they need no coordinator.
+// judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see the same
+// peers choose the same initial members, so they need no coordinator.
 //
-// The others may already have bootstrapped a cluster that includes this node. The node
-// recognizes that cluster by its id, which is derived from the initial members.
+// The other nodes may already have bootstrapped a cluster that includes this node. This node recognizes
+// such a cluster by its id, which is derived from the ids of the initial members.
 func judge(self discovery.Peer, others []discovery.Peer) verdict {
 	others, why := relevantPeers(self, others)
 	if why != "" {
@@ -42,7 +42,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		case p.Version != self.Version:
 			return verdict{why: "node " + p.NodeID + " uses another version of the peer protocol", warn: true}
 		case p.NodeID == self.NodeID && p.ClusterID != "":
-			clusters[p.ClusterID] = true // The cluster decides whether this node replaces that member.
+			clusters[p.ClusterID] = true // A member has this node's name. Its cluster decides whether to replace it.
 			continue
 		case p.NodeID == self.NodeID:
 			return verdict{why: "another node has this node's id: give each its own", warn: true}
@@ -86,7 +86,7 @@ func join(self discovery.Peer, ids []member.ID, clusters map[string]bool) verdic
 	return verdict{}
 }
 
-// subsets calls yield for every subset of n of ids, until it returns false.
+// subsets calls yield for every subset of ids that has n elements, until yield returns false.
 func subsets(ids []member.ID, n int, yield func([]member.ID) bool) bool {
 	set := make([]member.ID, 0, n)
 	var pick func(from int) bool

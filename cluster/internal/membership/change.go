@@ -13,13 +13,13 @@ import (
 type memberView struct {
 	id       member.ID
 	voter    bool
-	joining  bool // it is in no configuration yet
-	alive    bool // it responded recently
-	behind   bool // it is alive, and lags far behind the log or is still fetching payloads
-	gone     bool // it has been unreachable for a while
-	caughtUp bool // it has kept up with the log for a while, and has recorded its membership
+	joining  bool // the node is not in the configuration yet
+	alive    bool // the node responded recently
+	behind   bool // the node has no known status, lags far behind the log, or is still fetching payloads
+	gone     bool // the node has been unreachable for [Config.GoneAfter]
+	caughtUp bool // the node has kept up with the log for [Config.PromoteAfter], and has recorded its membership
 
-	lacksPayloads bool // it lacks payloads that only an unreachable member may have
+	lacksPayloads bool // the node lacks payloads that only an unreachable member may have
 }
 
 // healthy reports whether a member can count toward a quorum.
@@ -42,12 +42,11 @@ type Change struct {
 	ID   member.ID
 }
 
-// nextChange returns the next configuration change. It depends only on the configuration and on
-// which members are reachable, so a new leader continues where the last one stopped.
+// nextChange returns the next configuration change. It depends only on the configuration and on the
+// current state of the members, so a new leader continues where the previous leader stopped.
 //
-// A new node is added as a non-voter. Once it has caught up, any unreachable member with the
-// same name is removed, provided that the remaining healthy voters form a quorum. Then the new
-// node is promoted.
+// A new node is added as a non-voter. Once it has caught up, any unreachable member with the same name is
+// removed, provided that the remaining healthy voters form a quorum. Then the new node is promoted.
 func nextChange(servers []memberView) Change {
 	for _, s := range servers {
 		if s.voter || !s.alive {
@@ -81,7 +80,8 @@ func nextChange(servers []memberView) Change {
 	return Change{}
 }
 
-// quorumWithout reports whether the healthy voters would form a quorum without one member.
+// quorumWithout reports whether the healthy voters would form a quorum after the given member has been
+// removed.
 func quorumWithout(servers []memberView, without member.ID) bool {
 	voters, healthy := 0, 0
 	for _, s := range servers {
@@ -96,8 +96,9 @@ func quorumWithout(servers []memberView, without member.ID) bool {
 	return healthy > voters/2
 }
 
-// removalRefusal says why a member cannot be removed now, or returns nil. There is no override:
-// a removal that this rejects would stop the cluster or give up the last copy of a payload.
+// removalRefusal returns the reason why a member cannot be removed now, or nil. An operator cannot
+// override the refusal, because the removal would stop the cluster or could lose the last copy of a
+// payload.
 func removalRefusal(servers []memberView, id member.ID) *Refusal {
 	i := slices.IndexFunc(servers, func(s memberView) bool { return s.id == id })
 	switch {

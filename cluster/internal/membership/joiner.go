@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// BootstrapInterval is how often a node without a cluster checks discovery. It must see the
-	// same initial members twice in a row.
+	// BootstrapInterval is how often a node without a cluster checks discovery. The node bootstraps a cluster
+	// of several nodes only after two consecutive checks have found the same initial members.
 	BootstrapInterval = 200 * time.Millisecond
 	joinRetryInterval = 400 * time.Millisecond
 	joinTimeout       = 2 * time.Second // how long to wait for one response
@@ -39,10 +39,10 @@ type JoinRequest struct {
 // peer protocol.
 type JoinResponse struct {
 	Leader  member.ID  // the node to ask, or "" if no leader is known
-	Welcome bool       // the sender may adopt the cluster's id
-	Why     string     // why the sender is not a member yet
-	Warn    bool       // an operator must act
-	Lapse   mesh.Lapse `json:",omitempty"` // what is wrong with the sender's data directory
+	Welcome bool       // whether the joining node may adopt the cluster's id
+	Why     string     // why the joining node is not a member yet
+	Warn    bool       // whether an operator must act
+	Lapse   mesh.Lapse `json:",omitempty"` // what is wrong with the joining node's data directory
 }
 
 // JoinerConfig holds what a [Joiner] needs from its node.
@@ -58,11 +58,12 @@ type JoinerConfig struct {
 	StartRaft    func(hasState bool) error
 }
 
-// Joiner brings a node with an empty data directory into a cluster. It bootstraps one with the
-// expected nodes, or joins an existing one.
+// Joiner brings a node with an empty data directory into a cluster. It bootstraps a new cluster with the
+// expected nodes, or joins an existing cluster.
 //
-// To join, the node asks the leader twice. After the first welcome it adopts the cluster's id
-// and starts Raft with an empty log. After the second, the leader adds it and sends it the log.
+// Joining takes two requests to the leader. Once the leader has accepted the first, the node adopts the
+// cluster's id and starts Raft with an empty log. Once the leader has accepted the second, it adds the
+// node and sends it the log.
 type Joiner struct {
 	cfg     JoinerConfig
 	waiting atomic.Pointer[string] // why the node is not a member yet, or nil
@@ -71,7 +72,7 @@ type Joiner struct {
 // NewJoiner returns a joiner.
 func NewJoiner(cfg JoinerConfig) *Joiner { return &Joiner{cfg: cfg} }
 
-// Waiting returns why the node is not a member yet, or nil if nothing is in its way.
+// Waiting returns the reason why the node is not a member yet, or nil if nothing prevents it from joining.
 func (j *Joiner) Waiting() error {
 	if why := j.waiting.Load(); why != nil {
 		return errors.New(*why)
@@ -103,7 +104,7 @@ func (j *Joiner) findCluster() error {
 			j.report("the cluster is not formed yet: "+v.why, v.warn)
 		}
 		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
-			response := j.request(member.ClusterOf(v.initialMembers), false) // The other initial members may have bootstrapped already.
+			response := j.request(member.ClusterOf(v.initialMembers), false) // Check for a stale copy, in case the cluster already exists.
 			if response.Lapse == mesh.LapseNone {
 				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
@@ -146,8 +147,8 @@ func (j *Joiner) join(cluster string) error {
 	return j.cfg.StartRaft(false)
 }
 
-// AwaitMembership asks to be added until this node has recorded its membership. The leader
-// promotes it only after that.
+// AwaitMembership repeats the join request until this node has been added and has recorded its membership.
+// The leader promotes the node to a voter only after that.
 func (j *Joiner) AwaitMembership() {
 	for !j.RecordMembership() {
 		if response := j.request(j.cfg.Identity.ClusterID(), true); response.Why != "" {
@@ -162,9 +163,9 @@ func (j *Joiner) AwaitMembership() {
 	j.cfg.Log.Info("this node is part of the cluster", "cluster", j.cfg.Identity.ClusterID())
 }
 
-// RecordMembership saves that this node is a member, and reports whether it has. It does nothing
-// until the entry that adds this node is committed. An uncommitted entry can be lost, which would
-// leave a non-member with a member's directory.
+// RecordMembership records in the data directory that this node is a member, and reports whether it
+// succeeded. It does nothing until the entry that adds this node is committed. An uncommitted entry can be
+// lost, and the directory would then claim a membership that the node does not have.
 func (j *Joiner) RecordMembership() bool {
 	if !j.cfg.Raft.Committed().Contains(j.cfg.Raft.Self()) {
 		return false
@@ -190,8 +191,8 @@ func (j *Joiner) report(why string, warn bool) {
 }
 
 // request sends a join request to the discovered members in turn, and follows their redirects to the
-// leader. If any member responds that this node's data directory is a stale copy, request returns that
-// response, even if other members have welcomed the node.
+// leader. It returns as soon as the leader responds, or a member reports that this node's data directory
+// is a stale copy. Such a report takes precedence even if other members have accepted the node.
 func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
 	self := j.cfg.Announcement()
 	self.ClusterID, self.HasState = cluster, running

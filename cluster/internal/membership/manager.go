@@ -22,11 +22,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// MaxMembers is the largest number of members, apart from one that is replacing another.
+// MaxMembers is the maximum number of members. A node that replaces a member may join even if the cluster
+// is at this limit.
 const MaxMembers = 16
 
 const (
-	maxPromoteLag = 64              // entries that a non-voter may lag and still be promoted
+	maxPromoteLag = 64              // how many entries a non-voter may lag behind and still be promoted
 	changeTimeout = 2 * time.Second // how long to wait for Raft to accept a configuration change
 )
 
@@ -53,7 +54,7 @@ type Config struct {
 type Manager struct {
 	cfg        Config
 	applicants *applicants
-	changing   chan struct{} // a lock, so that each change is decided on the result of the last
+	changing   chan struct{} // a lock that serializes changes, so that each decision sees the previous change
 }
 
 // NewManager returns a manager.
@@ -67,7 +68,7 @@ func (m *Manager) Applicants() []member.ID { return m.applicants.current() }
 // Run changes the configuration one step at a time while this node leads.
 func (m *Manager) Run(stop <-chan struct{}) {
 	var last *raftview.Leadership
-	keptUp := make(map[member.ID]time.Time) // since when each non-voter has kept up with the log
+	keptUp := make(map[member.ID]time.Time) // for each non-voter, the time since which it has kept up with the log
 	lifecycle.Every(min(joinRetryInterval, 2*m.cfg.PingInterval), stop, func() {
 		current := m.cfg.Raft.Leadership()
 		if current != last {
@@ -80,8 +81,9 @@ func (m *Manager) Run(stop <-chan struct{}) {
 	})
 }
 
-// step makes the next change, unless an operator's request is in progress. It reports whether it
-// has removed a member, whose replacement should then get its vote at once.
+// step makes the next configuration change, unless an operator's request is in progress. It reports
+// whether it has removed a member. The caller then runs the next step at once, so that the member's
+// replacement is promoted without delay.
 func (m *Manager) step(current *raftview.Leadership, keptUp map[member.ID]time.Time) (removed bool) {
 	select {
 	case m.changing <- struct{}{}:
@@ -102,8 +104,8 @@ func (m *Manager) step(current *raftview.Leadership, keptUp map[member.ID]time.T
 	return err == nil && c.Kind == ChangeRemove
 }
 
-// survey describes the members of the committed configuration and the applicants, and returns
-// that configuration's index. It updates keptUp; if that is nil, no member counts as caught up.
+// survey describes the members of the committed configuration and the applicants, and returns that
+// configuration's index. It also updates keptUp. If keptUp is nil, no member counts as caught up.
 func (m *Manager) survey(current *raftview.Leadership, keptUp map[member.ID]time.Time) (servers []memberView, index uint64) {
 	committed := m.cfg.Raft.Committed()
 	for _, s := range committed.Servers {
@@ -132,7 +134,8 @@ func (m *Manager) survey(current *raftview.Leadership, keptUp map[member.ID]time
 	return servers, committed.Index
 }
 
-// Gone reports whether a member has been unreachable for long enough, within the current leadership.
+// Gone reports whether a member has been unreachable for longer than [Config.GoneAfter]. Only the time
+// since the current leadership began counts.
 func (m *Manager) Gone(id member.ID, current *raftview.Leadership) bool {
 	return id != m.cfg.Raft.Self() && min(m.cfg.Mesh.Silence(id), time.Since(current.Since)) > m.cfg.GoneAfter
 }
@@ -143,7 +146,7 @@ var errNoConfiguration error = fsm.NotAppliedError("the leader does not know its
 // If ctx ends first, the change may still be made.
 func (m *Manager) Apply(ctx context.Context, c Change, index uint64) error {
 	if index == 0 {
-		return errNoConfiguration // To Raft, 0 means any configuration.
+		return errNoConfiguration // Raft would treat the index 0 as matching any configuration.
 	}
 	r := m.cfg.Raft.Instance()
 	id, address := raft.ServerID(c.ID), raft.ServerAddress(c.ID)
@@ -175,7 +178,8 @@ func (m *Manager) OnRemoved(id member.ID) {
 	m.cfg.Discovery.Forget(id.Node(), id.Instance())
 }
 
-// Admit responds to a request to join. The node is added later, by Run.
+// Admit responds to a join request. It does not change the configuration: [Manager.Run] adds the node
+// later.
 func (m *Manager) Admit(a JoinRequest) JoinResponse {
 	if _, tookPart := m.cfg.Mesh.Checker().Record(a.ID()); tookPart && !a.Running {
 		m.logRejection(a.ID(), mesh.StaleCopyText(a.NodeID))
@@ -186,7 +190,7 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 		if leader := m.cfg.Raft.RemoteLeader(); leader != "" {
 			return JoinResponse{Leader: leader, Why: "the leader is being asked"}
 		}
-		if isMember { // An initial member that started late may have the vote that an election needs.
+		if isMember { // Accept an initial member that started late, because an election may need its vote.
 			return JoinResponse{Welcome: true, Why: "waiting for a leader"}
 		}
 		why := m.describeNoQuorum()
@@ -216,7 +220,8 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 	return response
 }
 
-// objection says why a node cannot join now, or returns "". If warn is set, waiting will not help.
+// objection returns the reason why a node cannot join now, or "". The result warn is true if waiting will
+// not remove that reason.
 func (m *Manager) objection(id member.ID, current *raftview.Leadership) (why string, warn bool) {
 	members, replaces := m.cfg.Raft.Members(), false
 	for _, old := range members {

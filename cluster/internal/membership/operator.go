@@ -23,7 +23,7 @@ var (
 	ErrUnknown = errors.New("the outcome of the request is unknown")
 )
 
-// Find returns the members with a node id, non-voters first.
+// Find returns the members that have the given node id, non-voters first.
 func (m *Manager) Find(ctx context.Context, node string) (ids []member.ID, err error) {
 	if !m.cfg.Confirmer.Await(ctx) {
 		return nil, ErrRetry
@@ -53,7 +53,8 @@ func (m *Manager) exclusively(ctx context.Context, request func() error) error {
 	return request()
 }
 
-// Remove removes members that have the same node id, except one that is replacing another.
+// Remove removes the given members, which all have the same node id. It keeps a member that is replacing
+// another.
 func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 	return m.exclusively(ctx, func() error {
 		if ids = m.withoutReplacements(ids); len(ids) == 0 {
@@ -69,8 +70,8 @@ func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 }
 
 // withoutReplacements selects which of several members with the same name to remove. If one of them is
-// unreachable, it omits the reachable one, because that is the replacement. It returns no ids until
-// this leader can tell which member is gone.
+// unreachable, the result omits the reachable member, because that member is the replacement. The result
+// is empty until this leader can tell which member is gone.
 func (m *Manager) withoutReplacements(ids []member.ID) []member.ID {
 	current := m.cfg.Raft.Leadership()
 	if len(ids) < 2 || current == nil || !slices.ContainsFunc(ids, func(id member.ID) bool { return !m.cfg.Mesh.Alive(id) }) {
@@ -79,9 +80,9 @@ func (m *Manager) withoutReplacements(ids []member.ID) []member.ID {
 	return slices.DeleteFunc(slices.Clone(ids), func(id member.ID) bool { return !m.cfg.Raft.HasLeft(id) && !m.Gone(id, current) })
 }
 
-// remove removes the member id. The slice lists every member that the request removes. If id is this
-// node, remove transfers leadership to a member outside that list, and the new leader carries out the
-// removal.
+// remove removes the member with the given id. The last argument lists every member that the operator's
+// request removes. If id is this node, remove only transfers leadership to a member outside that list, and
+// the new leader carries out the removal.
 func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) error {
 	current := m.cfg.Raft.Leadership()
 	if current == nil || !m.cfg.Confirmer.Await(ctx) {
@@ -109,9 +110,10 @@ func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) err
 	return ErrUnknown
 }
 
-// Transfer moves leadership to the member named by to. If to is "", it moves leadership away from
-// the member named by from. After a successful transfer it returns [ErrRetry]. The caller then
-// repeats the request at the new leader, where it returns nil.
+// Transfer moves leadership from one member to another. If the argument "to" is empty, any up-to-date
+// voter may take over, and the request is complete once the member "from" no longer leads. After a
+// successful transfer, Transfer returns [ErrRetry]. The caller then repeats the request at the new leader,
+// where Transfer returns nil.
 func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 	return m.exclusively(ctx, func() error {
 		if self := m.cfg.Raft.Self(); to == self || (to == "" && from != self) {
@@ -132,7 +134,8 @@ func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 	})
 }
 
-// handOver transfers leadership. If that succeeds, the request must be repeated at the successor.
+// handOver transfers leadership. After a success it returns [ErrRetry], because the operator's request
+// must be repeated at the new leader.
 func (m *Manager) handOver(ctx context.Context, eligible mesh.Eligibility) error {
 	err := m.cfg.Leader.HandOver(ctx, eligible)
 	switch self := m.cfg.Raft.Self().Node(); err {

@@ -10,13 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Gossip contains nodes of several clusters if a node of one cluster was ever configured to join
-// another.
+// This file handles nodes of other clusters. Gossip reports such nodes if a node of one cluster was ever
+// configured to join another cluster.
 
-// relevantPeers filters out the nodes that a node without a cluster should ignore. These are
-// the members of clusters other than the one at its --join addresses and, if a cluster exists,
-// new nodes with a different --expect. If it cannot tell which cluster is meant, it returns the
-// reason instead.
+// relevantPeers returns the peers that a node without a cluster should consider. If it finds several
+// clusters, it keeps only the members of the cluster at the node's --join addresses. If it finds any
+// cluster, it also drops the new nodes that have a different --expect. If it cannot tell which cluster the
+// node should join, it returns an explanation instead of peers.
 func relevantPeers(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
 	names, seeds := make(map[string][]string), make(map[string]bool)
 	for _, p := range others {
@@ -48,8 +48,9 @@ func describeClusters(names map[string][]string) string {
 	return strings.Join(texts, " and ")
 }
 
-// SplitBrain returns a warning if peers include nodes of another cluster that are at this node's
-// --join addresses or have the name of one of its members. It returns "" if there are none.
+// SplitBrain returns a warning if a peer belongs to another cluster although it seems to belong to this
+// one. A peer seems so if it is at one of this node's --join addresses, or has the name of one of the
+// members. Without such a peer, SplitBrain returns "".
 func SplitBrain(own string, members []member.ID, peers []discovery.Peer) string {
 	names := make(map[string][]string)
 	for _, p := range peers {

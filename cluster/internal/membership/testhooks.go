@@ -15,8 +15,8 @@ func (m *Manager) Pause() (resume func()) {
 	return func() { <-m.changing }
 }
 
-// NextChange returns the change that the leader would make now. keptUp says since when each
-// non-voter has kept up with the log.
+// NextChange returns the change that the leader would make now. For each non-voter, keptUp holds the time
+// since which it has kept up with the log.
 func (m *Manager) NextChange(current *raftview.Leadership, keptUp map[member.ID]time.Time) Change {
 	servers, _ := m.survey(current, keptUp)
 	return nextChange(servers)

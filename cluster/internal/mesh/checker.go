@@ -16,14 +16,15 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Checker applies the rule of package stalecopy to pings and Raft connections. It dials through
-// its [Mesh], which in turn links only to the processes that the checker accepts.
+// Checker detects stale copies and clones of members, by applying the rules of package stalecopy to pings
+// and Raft connections. It dials through its [Mesh], which in turn links only to the processes that the
+// checker accepts.
 type Checker struct {
 	cfg    *Config
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // EverApplied when a stale copy was first seen in a working quorum, or 0
+	bypassedAt atomic.Uint64 // the value of EverApplied when this node first saw a stale copy in a working quorum, or 0
 }
 
 // raftGateTimeout is how long a Raft connection waits for the stale-copy check.
@@ -46,14 +47,14 @@ const (
 // CopyStatus is the part of a ping that the stale-copy check uses.
 type CopyStatus struct {
 	Starts    []int64            `json:",omitempty"` // See [storage.Identity].
-	Started   int64              `json:",omitempty"` // The last of Starts, unless the disk was full.
+	Started   int64              `json:",omitempty"` // The last element of Starts, unless the disk was too full to record this start.
 	Base      uint64             `json:",omitempty"` // The last log index when the process started.
 	Standing  stalecopy.Standing `json:",omitempty"`
 	HasLeader bool               `json:",omitempty"`
 
 	Probe     bool  `json:",omitempty"` // In a ping: the sender wants only the status and no verdict.
 	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
-	Undecided bool  `json:",omitempty"` // In a pong: stalecopy.Wait, which earlier releases take for acceptance.
+	Undecided bool  `json:",omitempty"` // In a pong: the verdict is stalecopy.Wait. Earlier releases treat it as acceptance.
 }
 
 // Status returns this node's part of a ping or pong.
@@ -68,7 +69,7 @@ func (c *Checker) Status() CopyStatus {
 	}
 }
 
-// SetVerdict adds to a pong the verdict on the sender of the ping.
+// SetVerdict records in a pong whether this node accepts the process that sent the ping.
 func (s *CopyStatus) SetVerdict(v stalecopy.Verdict) {
 	switch v {
 	case stalecopy.Stale:
@@ -92,7 +93,8 @@ func (s *CopyStatus) verdict() stalecopy.Verdict {
 	return stalecopy.Accept
 }
 
-// start identifies the process. It is 0 for the first release.
+// start returns the number that identifies the reporting process. It returns 0 for a process of the first
+// release, which does not report that number.
 func (s *CopyStatus) start() int64 {
 	if len(s.Starts) == 0 {
 		return 0
@@ -118,8 +120,8 @@ func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	return ok && start == v.start()
 }
 
-// OnCaller notes the address that a member gave when it connected. Gossip can take long to
-// learn that a member has come back with another address.
+// OnCaller records the address that a member reported when it connected, because gossip can take a long
+// time to learn that a member has restarted with another address.
 func (c *Checker) OnCaller(p peer.Preamble, from net.Addr) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil || p.Address == "" || !c.cfg.Raft.IsPeer(p.From) {
@@ -130,7 +132,8 @@ func (c *Checker) OnCaller(p peer.Preamble, from net.Addr) {
 	c.cfg.Discovery.Heard(discovery.Peer{NodeID: p.From.Node(), InstanceID: p.From.Instance(), Address: address, Started: p.Started})
 }
 
-// CheckCaller judges a member's process that pinged this node. It may block on a probe.
+// CheckCaller decides whether to accept a process that pinged this node as the member id. It may block
+// while it probes another process of that member.
 func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
 	defer c.dropDisplaced(id)()
 	verdict := c.copies.Request(v.report(id), c.copies.callerAddress(id, v.start()), c.probe(id))
@@ -138,9 +141,9 @@ func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
 	return verdict
 }
 
-// checkCallee decides whether to accept the process that responded to a ping at an address. The
-// response also says whether that process accepts this node, and checkCallee may retire this node if
-// it does not. It returns an error if the responding process is not accepted.
+// checkCallee decides whether to accept the process at an address, which has responded to this node's
+// ping. It returns an error if the process is not accepted. The response also says whether that process
+// accepts this node. If the process rejects this node, checkCallee may retire this node, which stops it.
 func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe stalecopy.Probe) error {
 	defer c.dropDisplaced(id)()
 	reply := v.verdict()
@@ -163,8 +166,8 @@ func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe sta
 	return nil
 }
 
-// noteVerdict logs a rejection. For an accepted process it corrects discovery, where a
-// rejected copy may have left its own address.
+// noteVerdict logs the verdict if the process was rejected. If the process was accepted, noteVerdict gives
+// its address to discovery, because a rejected copy may have announced a different address.
 func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict) {
 	if verdict.Objects() && c.copies.flag(id) {
 		c.cfg.Log.Error(StaleCopyText(id.Node()), "peer", id)
@@ -180,8 +183,9 @@ func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict
 	}
 }
 
-// checkAnnounced pings a second process that has announced itself under a member's id. Copies that
-// form a quorum of their own never connect to this node, so they would otherwise go unreported.
+// checkAnnounced pings and checks a second process that has announced itself under a member's id. Without
+// this ping, copies that form a quorum of their own would never be reported, because they never connect to
+// this node.
 func (c *Checker) checkAnnounced(id member.ID, address string) {
 	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
 	if err == nil {
@@ -210,7 +214,8 @@ func (c *Checker) dropDisplaced(id member.ID) func() {
 	}
 }
 
-// probe asks for a member's status over a connection of its own.
+// probe returns a function that opens a separate link to an address, and requests the status of the
+// member's process there.
 func (c *Checker) probe(id member.ID) stalecopy.Probe {
 	return func(address string) (stalecopy.Report, bool) {
 		if address == "" {
@@ -227,19 +232,20 @@ func (c *Checker) probe(id member.ID) stalecopy.Probe {
 	}
 }
 
-// noProbe is the probe for a process that is already accepted, so there is no other process to
-// look for.
+// noProbe is a probe that finds nothing. It serves to check a process that is already accepted, because
+// there is then no other process to look for.
 func noProbe(string) (stalecopy.Report, bool) { return stalecopy.Report{}, false }
 
-// AcceptsRaft waits until a process that called this node may use Raft with it.
+// AcceptsRaft reports whether a process that has connected to this node may exchange Raft traffic with it.
+// It waits up to raftGateTimeout for the stale-copy check to pass.
 func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
 }
 
-// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires the
-// node if not. A quorum that includes a stale copy may have lost entries that this node has applied.
-// Raft would notice that as a conflict between log entries, but a snapshot hides it. After this node
-// has seen such a quorum, it therefore rejects snapshots until it has applied a further entry.
+// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires the node
+// if not. A quorum that includes a stale copy may have lost entries that this node has applied. Raft would
+// notice the loss as a conflict between log entries, but installing a snapshot would hide it. After this
+// node has seen such a quorum, it therefore rejects snapshots until it has applied a further entry.
 func (c *Checker) AcceptsSnapshot() bool {
 	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
 		return true
@@ -279,7 +285,7 @@ func (c *Checker) RaftAddress(id member.ID) (address string, err error) {
 func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration) bool) bool {
 	timeout := time.After(raftGateTimeout)
 	for {
-		linked := c.cfg.Raft.Changed()          // It also fires for each new link.
+		linked := c.cfg.Raft.Changed()          // This channel also signals each new link.
 		running := c.cfg.Raft.Instance() != nil // Before Raft runs, the configuration is empty, so the check would accept any peer.
 		config := stalecopy.Configuration{Members: c.cfg.Raft.Peers(), Voters: c.cfg.Raft.PeerVoters()}
 		if running && open(config) {
@@ -332,7 +338,7 @@ func objectionText(node string) string {
 		"Keep every data directory, and compare them with: spoolraft cluster recover --data DIR"
 }
 
-// Record returns what this node remembers of a member. It reports false if no process of that
+// Record returns what this node remembers of a member. The second result is false if no process of that
 // member has taken part in the cluster.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 

@@ -19,38 +19,38 @@ const (
 	recordsFile         = "members.json"
 	recordsSaveInterval = 5 * time.Second
 
-	// copyWarningTime is how long the status keeps warning about a rejected process. The process
-	// itself soon exits, so an operator would otherwise miss it.
+	// copyWarningTime is how long the cluster's status keeps warning about a rejected process. The process
+	// itself soon exits, so an operator would miss a warning that ended with it.
 	copyWarningTime = 10 * time.Minute
 )
 
-// copyDetector wraps the stale-copy guard. It adds the guard's file, the recent rejections and
-// the addresses of connecting processes.
+// copyDetector wraps a [stalecopy.Guard]. It saves the guard's records in a file, and also remembers the
+// recent rejections and the addresses of the processes that have connected.
 type copyDetector struct {
 	*stalecopy.Guard
 	path  string
 	self  member.ID
-	saved []byte // The last content written. Only save uses it.
+	saved []byte // The content that was last written to the file. Only the save method uses it.
 
 	mu        sync.Mutex
 	applied   uint64                  // The highest index that this node has ever applied.
 	flags     map[member.ID]time.Time // When a process of each member was last rejected.
-	addresses map[process]string      // The addresses that callers gave.
+	addresses map[process]string      // The address that each process reported when it connected.
 }
 
-// process is one start of a node.
+// process identifies one run of a node, from its start until it exits.
 type process struct {
 	id    member.ID
 	start int64
 }
 
-// recordsDocument is the content of the file. The node's own record holds only Applied.
+// recordsDocument is the content of recordsFile. In this node's own record, only the field Applied is set.
 type recordsDocument struct {
 	Members map[member.ID]stalecopy.Record `json:"members"`
 }
 
-// newCopyDetector loads the records in dir. A damaged file counts as a missing one, because a
-// node without records rejects no process.
+// newCopyDetector loads the records in dir. It treats a damaged file like a missing one. That cannot lock
+// out a healthy member, because a node without records rejects no process.
 func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Duration) *copyDetector {
 	d := &copyDetector{
 		path: filepath.Join(dir, recordsFile), self: self,
@@ -66,7 +66,8 @@ func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Dura
 	return d
 }
 
-// save writes the records if they have changed. applied is this node's own progress.
+// save writes the records if they have changed. The argument is the highest index that this node has
+// applied.
 func (d *copyDetector) save(applied uint64) error {
 	doc := recordsDocument{d.Records()}
 	doc.Members[d.self] = stalecopy.Record{Applied: applied}

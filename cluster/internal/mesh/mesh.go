@@ -70,20 +70,21 @@ func (m *Mesh) Checker() *Checker { return m.checker }
 
 // Contact is what this node knows of a member.
 type Contact struct {
-	View    *View       // its last status; nil while there is no link
-	Heard   time.Time   // when it last sent anything
-	since   time.Time   // when this node first saw it as a member
-	Knows   fsm.Version // the last log version that it reported, or 0
-	Partial bool        // it last reported an incomplete payload file
+	View    *View       // the member's last status; nil while there is no link
+	Heard   time.Time   // when the member last sent anything
+	since   time.Time   // when this node first saw the member in the configuration
+	Knows   fsm.Version // the latest log version that the member reported supporting, or 0
+	Partial bool        // whether the member last reported an incomplete payload file
 	Failure error       // the error of the last dial
 
-	calledBack time.Time // when its ping last made this node dial it
+	calledBack time.Time // when [Mesh.CallBack] last dialed the member
 }
 
 const (
 	// DialTimeout bounds one attempt to connect to a peer.
 	DialTimeout = time.Second
-	// firstPongTimeout leaves the peer time to probe this node's previous process.
+	// firstPongTimeout is the timeout of the first ping on a link. It is long enough for the peer to probe
+	// this node's previous process before it responds.
 	firstPongTimeout = 3 * DialTimeout
 )
 
@@ -139,9 +140,9 @@ func (m *Mesh) Connect(id member.ID) {
 	}
 }
 
-// CallBack dials a member that has pinged this node, unless there is a link. It does not wait for an
-// earlier dial, which may have begun while the member was away. A dial includes a ping, so it calls
-// back only once in each ping interval.
+// CallBack dials a member that has pinged this node, unless a link exists. It dials even if an earlier
+// dial is in progress, because that dial may have begun while the member was down. Each dial includes a
+// ping, which can make the member call back in turn, so CallBack dials at most once per ping interval.
 func (m *Mesh) CallBack(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -151,8 +152,8 @@ func (m *Mesh) CallBack(id member.ID) {
 	}
 }
 
-// Reach dials the members that have no link, and waits for the outcomes. Afterwards, a member
-// without a link was unreachable during the call, and not merely at the last periodic dial.
+// Reach dials the members that have no link, and waits for the dials to end. A member that still has no
+// link afterwards was unreachable during this call, and not merely at the last periodic dial.
 func (m *Mesh) Reach() {
 	var dials []<-chan struct{}
 	peers := m.cfg.Raft.Peers()
@@ -168,8 +169,8 @@ func (m *Mesh) Reach() {
 	}
 }
 
-// startDial returns a channel that is closed when the dial has ended, or nil if no dial is needed.
-// The caller holds the lock.
+// startDial dials a member in the background. It returns a channel that is closed when the dial has ended,
+// or nil if no dial is needed. The caller holds the lock.
 func (m *Mesh) startDial(id member.ID) <-chan struct{} {
 	l := m.links[id]
 	if m.stopped || l != nil && l.Alive() {
@@ -216,7 +217,7 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 	m.mu.Unlock()
 	m.cfg.Log.Info("linked to a peer", "peer", id)
 	m.cfg.OnStatus(id, view)
-	m.Ping(l) // The first response may have waited for a probe, which distorts its clock offset.
+	m.Ping(l) // Ping again, because a probe may have delayed the first pong and distorted the clock offset.
 	m.cfg.Raft.NotifyChange()
 	m.wg.Add(1)
 	go func() {
@@ -255,7 +256,7 @@ func (m *Mesh) open(id member.ID, address string, ping Status, timeout time.Dura
 		view View
 		err  error
 	}
-	l, responses := peer.NewLink(id, conn), make(chan response, 2) // A response can race with the end of the link.
+	l, responses := peer.NewLink(id, conn), make(chan response, 2) // A closing link can call the callback a second time.
 	m.ask(l, ping, func(v View, err error) { responses <- response{v, err} })
 	var a response
 	select {
@@ -281,7 +282,8 @@ func (m *Mesh) SetView(id member.ID, v View) {
 	m.contacts[id] = c
 }
 
-// OnPing notes that a member has pinged this node, and updates its resources.
+// OnPing notes that a member has pinged this node, and records the memory and disk use that the ping
+// reports.
 func (m *Mesh) OnPing(id member.ID, v *Status) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -339,7 +341,7 @@ func (m *Mesh) Run(stop <-chan struct{}) {
 	}
 }
 
-// keep starts to watch new members, and forgets removed ones.
+// keep creates a [Contact] for each new member, and drops the contacts of removed members.
 func (m *Mesh) keep(members []member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -352,7 +354,8 @@ func (m *Mesh) keep(members []member.ID) {
 	maps.DeleteFunc(m.contacts, func(id member.ID, _ Contact) bool { return !slices.Contains(members, id) })
 }
 
-// Silence returns how long a member has sent nothing.
+// Silence returns the time since a member last sent anything. If the member has never sent anything, the
+// time counts from when this node first saw it as a member.
 func (m *Mesh) Silence(id member.ID) time.Duration {
 	switch c := m.Contact(id); {
 	case !c.Heard.IsZero():
@@ -378,7 +381,7 @@ func (m *Mesh) Close() {
 	m.wg.Wait()
 }
 
-// ask sends a ping. done must not block.
+// ask sends a ping, and passes the response or an error to the callback. The callback must not block.
 func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
 	doc, err := json.Marshal(ping)
 	if err != nil {
@@ -401,12 +404,12 @@ func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
 	})
 }
 
-// Ping asks a linked peer for its Status. It closes the link if the process at the other end
-// is no longer the accepted one.
+// Ping asks a linked peer for its [Status]. It closes the link if the checker no longer accepts the
+// process at the other end.
 func (m *Mesh) Ping(l *peer.Link) { m.pingThen(l, func() {}) }
 
-// CloseIfSilent pings a member, and closes its link if that has been silent for the given time before
-// anything arrives.
+// CloseIfSilent pings a member. It closes the member's link if nothing arrives before the link has been
+// silent for the given limit.
 func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
 	if l := m.Link(id); l != nil {
 		m.Ping(l)
@@ -418,8 +421,9 @@ func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
 	}
 }
 
-// RefreshLagging waits briefly for a new status of the members that were lagging. One that has just
-// restarted would otherwise still count as behind when it already reports that it is ready.
+// RefreshLagging pings the members that were lagging, and waits briefly for their new status. Otherwise a
+// member that has just restarted could still count as lagging although it already reports that it is
+// ready.
 func (m *Mesh) RefreshLagging(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.PingInterval)
 	defer cancel()

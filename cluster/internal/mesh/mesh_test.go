@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A member's own ping reports that it is full, so the leader need not wait for its next pong.
+// A member reports in its own ping that it is full, so the leader learns it without waiting for the
+// member's next pong.
 func TestAPingReportsCapacity(t *testing.T) {
 	m := &Mesh{contacts: make(map[member.ID]Contact)}
 	m.SetView("a", View{Status: Status{Applied: 7}})

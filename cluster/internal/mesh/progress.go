@@ -32,8 +32,8 @@ func (p *Progress) Record(now time.Time, applied uint64) {
 	p.samples = append(slices.Delete(p.samples, 0, max(p.overdue(now)-1, 0)), progressSample{now, applied})
 }
 
-// Due returns the index that a healthy member has applied by now: the newest sample that is older
-// than five seconds, or 0.
+// Due returns the index that a healthy member should have applied by now. That is the index of the newest
+// sample that is older than five seconds, or 0 if there is no such sample.
 func (p *Progress) Due(now time.Time) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,8 +67,9 @@ const (
 	ReasonNotReceived    = "entries_not_received"
 )
 
-// JudgeProgress returns why a member has not applied the entry that is due. A stalled disk counts
-// even if nothing is due, because the member could not store the next entry.
+// JudgeProgress returns the reason why a member has not applied the log up to the index due, or the zero
+// Obstacle if it has. A stalled disk is an obstacle even if the member is up to date, because the member
+// could not store the next entry.
 func JudgeProgress(v *Status, due uint64) Obstacle {
 	switch {
 	case v.Applied >= due && v.Obstacle.Reason != ReasonDiskStalled:

@@ -12,28 +12,28 @@ import (
 // JSON, so the names of its fields, including nested ones, are part of the peer protocol.
 type Status struct {
 	Applied uint64 // index of the last entry applied
-	Commit  uint64 // index of the last entry that it knows to be committed
+	Commit  uint64 // index of the last entry that the sender knows to be committed
 	Last    uint64 // index of the last entry in the log
 	ClockMs int64
-	Full    bool                 `json:",omitempty"` // its disk is too full for any write
-	Saving  bool                 `json:",omitempty"` // it is taking a snapshot
-	Settled bool                 `json:",omitempty"` // it has recorded its membership
-	Removed bool                 `json:",omitempty"` // from the leader: the receiver is no longer a member
+	Full    bool                 `json:",omitempty"` // the sender's disk is too full for any write
+	Saving  bool                 `json:",omitempty"` // the sender is taking a snapshot
+	Settled bool                 `json:",omitempty"` // the sender has recorded its membership
+	Removed bool                 `json:",omitempty"` // set by the leader if the receiver is no longer a member
 	Hashes  []replica.HashSample `json:",omitempty"`
 
-	Obstacle Obstacle `json:",omitzero"` // a known reason why it cannot keep up with the log
+	Obstacle Obstacle `json:",omitzero"` // why the sender cannot keep up with the log, if it knows
 
 	Resources
 	CopyStatus
 	PayloadStatus
 
-	Knows     fsm.Version    `json:"LastOp,omitempty"` // the last version of the log that it knows
-	Noted     fsm.Version    `json:",omitempty"`       // the log version that its data directory records
-	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, as far as it has applied the log
-	LastFrame peer.FrameType `json:",omitempty"`       // the last type of frame that it knows
-	LogTimeMs int64          `json:",omitempty"`       // its log time, if it trusts it
+	Knows     fsm.Version    `json:"LastOp,omitempty"` // the latest log version that the sender supports
+	Noted     fsm.Version    `json:",omitempty"`       // the log version that the sender's data directory records
+	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, according to the sender's state
+	LastFrame peer.FrameType `json:",omitempty"`       // the highest frame type that the sender supports
+	LogTimeMs int64          `json:",omitempty"`       // the sender's log time, or 0 if it is not trusted
 	Version   string         `json:",omitempty"`
-	API       string         `json:",omitempty"` // listen addresses; an empty host means the peer port's host
+	API       string         `json:",omitempty"` // API and Gossip are listen addresses; an empty host means the peer port's host
 	Gossip    string         `json:",omitempty"`
 	Note      string         `json:",omitempty"` // see Config.Note in package cluster
 }
@@ -56,7 +56,7 @@ type PayloadStatus struct {
 	MissingBytes        int64 `json:",omitempty"`
 	PartialPayloads     bool  `json:",omitempty"`
 	UnavailablePayloads int   `json:",omitempty"`
-	RepairFails         bool  `json:",omitempty"` // whether it can neither read nor replace some payloads
+	RepairFails         bool  `json:",omitempty"` // whether the node has payloads that it can neither read nor replace
 
 	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
 }
@@ -77,12 +77,12 @@ func (v StrandedVoter) String() string {
 // View is a peer's last status, with what this node derives from it.
 type View struct {
 	Status
-	At      time.Time     // when it arrived
+	At      time.Time     // when the status arrived
 	RTT     time.Duration // the ping's round-trip time
 	Lag     uint64        // how many entries the peer is behind this node
-	Behind  Obstacle      // why it does not keep up with the log
+	Behind  Obstacle      // why the peer does not keep up with the log
 	Offset  time.Duration // how far the peer's clock is ahead of this node's
-	Differs bool          // whether its state differs from this node's at the same index
+	Differs bool          // whether the peer's state differs from this node's at the same index
 }
 
 // MaxLag is how many entries a healthy member may be behind the leader.
@@ -102,12 +102,13 @@ func (v *View) LogTime() time.Time {
 	return time.UnixMilli(v.LogTimeMs).Add(v.RTT/2 + time.Since(v.At))
 }
 
-// FirstVersion is the version of the oldest nodes, which report none.
+// FirstVersion is the log version of the first release, whose nodes do not report a version.
 const FirstVersion = fsm.Version(fsm.OpReceiveMany)
 
-// VersionOf returns the last version that a node supports, given the one that it reported.
+// VersionOf returns the latest log version that a node supports, given the version that it reported. A
+// node that reported none supports [FirstVersion].
 func VersionOf(reported fsm.Version) fsm.Version { return max(reported, FirstVersion) }
 
-// SupportsVersion reports whether the process at the other end of a link knows a version, and
-// with it the queries and administrative requests of that version.
+// SupportsVersion reports whether the process at the other end of a link supports the log version v. If
+// so, it also understands the queries and administrative requests that v introduced.
 func SupportsVersion(l *peer.Link, v fsm.Version) bool { return v <= VersionOf(l.Process().LogVersion) }

@@ -23,8 +23,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Node is the lower parts of one node. Its mesh has no links, so a test supplies the peers'
-// statuses with [mesh.Mesh.SetView].
+// Node holds the lower-level parts of one node, on which the part under test depends. Its mesh has no
+// links, so a test supplies the peers' statuses with [mesh.Mesh.SetView].
 type Node struct {
 	Log      *slog.Logger
 	Life     *lifecycle.Lifecycle
@@ -97,8 +97,9 @@ func (n *Node) StartRaft(t testing.TB, peers ...member.ID) {
 	n.instance.Store(r)
 }
 
-// GoldenFrame returns a frame of the given type as its first release wrote it. Call it from a
-// package directly under cluster/internal.
+// GoldenFrame returns a frame of the given type, as the release that introduced the type wrote it. Call it
+// only from a package directly under cluster/internal, because it opens the golden file by a relative
+// path.
 func GoldenFrame(t testing.TB, typ peer.FrameType) peer.Frame {
 	t.Helper()
 	data, err := os.ReadFile("../../testdata/frames.golden")

@@ -38,7 +38,7 @@ type Acceptor struct {
 	handshakes chan struct{} // a semaphore that enforces MaxHandshakes
 	stop       chan struct{}
 	done       sync.WaitGroup
-	warned     atomic.Int64 // when warn last warned, in Unix nanoseconds
+	warned     atomic.Int64 // when [Acceptor.warn] last logged a warning, in Unix nanoseconds
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{} // connections that are still in their handshake or preamble
@@ -98,7 +98,7 @@ func (a *Acceptor) handle(raw net.Conn) {
 	switch {
 	case err == nil:
 		p, ok = a.admit(conn)
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // A TCP health check ends like this.
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // A TCP health check closes its connection without a handshake.
 		conn = raw
 		a.Log.Debug("closed a connection to the peer port", "remote", raw.RemoteAddr().String(), "error", err)
 	default:
@@ -125,8 +125,8 @@ func (a *Acceptor) handle(raw net.Conn) {
 	}
 }
 
-// warn logs a caller without valid credentials. It warns once a minute and otherwise logs at
-// debug level, because a misconfigured node or a stranger must not fill the log.
+// warn logs a rejected connection. It logs at warning level at most once a minute, and otherwise at debug
+// level, so that a misconfigured node or an unrelated client cannot fill the log.
 func (a *Acceptor) warn(msg string, args ...any) {
 	level := slog.LevelDebug
 	if last, now := a.warned.Load(), time.Now().UnixNano(); now-last > int64(time.Minute) && a.warned.CompareAndSwap(last, now) {

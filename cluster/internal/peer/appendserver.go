@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxMergedBytes bounds the requests that a follower stores with one fsync.
+// maxMergedBytes limits the total size of the requests that a follower merges and stores with one fsync.
 const maxMergedBytes = 2<<20 - 64<<10
 
-// appendListener wraps the library's listener, so that this package can serve the connections that
-// are append streams.
+// appendListener wraps the listener that the Raft library uses, so that this package can serve the
+// connections that are append streams.
 type appendListener struct {
 	*streamLayer
 	inbox *inbox
@@ -29,10 +29,10 @@ func (l appendListener) Accept() (net.Conn, error) {
 	return &unsortedConn{Conn: conn, inbox: l.inbox}, nil
 }
 
-// unsortedConn is an incoming Raft connection whose first byte says whether it is an append stream.
-// Accept must not block until that byte arrives, so the check happens when the Raft library first
-// calls Read. For an append stream, that call serves the whole stream. The library then sees a
-// connection that ended without a request.
+// unsortedConn is an incoming Raft connection that may turn out to be an append stream, depending on its
+// first byte. Accept must not block until that byte arrives, so the check happens when the Raft library
+// first calls Read. For an append stream, that call of Read serves the whole stream. The library then sees
+// a connection that ended without a request.
 type unsortedConn struct {
 	net.Conn
 	inbox  *inbox
@@ -52,17 +52,18 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// mergedAppend holds consecutive requests that go to Raft as one.
+// mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request.
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
 	requests uint64 // the number of requests, not counting commit notices
 	bytes    int
 	arrived  time.Time // when the last request arrived
 
-	notice *raft.AppendEntriesRequest // a commit notice that preceded the entries, and need not wait for their fsync
+	notice *raft.AppendEntriesRequest // a commit notice that preceded the entries; it is delivered first, so it does not wait for their fsync
 }
 
-// extend adds next if it continues m and fits.
+// extend merges the next request into m, and reports whether it did. It merges only a request that
+// directly follows m in the log and fits within the size limits.
 func (m *mergedAppend) extend(next *mergedAppend) bool {
 	index, term := lastOf(m.AppendEntriesRequest)
 	if next.Term != m.Term || next.PrevLogEntry != index || next.PrevLogTerm != term ||
@@ -89,7 +90,7 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	waiting, ended := make(chan *mergedAppend, 1), make(chan struct{})
 	defer func() {
 		close(waiting)
-		<-ended // See [Transport.IsCalledBy].
+		<-ended // Keep the connection registered until Raft has handled its requests; see [Transport.IsCalledBy].
 	}()
 	go func() {
 		defer close(ended)
@@ -119,7 +120,8 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	}
 }
 
-// deliverAppends gives requests to Raft and writes its responses, up to the first rejection.
+// deliverAppends gives requests to Raft and writes Raft's responses. It delivers no request after the
+// first one that Raft rejects.
 func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 	responses := make(chan raft.RPCResponse, 1)
 	for m := range waiting {
@@ -137,8 +139,8 @@ func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 			return
 		}
 		if !a.Success {
-			// Discard further requests until the leader closes the stream. If this node closed it
-			// first, the leader's writes would fail and it might never read the rejection.
+			// Discard further requests until the leader closes the stream. If this node closed the stream first, the
+			// leader's writes would fail, and the leader might never read the rejection.
 			for range waiting {
 			}
 		}

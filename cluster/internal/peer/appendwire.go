@@ -21,8 +21,8 @@ import (
 //
 // A commit notice gets a response only if it is rejected, and does not count as a request in it.
 
-// appendStreamMark is the first byte of an append stream. It differs from all request types
-// with which the library starts a connection.
+// appendStreamMark is the first byte of an append stream. The Raft library starts its own connections with
+// a request type, and no request type has this value.
 const appendStreamMark = 0x80
 
 const (
@@ -67,7 +67,8 @@ func writeString(w *bufio.Writer, b []byte) {
 	_, _ = w.Write(b)
 }
 
-// streamReader reads the parts of an append stream. After the first error it reads zeros.
+// streamReader decodes the values in an append stream. After the first error, its methods return zero
+// values.
 type streamReader struct {
 	r   *bufio.Reader
 	err error
@@ -122,13 +123,13 @@ func (s *streamReader) request() (a *raft.AppendEntriesRequest, notice bool, err
 	return a, notice, s.err
 }
 
-// appendResponse responds to one or more requests at once, beginning with the oldest that has no
-// response yet.
+// appendResponse is a follower's response to one or more requests, starting with the oldest request that
+// has no response yet.
 type appendResponse struct {
 	requests uint64
 	success  bool
 	term     uint64
-	held     time.Duration // how long the follower took to respond to the last of them
+	held     time.Duration // how long the follower took to respond to the last of these requests
 }
 
 func (r appendResponse) write(w *bufio.Writer) error {

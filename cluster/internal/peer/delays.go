@@ -10,8 +10,8 @@ import (
 // period and the next.
 const delayPeriod = 2 * time.Second
 
-// delays estimates the network's round trip to each follower that has a pipeline. It takes the
-// shortest recent sample, because load on either node lengthens the others.
+// delays estimates the network round trip to each follower that has a pipeline. It uses the shortest
+// recent sample, because the longer samples include delays from load on either node.
 type delays struct {
 	mu sync.Mutex
 	of map[*pipeline]shortestDelay
@@ -46,8 +46,8 @@ func (d *delays) forget(p *pipeline) {
 	delete(d.of, p)
 }
 
-// RoundTrip estimates how much of a commit's latency is due to the network. A commit needs
-// responses from half of the followers, so this is their median round trip. It returns 0 if no
+// RoundTrip estimates how much of a commit's latency is due to the network. A commit needs responses from
+// half of the followers, so the estimate is the median round trip of the followers. It returns 0 if no
 // follower has a pipeline.
 func (t *Transport) RoundTrip() time.Duration {
 	all := make([]time.Duration, 0, 8)

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// FrameType says what a frame's payload is. A node closes a link on which it receives an
-// unknown type, so a new type may be sent only to a peer that [Link.Supports] it.
+// FrameType says what a frame's payload is. A node closes a link on which it receives an unknown type, so
+// check [Link.Supports] before sending a new type.
 type FrameType uint8
 
 // These are the frame types. The dialer sends requests, and the acceptor responds.
@@ -47,7 +47,7 @@ const ChunkBytes = 1 << 20
 
 const (
 	frameHeadBytes = 4 + 1 + 8
-	maxFrameBytes  = fsm.MaxPayloadBytes + 4<<20 // a forwarded batch holds at least one payload
+	maxFrameBytes  = fsm.MaxPayloadBytes + 4<<20 // large enough for a forwarded batch with the largest payload
 )
 
 // ErrBadFrame says that a frame or its payload cannot be decoded.
@@ -68,7 +68,8 @@ func (f Frame) Append(dst []byte) []byte {
 	return append(dst, f.Payload...)
 }
 
-// ReadFrame reads one frame. The payload of forwarded commands is a [Buffer].
+// ReadFrame reads one frame. If the frame carries forwarded commands, its payload comes from [Buffer], so
+// the caller may pass it to [Recycle].
 func ReadFrame(r io.Reader) (f Frame, err error) {
 	var head [frameHeadBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -86,9 +87,9 @@ func ReadFrame(r io.Reader) (f Frame, err error) {
 	return f, err
 }
 
-// readBytes reads n bytes into the empty buf, or into a larger buffer. After the first allocation,
-// the buffer grows only as data arrives, so that a frame with a false length cannot use much
-// memory.
+// readBytes reads n bytes into buf, which must be empty, and allocates a larger buffer if necessary. After
+// the first allocation, the buffer grows only as data arrives, so that a frame with a false length cannot
+// use much memory.
 func readBytes(r io.Reader, buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
 		have := len(buf)

@@ -13,11 +13,12 @@ const (
 	maxKeptBuffer = maxBufferBytes
 )
 
-// frameWriter writes frames to a connection in order, and knows which of them are still
-// entirely unwritten.
+// frameWriter writes frames to a connection in order, and knows which of them are still entirely
+// unwritten.
 //
-// Waking a goroutine costs more than a write. So the caller of put writes as much as the
-// socket accepts without blocking, and leaves only the rest to run.
+// Waking a goroutine costs more than a write. [frameWriter.put] therefore writes, in its caller's
+// goroutine, as much as the socket accepts without blocking. The goroutine that executes [frameWriter.run]
+// writes only the remaining bytes.
 type frameWriter struct {
 	conn net.Conn
 	raw  syscall.RawConn // nil if the connection has no non-blocking write
@@ -26,9 +27,9 @@ type frameWriter struct {
 	queue  []Frame
 	by     writer
 	closed bool
-	kick   chan struct{} // wakes run
+	kick   chan struct{} // wakes [frameWriter.run]
 
-	// These belong to the current writer.
+	// Only the function that is currently writing, as recorded in the field "by", may use these buffers.
 	buf []byte
 	out []byte // the unwritten part of buf
 }
@@ -69,7 +70,8 @@ func (w *frameWriter) put(f Frame) bool {
 	return true
 }
 
-// wake wakes run. The caller holds the lock, so kick is not closed.
+// wake wakes the goroutine in [frameWriter.run]. The caller holds the lock, which keeps w.kick from being
+// closed during the send.
 func (w *frameWriter) wake() {
 	select {
 	case w.kick <- struct{}{}:
@@ -77,7 +79,8 @@ func (w *frameWriter) wake() {
 	}
 }
 
-// take encodes the next queued frames and reports whether there were any. The caller holds the lock.
+// take moves the next queued frames into w.buf, and reports whether there were any. The argument names the
+// function that will write them. The caller holds the lock.
 func (w *frameWriter) take(by writer) bool {
 	size, n := 0, 0
 	for n < len(w.queue) && (n == 0 || size+len(w.queue[n].Payload) <= coalesceBytes) {
@@ -104,7 +107,8 @@ func (w *frameWriter) take(by writer) bool {
 	return true
 }
 
-// writeNow writes what the socket accepts without blocking. It leaves the rest, and any error, to run.
+// writeNow writes as much of w.out as the socket accepts without blocking. [frameWriter.run] then writes
+// the remaining bytes. writeNow ignores a write error, because that later write gets the error again.
 func (w *frameWriter) writeNow() {
 	n := 0
 	err := w.raw.Write(func(fd uintptr) bool {
@@ -125,7 +129,8 @@ func (w *frameWriter) writeNow() {
 	}
 }
 
-// close stops the writer and returns the frames of which no byte was written.
+// close stops the writer and returns the frames that are still queued. No byte of these frames has been
+// written.
 func (w *frameWriter) close() (unwritten []Frame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,7 +149,8 @@ func (w *frameWriter) idle() bool {
 	return w.closed || (len(w.queue) == 0 && w.by == writtenByNobody)
 }
 
-// run writes what put could not, until the writer is closed or a write fails.
+// run writes the data that [frameWriter.put] could not write without blocking. It returns when the writer
+// is closed or a write fails.
 func (w *frameWriter) run() error {
 	for range w.kick {
 		for w.more() {
@@ -156,12 +162,13 @@ func (w *frameWriter) run() error {
 	return nil
 }
 
-// more reports whether run has something to write.
+// more reports whether [frameWriter.run] has something to write. It takes the next queued frames if w.out
+// is empty.
 func (w *frameWriter) more() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.by == writtenByPut: // put wakes run if it leaves anything unwritten.
+	case w.by == writtenByPut: // writeNow is active, and wakes this goroutine if it leaves anything unwritten.
 		return false
 	case len(w.out) > 0:
 		return true
@@ -169,7 +176,7 @@ func (w *frameWriter) more() bool {
 	return w.take(writtenByRun)
 }
 
-// write writes all of out, within writeTimeout.
+// write writes all of w.out, and fails if that takes longer than writeTimeout.
 func (w *frameWriter) write() error {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
@@ -181,5 +188,5 @@ func (w *frameWriter) write() error {
 	if w.raw == nil {
 		return nil
 	}
-	return w.conn.SetWriteDeadline(time.Time{}) // The deadline would also fail later non-blocking writes.
+	return w.conn.SetWriteDeadline(time.Time{}) // Clear the deadline, or it would make later non-blocking writes fail.
 }

@@ -77,7 +77,7 @@ func TestFrameWriterKeepsOrder(t *testing.T) {
 	}
 }
 
-// No byte of the frames that close returns has been sent.
+// frameWriter.close must return only frames of which no byte has been sent.
 func TestFrameWriterReturnsUnwrittenFrames(t *testing.T) {
 	from, to := socketPair(t, true)
 	defer from.Close()
@@ -108,7 +108,8 @@ func TestFrameWriterReturnsUnwrittenFrames(t *testing.T) {
 	}
 }
 
-// The writer ends on a broken connection, even if put is the first to get the error.
+// frameWriter.run returns if the connection is broken, even if frameWriter.put is the first to get the
+// error.
 func TestFrameWriterEndsOverABrokenConnection(t *testing.T) {
 	from, to := socketPair(t, true)
 	to.Close()

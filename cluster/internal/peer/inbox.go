@@ -11,12 +11,14 @@ import (
 
 // inbox delivers every request to Raft's main goroutine.
 //
-// The library handles heartbeats in another goroutine, so that a slow disk does not depose a
-// leader. But a heartbeat can raise the term there while the main goroutine is appending an
-// entry as the leader. The entry then gets the new term, and two nodes hold different entries
-// with the same index and term (hashicorp/raft#695). Checking the state first does not help,
-// because it can change right afterwards. So the inbox acknowledges a heartbeat that would
-// change nothing by itself, and still passes it to the main goroutine.
+// By default, the Raft library handles heartbeats in another goroutine, so that a slow disk does not
+// depose a leader. But that goroutine can raise the term while the main goroutine is appending an entry as
+// the leader. The entry then gets the new term, and two nodes hold different entries with the same index
+// and term (hashicorp/raft#695). Checking Raft's state first does not help, because the state can change
+// right after the check.
+//
+// The inbox therefore passes every heartbeat to the main goroutine. If a heartbeat would change neither
+// the term nor the state, the inbox also acknowledges it at once, without waiting for Raft.
 type inbox struct {
 	config     *TransportConfig
 	heartbeats chan raft.RPC
@@ -24,9 +26,9 @@ type inbox struct {
 
 	lastHeartbeat atomic.Pointer[time.Time] // when the current leader's last heartbeat arrived
 
-	// turn is a lock that keeps this node's snapshot from changing under a request. The inbox holds it
-	// while it removes the entries that the snapshot covers from a request and gives Raft that
-	// request. It also holds it while it installs a snapshot.
+	// turn is a lock that keeps this node's snapshot from changing while a request is being delivered. The
+	// inbox holds the lock from the call of [inbox.withoutCovered] until Raft has taken the request. The inbox
+	// also holds the lock while it installs a snapshot.
 	turn     chan struct{}
 	snapshot atomic.Pointer[SnapshotState]
 }
@@ -40,7 +42,8 @@ func newInbox(c *TransportConfig) *inbox {
 	return i
 }
 
-// run delivers the heartbeats, and the other requests of the library's transport.
+// run passes the heartbeats and all other requests from the library's transport to Raft, until the node
+// stops.
 func (i *inbox) run(others <-chan raft.RPC) {
 	for {
 		var rpc raft.RPC
@@ -97,8 +100,9 @@ func (i *inbox) takeTurn() bool {
 
 func (i *inbox) endTurn() { <-i.turn }
 
-// follows reports whether a member is this node's leader. A TimeoutNow request has no term, so
-// without this check a request that a network partition has delayed could depose a later leader.
+// follows reports whether a member is this node's current leader. The inbox accepts a TimeoutNow request
+// only from that leader. The request has no term, so one that a network partition has delayed could
+// otherwise depose a later leader.
 func (i *inbox) follows(id []byte) bool {
 	r := i.config.Raft.Load()
 	if r == nil {
@@ -126,15 +130,16 @@ func (i *inbox) heartbeat(rpc raft.RPC) {
 	}
 }
 
-// admitUnknownCandidate lets this node vote for a candidate that became a voter while this node
-// was down.
+// admitUnknownCandidate lets this node vote for a candidate that became a voter while this node was down.
 //
-// The library rejects candidates that are not voters in the local configuration, so a quorum
-// that includes such a node could elect nobody. The Raft algorithm does not need that check:
-// the candidate counts votes against its own configuration. In v1.8.0 the request's ID is used
-// only for the check, and the vote is recorded under Addr, so the ID is replaced with that of a
-// known voter. The library still refuses a candidate whose log is older, and any candidate while
-// there is a leader, which keeps removed nodes from disturbing the cluster.
+// The Raft library rejects candidates that are not voters in the local configuration. A quorum that needs
+// a node with an outdated configuration could then elect no leader. The Raft algorithm does not need that
+// check, because the candidate counts votes against its own configuration.
+//
+// To pass the check, this function replaces the request's ID with the id of a known voter. That is safe in
+// v1.8.0, which uses the ID only for the check and records the vote under Addr. The library still rejects
+// a candidate whose log is older, and rejects any candidate while there is a leader. These two rules keep
+// removed nodes from disturbing the cluster.
 func admitUnknownCandidate(rpc raft.RPC, r *raft.Raft) {
 	var header *raft.RPCHeader
 	switch request := rpc.Command.(type) {

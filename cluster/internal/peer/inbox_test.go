@@ -107,7 +107,8 @@ func (f *follower) sendSnapshot(index uint64) (installed bool, err error) {
 	return r.Response.(*raft.InstallSnapshotResponse).Success && body.Len() == 0, r.Error
 }
 
-// Installing a snapshot whose entries are already in the log would undo a later configuration.
+// A follower must not install a snapshot whose entries are already in its log, because that would undo a
+// later configuration change.
 func TestASnapshotOfEntriesInTheLogChangesNothing(t *testing.T) {
 	f, entries := newFollower(t), appendAfter(0, 5)
 	entries.Entries[4].Type, entries.Entries[4].Data = raft.LogConfiguration, membersNamed("a/1", "b/1", "c/1")

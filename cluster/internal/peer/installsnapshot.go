@@ -9,9 +9,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// InstallSnapshot implements raft.Transport. A stored snapshot refers to this node's payload files,
-// which the peer does not have. If possible, the peer gets the snapshot without those payloads (an
-// outline) and fetches them afterwards. Otherwise it gets a snapshot that includes them.
+// InstallSnapshot implements raft.Transport. A stored snapshot refers to this node's payload files, which
+// the peer does not have. If possible, the peer gets an outline, which is the snapshot without those
+// payloads, and fetches the payloads afterwards. Otherwise the peer gets a snapshot that includes the
+// payloads.
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	stored, ok := data.(*storage.StoredSnapshot)
 	if !ok {

@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	// ErrNotSent ends a request of which no byte was written.
+	// ErrNotSent is the error of a request if none of its bytes were written.
 	ErrNotSent = errors.New("the request was not sent")
-	// ErrBroken ends a request that may have arrived.
+	// ErrBroken is the error of a request that may have reached the peer before the link broke.
 	ErrBroken = errors.New("the link broke before the response arrived")
 )
 
@@ -46,8 +46,8 @@ type Process struct {
 	LogVersion fsm.Version
 }
 
-// ResponseFunc receives a response frame, or the error that ended the request, and reports
-// whether the request is complete. It runs on the link's reader and must not block.
+// ResponseFunc receives a response frame, or the error that ended the request, and reports whether the
+// request is complete. It runs in the goroutine that reads the link, so it must not block.
 type ResponseFunc func(Frame, error) (last bool)
 
 // NewLink starts a link on a connection that the peer has admitted.
@@ -97,8 +97,8 @@ func (l *Link) timed(respond ResponseFunc) ResponseFunc {
 	}
 }
 
-// RoundTrip returns the shortest time that a ping has taken on this link, or 0 before the
-// first.
+// RoundTrip returns the shortest time that a ping has taken on this link, or 0 if no ping has completed
+// yet.
 func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
 // SetProcess records what the peer has reported over this link.
@@ -117,7 +117,7 @@ func (l *Link) Supports(typ FrameType) bool {
 	return typ <= max(lastOriginalFrameType, l.Process().LastFrame)
 }
 
-// Cancel is like [Link.Abandon] for a long poll, and also asks the peer to end it.
+// Cancel cancels a long poll. It calls [Link.Abandon], and also asks the peer to end the poll.
 func (l *Link) Cancel(id uint64) {
 	l.Abandon(id)
 	l.w.put(Frame{Type: FrameForget, ID: id})

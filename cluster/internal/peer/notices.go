@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A commit notice lets a follower apply an entry one round trip before the leader could report its
-// commit. The notice is an AppendEntries request without entries, whose commit index is ahead of the
-// leader's own. The leader sends it only if it has fsynced an entry of its term, and if the leader and
-// this follower form a quorum. The follower's Raft accepts the notice only if it has stored that entry
-// too, and the entry is then committed.
+// A commit notice lets a follower apply an entry one round trip before the leader could report the entry's
+// commit. The notice is an AppendEntries request that has no entries, and whose commit index is ahead of
+// the leader's own. The leader sends a notice only for an entry of its own term that it has fsynced, and
+// only if the leader and this follower form a quorum. The follower's Raft accepts the notice only if the
+// follower has stored that entry too. A quorum then has the entry, so the entry is committed.
 
-// notify sends a commit notice after a request if any of its entries has extensions. Such an entry
-// holds forwarded commands, whose results a follower is waiting for.
+// notify sends a commit notice after the request a, if any entry of the request has extensions. An entry
+// with extensions holds forwarded commands, so a follower is waiting for its results.
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
@@ -30,9 +30,9 @@ func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	return p.w.Flush()
 }
 
-// isQuorumWith reports whether this node and one follower form a quorum of the latest
-// configuration. It then checks that the term is still current, because otherwise it may have read
-// the configuration of a later leader.
+// isQuorumWith reports whether this node and one follower form a quorum of the latest configuration. After
+// reading the configuration, it checks that the term is still current. If the term has changed, the
+// configuration may be that of a later leader.
 func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
 	r, voters, agreeing := t.config.Raft.Load(), 0, 0
 	for _, s := range r.GetConfiguration().Configuration().Servers {
@@ -46,7 +46,8 @@ func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
 	return 2*agreeing > voters && r.CurrentTerm() == term
 }
 
-// notices remembers how far the followers may have committed without the leader's knowledge.
+// notices remembers the highest index that a commit notice may have made a follower commit. The leader may
+// not know yet that this index is committed.
 type notices struct {
 	furthest atomic.Pointer[notice]
 
@@ -55,7 +56,7 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the last indexes in the commit notices to one follower.
+// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices.
 type noticesTo struct {
 	pipeline *pipeline // the follower's latest pipeline
 	latest   uint64    // the last index sent on that pipeline
@@ -82,8 +83,9 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 	}
 }
 
-// retract forgets the notices that follow a rejected request on the same pipeline, because the
-// follower discards them. Otherwise followers with full disks would hold up the leader's reads.
+// retract forgets the notices that were sent after a rejected request on the same pipeline, because the
+// follower discards them. The leader's reads wait until it has applied every noticed entry, so a follower
+// with a full disk would otherwise hold up those reads.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,8 +105,8 @@ func (n *notices) publish() {
 	n.furthest.Store(&furthest)
 }
 
-// Noticed returns the last entry that a commit notice of the term may have made a follower
-// apply, or 0.
+// Noticed returns the index of the last entry that a follower may have applied because of a commit notice
+// in the given term, or 0.
 func (t *Transport) Noticed(term uint64) uint64 {
 	if n := t.notices.furthest.Load(); n != nil && n.term == term {
 		return n.index

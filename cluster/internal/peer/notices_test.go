@@ -15,7 +15,7 @@ func newNoticeStream(t *testing.T, voters, nonVoters []string) *testStream {
 	return newNoticeStreamIn(t, 3, voters, nonVoters)
 }
 
-// newNoticeStreamIn also sets the current term of a/1.
+// newNoticeStreamIn is like newNoticeStream, but also sets the current term of a/1.
 func newNoticeStreamIn(t *testing.T, term uint64, voters, nonVoters []string) *testStream {
 	var members raft.Configuration
 	for suffrage, ids := range map[raft.ServerSuffrage][]string{raft.Voter: voters, raft.Nonvoter: nonVoters} {
@@ -113,9 +113,9 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 	}
 }
 
-// TestADeposedLeaderSendsNoNotice covers a request that was delayed until this node had followed
-// another leader. The configuration may have shrunk since, so it cannot prove a quorum for the
-// earlier term.
+// TestADeposedLeaderSendsNoNotice sends a request of an earlier term after this node has followed another
+// leader. The configuration may have shrunk since that term, so the node cannot prove that it had a
+// quorum, and must send no notice.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))
@@ -134,8 +134,8 @@ func TestANoticeDoesNotWaitForLaterEntries(t *testing.T) {
 	}
 }
 
-// A rejection retracts later notices, but not earlier ones, which the follower may have
-// applied.
+// A rejection retracts the notices that were sent after the rejected request. It keeps the earlier
+// notices, because the follower may have acted on them.
 func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s := newNoticeStream(t, threeVoters, nil)
 	s.mustSend(t, appendAfter(6, 1))

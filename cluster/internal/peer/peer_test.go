@@ -75,8 +75,8 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// A former leader's responses describe its log, so they must wait for its fsync to remain true
-// after a power failure. Its requests need not wait.
+// A former leader's Raft responses describe its log. They must wait until the log is fsynced, so that they
+// remain true after a power failure. The node's own requests need not wait.
 func TestRaftResponsesWaitForTheFsync(t *testing.T) {
 	var happened []string
 	layer := &streamLayer{open: make(map[*raftConn]struct{}), awaitFsync: func() { happened = append(happened, "flushed") }}

@@ -12,13 +12,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// pipeline is the leader's end of an append stream. It sends requests without waiting for the
-// responses to earlier ones, and only TCP's flow control holds it back.
+// pipeline is the leader's end of an append stream. It sends requests without waiting for the responses to
+// earlier requests. Only TCP's flow control limits how far it gets ahead.
 //
-// The library's own pipeline can block forever once Raft has stopped reading its responses,
-// which Raft does after a rejection. This one closes its connection at the first rejection, error
-// or timeout, and every call fails from then on. Raft then returns to single requests, which find
-// the follower's position, and opens a new pipeline.
+// It replaces the Raft library's pipeline, which can block forever after a rejection, because Raft then
+// stops reading the responses. This pipeline closes its connection at the first rejection, error or
+// timeout, and every later call fails. Raft then sends single requests until it has found the follower's
+// position in the log, and opens a new pipeline.
 type pipeline struct {
 	t        *Transport
 	follower raft.ServerID
@@ -38,7 +38,7 @@ type sentAppend struct {
 	request  raft.AppendEntriesRequest
 	response raft.AppendEntriesResponse
 	start    time.Time
-	timeout  time.Duration // starts once all earlier requests have their responses
+	timeout  time.Duration // counts from when all earlier requests have had their responses
 }
 
 func (s *sentAppend) Error() error                          { return nil }
@@ -65,17 +65,17 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 		t: t, follower: follower, conn: conn, w: bufio.NewWriterSize(conn, appendBufferBytes),
 		answered: make(chan raft.AppendFuture, 1), closed: make(chan struct{}),
 	}
-	_ = p.w.WriteByte(appendStreamMark) // It goes out with the first request.
+	_ = p.w.WriteByte(appendStreamMark) // The mark is buffered, and is sent with the first request.
 	go p.readResponses()
 	return p
 }
 
-// AppendEntries implements raft.AppendPipeline. The response goes to [pipeline.Consumer] only.
+// AppendEntries implements raft.AppendPipeline. It delivers the response only through [pipeline.Consumer].
 //
-// Raft calls this once for each new entry, and otherwise every 50 to 100 ms, with only a few
-// entries each time. A follower that is behind would hardly catch up at that rate. The pipeline
-// therefore keeps sending until the end of the log. It leaves the last entries that it sent in the
-// request, because Raft computes the follower's next index from them.
+// Raft calls this method once for each new entry, and otherwise every 50 to 100 ms, with only a few
+// entries each time. A follower that is behind would hardly catch up at that rate. The pipeline therefore
+// keeps sending until the end of the log. On return, a.Entries holds the last entries that were sent,
+// because Raft computes the follower's next index from them.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	var end uint64
 	if r := p.t.config.Raft.Load(); r != nil {
@@ -101,8 +101,8 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEnt
 	}
 }
 
-// read returns enough entries for one request, starting at first. It fails unless this node is
-// still the leader afterwards, because another leader may have replaced the entries.
+// read reads the entries for one request from the local log, starting at the index first. It fails if this
+// node is no longer the leader after the read, because another leader may have replaced the entries.
 func (p *pipeline) read(first, last, term uint64) (entries []*raft.Log, err error) {
 	for size := 0; first <= last && size < MaxAppendBytes && len(entries) < maxStreamEntries; first++ {
 		e := new(raft.Log)
@@ -131,16 +131,17 @@ func (p *pipeline) send(a raft.AppendEntriesRequest) error {
 	}
 	p.mu.Unlock()
 	writeAppend(p.w, &a, false)
-	return p.w.Flush() // If it blocks, the read deadline ends it by closing the connection.
+	return p.w.Flush() // If Flush blocks, the read deadline expires and readResponses closes the connection, which unblocks Flush.
 }
 
-// awaitOldest sets the deadline for the next response. The caller holds the lock.
+// awaitOldest sets the read deadline for the response to the oldest pending request, or clears the
+// deadline if none is pending. The caller holds the lock.
 func (p *pipeline) awaitOldest() {
 	var deadline time.Time
 	if len(p.pending) > 0 {
 		deadline = time.Now().Add(p.pending[0].timeout)
 	}
-	_ = p.conn.SetReadDeadline(deadline) // It fails only on a closed connection.
+	_ = p.conn.SetReadDeadline(deadline) // This fails only on a closed connection, where reads fail anyway.
 }
 
 // readResponses gives Raft the follower's responses. It does not pass on errors, because Raft
@@ -181,9 +182,9 @@ func (p *pipeline) retractNotices() {
 	}
 }
 
-// pop removes the n oldest requests and returns the last of them, or nil if fewer than n are pending.
-// Raft computes the follower's position from the entries of the returned request. If that request has
-// no entries, pop gives it those of the latest removed request that has some.
+// pop removes the n oldest pending requests and returns the newest of them, or nil if fewer than n are
+// pending. Raft computes the follower's position from the entries of the returned request. If that request
+// has no entries, pop fills in the entries of the newest removed request that has any.
 func (p *pipeline) pop(n uint64) *sentAppend {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -212,9 +213,9 @@ func (p *pipeline) Close() error {
 	return p.conn.Close()
 }
 
-// endConsumer queues a rejection, which stops Raft's consumer goroutine. That goroutine has
-// usually ended already. But after a disk failure, Raft's sending goroutine exits without
-// stopping it, and Raft could then never shut down.
+// endConsumer queues a rejection, which stops the Raft goroutine that reads [pipeline.Consumer]. That
+// goroutine has usually ended already. But after a disk failure, Raft's sending goroutine exits without
+// stopping the reading goroutine, and Raft could then never shut down.
 func (p *pipeline) endConsumer() {
 	for {
 		select {

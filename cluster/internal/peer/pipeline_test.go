@@ -40,7 +40,8 @@ func encoded(requests ...*raft.AppendEntriesRequest) []byte {
 	return b.Bytes()
 }
 
-// TestAppendStreamFormat holds the bytes that nodes of different versions must agree on.
+// TestAppendStreamFormat pins the encoding of an append stream, on which nodes of different versions must
+// agree.
 func TestAppendStreamFormat(t *testing.T) {
 	const request, response = "\x00\x03\x03a/1\x03a/1\x03\x07\x03\x07\x01\x03\x00\x05\x00\x04data", "\x02\x01\x03\x09"
 	if got := string(encoded(appendAfter(7, 1))); got != request {
@@ -101,8 +102,8 @@ func (s *testStream) mustSend(t *testing.T, a *raft.AppendEntriesRequest) {
 	}
 }
 
-// respond responds to the next request, and returns the request with the result that the leader
-// sees.
+// respond accepts or rejects the next request that reaches the follower. It returns that request and the
+// result that the leader sees.
 func (s *testStream) respond(success bool) (*raft.AppendEntriesRequest, raft.AppendFuture) {
 	rpc := <-s.inbox.requests
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: success}, nil)
@@ -116,7 +117,7 @@ func TestRequestsThatWaitShareAnFsync(t *testing.T) {
 	s.mustSend(t, appendAfter(2, 2))
 	s.mustSend(t, appendAfter(4, 1))
 	s.mustSend(t, appendAfter(5, 0))
-	s.mustSend(t, appendAfter(9, 1)) // The pipe accepts this only after the others are merged.
+	s.mustSend(t, appendAfter(9, 1)) // This write returns only after the follower has merged the three earlier requests.
 	storing.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
 	if last, _ := lastOf((<-s.Consumer()).Request()); last != 2 {
 		t.Errorf("the first response acknowledges entry %d, want 2", last)
@@ -134,8 +135,8 @@ func TestRequestsThatWaitShareAnFsync(t *testing.T) {
 	}
 }
 
-// TestARejectionEndsThePipeline reads no response after the rejection, as Raft does. The
-// library's pipeline would block the sender forever.
+// TestARejectionEndsThePipeline stops reading responses after a rejection, as Raft does. The sender must
+// not block, whereas the library's pipeline would block it forever.
 func TestARejectionEndsThePipeline(t *testing.T) {
 	s := newTestStream(t, time.Hour)
 	s.mustSend(t, appendAfter(1, 1))

@@ -28,7 +28,7 @@ const (
 
 // Preamble opens every connection. The acceptor responds with an [Admission].
 type Preamble struct {
-	Version  uint8 // ProtocolVersion or, on a Raft connection, the version that the log may need
+	Version  uint8 // ProtocolVersion or, on a Raft connection, the log version that is needed to read the caller's log
 	Kind     Kind
 	Cluster  string
 	From, To member.ID
@@ -112,8 +112,8 @@ func ReadPreamble(r io.Reader) (p Preamble, err error) {
 	return p, nil
 }
 
-// Check verifies that the preamble is addressed to the node self of the given cluster, which
-// is "" if the node has none yet. It does not check the version.
+// Check verifies that the preamble is addressed to the member self and to the given cluster. The cluster
+// is "" if this node is not in a cluster yet. Check does not examine the version.
 func (p Preamble) Check(self member.ID, cluster string) Admission {
 	switch {
 	case p.To != self:

@@ -20,8 +20,8 @@ type SnapshotState struct {
 	lastIndex uint64 // the last log index at the end of that attempt
 }
 
-// SnapshotState returns the state of the latest snapshot, which may explain why this node does
-// not advance.
+// SnapshotState returns the state of the latest snapshot from the leader. An installation that is in
+// progress or has failed may explain why this node's log does not advance.
 func (t *Transport) SnapshotState() SnapshotState {
 	s := *t.inbox.snapshot.Load()
 	if s.Err != nil && s.lastIndex != t.inbox.lastIndex() {
@@ -37,8 +37,8 @@ func (i *inbox) lastIndex() uint64 {
 	return 0
 }
 
-// receiveSnapshot installs a snapshot, unless this node already has its last entry. No other
-// request reaches Raft meanwhile, so the result of that check stays valid.
+// receiveSnapshot installs a snapshot, unless this node already has the snapshot's last entry. No other
+// request reaches Raft between that check and the installation, so the result of the check stays valid.
 func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	if !i.takeTurn() {
 		return
@@ -85,11 +85,11 @@ func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	}
 }
 
-// withoutCovered removes the entries that this node's snapshot covers from a request. Raft looks
-// for a request's previous entry only in the log, so it would otherwise reject the request although
-// that entry is committed. The caller holds i.turn.
+// withoutCovered returns a request without the entries that this node's snapshot covers. Raft looks for a
+// request's previous entry only in the log, and not in the snapshot. It would therefore reject the
+// original request, although the previous entry is committed. The caller holds i.turn.
 //
-// A request that contradicts the snapshot stays as it is, so that Raft rejects it.
+// A request that contradicts the snapshot is returned unchanged, so that Raft rejects it.
 func (i *inbox) withoutCovered(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	index, term := i.config.Snapshot()
 	if a.PrevLogEntry > index || isHeartbeat(a) {

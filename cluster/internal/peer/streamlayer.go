@@ -17,9 +17,9 @@ var (
 	errDisplaced = errors.New("the process that was dialed is no longer accepted as the member")
 )
 
-// streamLayer gives Raft its connections. Raft's addresses are member ids. Raft records a vote
-// under the candidate's address, so a network address that moved to another node could collect
-// two votes in one term.
+// streamLayer gives Raft its connections. Raft uses member ids as addresses, because it records a vote
+// under the candidate's address. With network addresses, a voter could vote for two nodes in one term if
+// an address moved from one node to the other.
 type streamLayer struct {
 	dialer     *Dialer
 	acceptor   *Acceptor
@@ -42,7 +42,7 @@ type raftConn struct {
 	progress atomic.Int64 // when the request in flight last made progress, in Unix nanoseconds; 0 if there is none
 }
 
-// minBytesPerSecond is the slowest network that a request must survive.
+// minBytesPerSecond is the lowest network throughput at which a request must not time out.
 const minBytesPerSecond = 64 << 10
 
 // SetDeadline implements net.Conn.
@@ -51,9 +51,10 @@ func (c *raftConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-// Write extends a request's deadline by its size, because Raft gives all requests the same time.
-// It holds a response back until the local log is fsynced, because the response may acknowledge
-// entries that this node appended while it was still the leader.
+// Write implements net.Conn. When it writes a request, it extends the deadline in proportion to the size,
+// because Raft gives all requests the same timeout. When it writes a response, it first waits until the
+// local log is fsynced, because the response may acknowledge entries that this node appended while it was
+// still the leader.
 func (c *raftConn) Write(b []byte) (int, error) {
 	if c.incoming {
 		c.layer.awaitFsync()
@@ -105,9 +106,9 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if conn, err = s.track(conn, member.ID(to), false); err != nil {
 		return nil, err
 	}
-	// The dialed process may have been paused, and a clone may have replaced it as this member
-	// meanwhile. [Transport.Disconnect] could not close this connection then, so check the member's
-	// address again.
+	// Check the member's address again. The dialed process may have been paused during the dial, and a clone
+	// may have replaced it as this member. [Transport.Disconnect] would have missed this connection, because
+	// it was not tracked yet.
 	if now, err := s.locate(member.ID(to)); err != nil || now != address {
 		conn.Close()
 		return nil, errDisplaced
@@ -121,8 +122,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// Check the process again. A clone may have replaced it before [Transport.Disconnect]
-			// could see this connection.
+			// Check the process again. A clone may have replaced it before this connection was tracked, in which case
+			// [Transport.Disconnect] missed the connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err
 			}
@@ -168,7 +169,7 @@ func (s *streamLayer) closeWhere(match func(*raftConn) bool) {
 	}
 }
 
-// Close implements net.Listener. The acceptor owns the port.
+// Close implements net.Listener. It does nothing, because the acceptor owns the port.
 func (s *streamLayer) Close() error { return nil }
 
 // Addr implements net.Listener.

@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// TestDialOfADisplacedProcess lets a paused process admit a connection only after its clone has
-// been accepted. Raft would count the responses of both as those of one member.
+// TestDialOfADisplacedProcess dials a paused process, which admits the connection only after this node has
+// accepted a clone of it. The dial must fail, or Raft would count the responses of both processes as those
+// of one member.
 func TestDialOfADisplacedProcess(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

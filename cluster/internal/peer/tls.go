@@ -12,9 +12,10 @@ import (
 // Credentials supply the certificates for mutual TLS. They are read at every handshake, so
 // they can be rotated while the node runs.
 type Credentials interface {
-	// Certificate has this node's id as a DNS name, and is valid for servers and clients.
+	// Certificate returns this node's certificate. It must have the node id as a DNS name, and be valid for
+	// both servers and clients.
 	Certificate() *tls.Certificate
-	// Authorities are the CAs that sign node certificates, and no others.
+	// Authorities returns the CAs that sign node certificates. It must include no other CAs.
 	Authorities() *x509.CertPool
 }
 
@@ -26,7 +27,7 @@ func tlsConfig(c Credentials) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{alpnProtocol}, Certificates: []tls.Certificate{*c.Certificate()},
 		RootCAs: c.Authorities(), ClientCAs: c.Authorities(), ClientAuth: tls.RequireAndVerifyClientCert,
-		SessionTicketsDisabled: true, // a replaced or revoked certificate must not survive in a ticket
+		SessionTicketsDisabled: true, // A ticket would let a peer resume a session with a replaced or revoked certificate.
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// MaxAppendBytes bounds the entries of one AppendEntries request, which carries at least one.
+// MaxAppendBytes limits the total size of the entries in one AppendEntries request. A single entry may
+// exceed it.
 const MaxAppendBytes = 1 << 20
 
 const appendRetryInterval = 100 * time.Millisecond
@@ -27,11 +28,12 @@ type TransportConfig struct {
 	Logger   hclog.Logger
 	Stop     <-chan struct{}
 
-	// Raft holds the library's instance once it runs.
+	// Raft points to the Raft instance, and holds nil until Raft runs.
 	Raft *atomic.Pointer[raft.Raft]
-	// Locate finds the process that may use Raft as a member. It may block.
+	// Locate returns the address of the process that is accepted as a member for Raft traffic. It may block.
 	Locate func(member.ID) (address string, err error)
-	// Snapshot returns the last entry of the newest snapshot that Raft has applied, or zeros.
+	// Snapshot returns the index and term of the last entry in the newest snapshot that Raft has applied, or
+	// zeros.
 	Snapshot func() (index, term uint64)
 	// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state.
 	AcceptsSnapshot func() bool
@@ -49,9 +51,13 @@ type TransportConfig struct {
 	AcceptsPipeline func(member.ID) bool
 }
 
-// Transport is the library's network transport with these changes: it splits large requests,
-// retries replication without backoff, repeats the requests of an election that meet a broken
-// connection, delivers all requests through [inbox], and has a [pipeline] of its own.
+// Transport is the Raft library's network transport with these changes:
+//
+//   - It splits large requests.
+//   - It retries replication without backoff.
+//   - It retries the requests of an election if they fail on a broken connection.
+//   - It delivers all incoming requests through an [inbox].
+//   - It has its own [pipeline].
 type Transport struct {
 	*raft.NetworkTransport
 	config TransportConfig
@@ -83,9 +89,9 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox.requests }
 // SetHeartbeatHandler implements raft.Transport. It ignores Raft's handler; see [inbox].
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// AppendEntries implements raft.Transport. Raft limits the number of entries in a request but
-// not their size, so a lagging follower's request could always time out. The request is
-// therefore sent in parts, and a part that has arrived is not sent again.
+// AppendEntries implements raft.Transport. Raft limits the number of entries in a request but not their
+// size, so a request to a lagging follower could be too large ever to finish within its timeout.
+// AppendEntries therefore sends the request in parts, and does not resend a part that has arrived.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
 		return t.NetworkTransport.AppendEntries(id, to, args, resp)
@@ -97,7 +103,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 		*resp = raft.AppendEntriesResponse{}
 		err := t.appendPart(id, to, part, resp)
 		if err == nil && !resp.Success && t.config.NeedsSnapshot(member.ID(id)) {
-			resp.LastLog = 0 // Raft goes back to entry 1, finds that it is gone, and sends its snapshot.
+			resp.LastLog = 0 // This makes Raft go back to entry 1, find that it was compacted, and send its snapshot.
 		}
 		if err != nil || !resp.Success || len(rest) == 0 {
 			return err
@@ -117,10 +123,11 @@ func fitting(entries []*raft.Log) (n int) {
 	return n
 }
 
-// appendPart retries until the follower responds or this node stops replicating to it. Raft
-// itself would back off for up to ten seconds, in which a restarted follower gets no entries.
+// appendPart sends one part of a request. It retries until the follower responds or this node stops
+// replicating to the follower. If Raft saw the error, it would back off for up to ten seconds, and a
+// restarted follower would get no entries during that time.
 func (t *Transport) appendPart(id raft.ServerID, to raft.ServerAddress, a raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	commit := min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries))) // the follower may have conflicting entries beyond this part
+	commit := min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries))) // Commit no further than this part, because the follower's later entries may conflict.
 	for {
 		a.LeaderCommitIndex = t.config.FsyncedUpTo(commit)
 		err := t.NetworkTransport.AppendEntries(id, to, &a, resp)
@@ -164,10 +171,9 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
 }
 
-// pastBrokenConnections retries a request that fails before its timeout, until the request has been
-// tried on a new connection. The library keeps broken connections in its pool, and Raft sends each
-// request of an election only once. Without the retries, each broken connection would cost an
-// election timeout.
+// pastBrokenConnections retries a request that fails before its timeout, until the request has been tried
+// on a new connection. The Raft library keeps broken connections in its pool, and sends each vote request
+// only once per election. Without the retries, each broken connection would cost an election timeout.
 func (t *Transport) pastBrokenConnections(request func() error) error {
 	begun, err := time.Now(), request()
 	for repeats := 0; err != nil && repeats < maxPooled && time.Since(begun) < t.config.Timeout; repeats++ {
@@ -176,16 +182,17 @@ func (t *Transport) pastBrokenConnections(request func() error) error {
 	return err
 }
 
-// RequestElection sends TimeoutNow: the member starts an election at once, and the others vote
-// although they know a leader.
+// RequestElection sends a TimeoutNow request to a member. That member starts an election at once, and the
+// other voters vote even though they still have a leader.
 func (t *Transport) RequestElection(id member.ID) error {
 	return t.pastBrokenConnections(func() error {
 		return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutNow(), new(raft.TimeoutNowResponse))
 	})
 }
 
-// StartElection gives TimeoutNow to this node's own Raft, and reports whether Raft was idle and took
-// it. It does not wait, because the request could then depose a leader that has appeared meanwhile.
+// StartElection makes this node start an election, by giving its own Raft a TimeoutNow request. It reports
+// whether Raft was idle and took the request. It does not wait for a busy Raft, because a delayed request
+// could depose a leader that was elected in the meantime.
 func (t *Transport) StartElection() bool {
 	select {
 	case t.inbox.requests <- raft.RPC{Command: t.timeoutNow(), RespChan: make(chan raft.RPCResponse, 1)}:
@@ -203,14 +210,15 @@ func (t *Transport) timeoutNow() *raft.TimeoutNowRequest {
 // LastHeartbeat returns when this node last acknowledged a heartbeat, or the zero time.
 func (t *Transport) LastHeartbeat() time.Time { return *t.inbox.lastHeartbeat.Load() }
 
-// IsCalledBy reports whether a member has a Raft connection to this node. A connection that the member
-// has closed counts until Raft has handled its requests.
+// IsCalledBy reports whether a member has a Raft connection to this node. If the member has closed a
+// connection, the connection still counts until Raft has handled its requests.
 func (t *Transport) IsCalledBy(id member.ID) bool {
 	return len(t.stream.where(func(c *raftConn) bool { return c.incoming && c.peer == id })) > 0
 }
 
-// Suspend cuts Raft off from its peers, or lets it connect again. Raft sends heartbeats from separate
-// goroutines, so a leader whose main goroutine is stalled would otherwise never be replaced.
+// Suspend cuts Raft off from its peers if the argument is true, and otherwise lets Raft connect again. It
+// is needed because Raft sends heartbeats from separate goroutines, so the followers would never replace a
+// leader whose main goroutine is stalled.
 func (t *Transport) Suspend(on bool) {
 	t.stream.mu.Lock()
 	t.stream.suspended = on
@@ -225,8 +233,8 @@ func (t *Transport) Disconnect(id member.ID) {
 	t.stream.closeWhere(func(c *raftConn) bool { return c.peer == id })
 }
 
-// CloseStalled closes the connections with a member whose request has made no progress for
-// the given time. Raft reads a snapshot in its main goroutine without a deadline, and cannot
+// CloseStalled closes each connection with a member on which a request has made no progress for the given
+// time. It is needed because Raft reads a snapshot in its main goroutine without a deadline, and cannot
 // vote until the read ends.
 func (t *Transport) CloseStalled(id member.ID, after time.Duration) {
 	since := time.Now().Add(-after).UnixNano()

@@ -15,7 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// MaxBatchBytes bounds the commands of one entry or frame. Only a single command may exceed it.
+// MaxBatchBytes limits the total size of the commands in one entry or frame. Only a single command may
+// exceed it.
 const MaxBatchBytes = 1 << 20
 
 const (
@@ -50,7 +51,7 @@ type BatcherConfig struct {
 // goroutine that submits a command or ends an entry proposes the next entry.
 type Batcher struct {
 	cfg            BatcherConfig
-	maxQueuedBytes int // the queue's size in bytes, which only a single command may exceed
+	maxQueuedBytes int // the queue's capacity in bytes, which only a single command may exceed
 
 	mu        sync.Mutex
 	running   bool // whether the batcher proposes entries
@@ -59,11 +60,11 @@ type Batcher struct {
 	keys      *keySet
 	tick      bool        // whether to propose an entry even without commands
 	inFlight  []*proposal // the entries that have no outcome yet, in log order
-	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one may
+	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one at a time may do so
 	storing   bool        // whether the newest entry may still need its fsync
-	overtook  bool        // whether the newest entry's commands overtook others
+	overtook  bool        // whether the newest entry's commands were taken ahead of older, larger ones
 	lastMs    int64       // the timestamp of the newest entry
-	lateMs    int64       // the commit time of the last entry if it was committed late, or 0
+	lateMs    int64       // when the last entry was committed, if that took longer than lateCommit; otherwise 0
 
 	wanted       int // the number of commands that the next entry waits for
 	timer        *time.Timer
@@ -77,9 +78,9 @@ type Batcher struct {
 // proposal is an entry in flight.
 type proposal struct {
 	batch
-	overtakes bool // whether its commands overtook others in the queue
+	overtakes bool // whether the entry's commands were taken ahead of older, larger ones
 	stampMs   int64
-	entry     atomic.Pointer[byte] // the address of its first byte, which identifies the entry
+	entry     atomic.Pointer[byte] // the address of the encoded entry's first byte, by which OnApplied recognizes it
 	begun     time.Time
 	ended     atomic.Bool
 
@@ -103,8 +104,8 @@ func (b *Batcher) Start() {
 	b.step()
 }
 
-// SetOpen opens the batcher when this node gains leadership, and closes it when the node loses
-// leadership. It rejects the queued commands, which are in no log.
+// SetOpen opens the batcher when this node gains leadership, and closes it when the node loses leadership.
+// In both cases it rejects the queued commands, which is safe because they are in no log.
 func (b *Batcher) SetOpen(open bool) {
 	b.mu.Lock()
 	b.open = open
@@ -116,10 +117,12 @@ func (b *Batcher) SetOpen(open bool) {
 	RefuseAll(queue, fsm.ErrNoLeader)
 }
 
-// Submit queues commands, and immediately settles those that it rejects. It normally rejects a send
-// whose deduplication key is in flight. However, a follower may have applied an entry and responded to
-// its client before the leader has. That entry's keys then only seem to be in flight, so Submit leaves
-// the decision to the state machine.
+// Submit queues commands, and immediately settles the ones that it rejects.
+//
+// It normally rejects a send whose deduplication key is in flight. The exception is while a follower may
+// have applied an entry that the leader has not applied yet. The follower may then have responded to its
+// client, so the entry's keys only seem to be in flight. Submit then queues the send, and the state
+// machine decides whether it is a duplicate.
 func (b *Batcher) Submit(items ...*Item) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
@@ -128,7 +131,7 @@ func (b *Batcher) Submit(items ...*Item) {
 		err    error
 	}
 	var refused []refusal
-	var overflowed callID // Once a command finds no room, the later ones of its call must not overtake it.
+	var overflowed callID // a call that has overflowed the queue; its later commands are rejected too, to keep their order
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -170,8 +173,8 @@ func (b *Batcher) Advance() {
 	b.step()
 }
 
-// step proposes the entries that are due. If other entries are in flight, proposing may block until
-// their fsync has ended, so step then proposes from a new goroutine instead of the caller's.
+// step proposes the entries that are due. If other entries are in flight, proposing may block until they
+// are fsynced. In that case step proposes from a new goroutine, so that it does not block its caller.
 func (b *Batcher) step() {
 	b.mu.Lock()
 	p := b.next()
@@ -218,7 +221,7 @@ func (b *Batcher) propose(p *proposal) {
 	if b.cfg.MayOverlap() {
 		tickets = encodeTickets(ticketsOf(p.items))
 	}
-	// Raft and the state machine keep the entry's bytes, so they are never reused.
+	// Allocate a new buffer for each entry, because Raft and the state machine keep the entry's bytes.
 	data := appendCommands(fsm.AppendBatchTime(make([]byte, 0, encodedBytes(p.items)), p.stampMs), p.items)
 	p.entry.Store(&data[0])
 	f := b.enter(r, raft.Log{Data: data, Extensions: tickets})
@@ -231,19 +234,21 @@ func (b *Batcher) propose(p *proposal) {
 	}
 }
 
-// lateCommit is longer than any commit takes in a healthy cluster.
+// lateCommit is the time after which a commit counts as late. No commit takes that long in a healthy
+// cluster.
 const lateCommit = time.Second
 
-// CommittedLate notes that the last entries were committed late, so that the windows of their
-// deduplication keys restart now.
+// CommittedLate notes that the last entries were committed late. The batcher then proposes [fsm.OpResume]
+// before the next entry, which restarts the deduplication windows of their keys from the current time.
 func (b *Batcher) CommittedLate() {
 	b.mu.Lock()
 	b.lateMs = b.cfg.NowMs()
 	b.mu.Unlock()
 }
 
-// enter passes an entry to Raft. If the previous entry was committed late, it first proposes
-// [fsm.OpResume], which restarts the windows of that entry's keys before log time advances.
+// enter passes an entry to Raft. If the previous entry was committed late, enter first proposes
+// [fsm.OpResume]. That command restarts the deduplication windows of the previous entry's keys, before the
+// new entry advances log time.
 func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	b.mu.Lock()
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
@@ -255,9 +260,8 @@ func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	return r.ApplyLog(entry, enqueueTimeout)
 }
 
-// AwaitFutures starts a goroutine for each entry in flight that waits for its future. Only
-// failed or slow entries need this, because the state machine reports the entries that it
-// applies.
+// AwaitFutures starts a goroutine for each entry in flight, to wait for the entry's Raft future. Only
+// failed or slow entries need this, because an entry that is applied ends through [Batcher.OnApplied].
 func (b *Batcher) AwaitFutures() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -277,9 +281,9 @@ func (b *Batcher) awaitFuturesLocked() {
 	}
 }
 
-// stamp returns the timestamp of a new entry. It is at most [fsm.MaxOverlapMs] after that of the
-// oldest entry in flight, even if this process was paused just before the call. The caller holds the
-// lock.
+// stamp returns the timestamp of a new entry. The result is at most [fsm.MaxOverlapMs] later than the
+// timestamp of the oldest entry in flight, even if this process was paused just before the call. The
+// caller holds the lock.
 func (b *Batcher) stamp() int64 {
 	now := b.cfg.NowMs()
 	if len(b.inFlight) > 0 && b.inFlight[0].stampMs != 0 {
@@ -289,8 +293,8 @@ func (b *Batcher) stamp() int64 {
 	return b.lastMs
 }
 
-// StampFrom sets a lower bound for the timestamps of later entries, so that the log can be
-// searched by time. Log time would ignore an earlier timestamp anyway.
+// StampFrom sets a lower bound for the timestamps of later entries. This keeps the timestamps in order, so
+// that the log can be searched by time. The bound does not affect log time, which never moves backward.
 func (b *Batcher) StampFrom(ms int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -302,8 +306,8 @@ func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
 	var found *proposal
 	b.mu.Lock()
 	for _, p := range b.inFlight {
-		// On the proposing node, Raft passes the state machine the same slice that was
-		// proposed.
+		// The address identifies the entry, because on the proposing node Raft passes the state machine the same
+		// slice that was proposed.
 		if len(a.Results) == len(p.items) && len(data) > 0 && &data[0] == p.entry.Load() {
 			found = p
 			break
@@ -384,8 +388,8 @@ func (b *Batcher) outcome(f raft.ApplyFuture) (*replica.Applied, error) {
 	}
 }
 
-// await waits for a future until the batcher stops, because Raft may never complete a future
-// after it has shut down.
+// await waits for a Raft future. It gives up shortly after the batcher stops, because Raft may never
+// complete a future once Raft has shut down.
 func (b *Batcher) await(f raft.Future) error {
 	ch := make(chan error, 1)
 	go func() { ch <- f.Error() }()

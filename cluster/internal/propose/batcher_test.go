@@ -74,7 +74,7 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	if o.got[7].Result.Code != fsm.CodeDedupInFlight {
 		t.Error("the end of an old proposal freed the key of a new one")
 	}
-	// The new leadership's own proposal fails.
+	// The proposal that was made under the new leadership fails, which must free its key.
 	b.cfg.Observe = func(int, time.Duration) {}
 	items = b.queue.take().items
 	b.end(&proposal{batch: batch{items: items}}, nil, fsm.ErrNoLeader)
@@ -84,9 +84,9 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A client retries a send whose key is in flight, while a follower may already have responded to the
-// first attempt. If the first attempt fails instead, the retry is stored. It must therefore stay ahead
-// of the later commands of its call.
+// A client retries a send whose key is in flight, while a follower may already have responded to the first
+// attempt. The batcher queues the retry. If the first attempt fails after all, the retry stores the
+// message, so the retry must stay ahead of the later commands of its call.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.cfg.Noticed.last = func() uint64 { return 7 }
@@ -103,8 +103,8 @@ func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	}
 }
 
-// A send that times out in the leader's queue gets 503, which promises that it will never be applied.
-// Its retry must not be told that it is still in progress.
+// A send that times out in the leader's queue gets status 503, which promises that the send will never be
+// applied. A retry must therefore not be rejected on the grounds that the key is still in flight.
 func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	first, retry := o.item(0, keyed("q", "k", "")), o.item(1, keyed("q", "k", ""))
@@ -120,7 +120,8 @@ func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	}
 }
 
-// The sends of a rejected bundle are proposed one by one, and must find their keys as the bundle did.
+// The sends of a rejected bundle are proposed one by one. The rejection must not change the state of their
+// keys, so the key of a withdrawn send must still be free.
 func TestARejectedBundleLeavesAWithdrawnKeyFree(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	withdrawn := o.item(0, keyed("q", "free", ""))
@@ -227,8 +228,8 @@ func TestBatcherBoundsAnEntry(t *testing.T) {
 		}
 		sizes = append(sizes, len(items))
 	}
-	// Two half-size commands exceed an entry because of their overhead, so each gets its own
-	// entry. So does the large command. The small ones then fill an entry up to its limit.
+	// Two half-size commands do not fit into one entry because of their overhead, so each gets its own entry.
+	// The large command also gets its own entry. The small commands then fill an entry up to maxBatchCommands.
 	want := []int{1, 1, 1, 1, 1, maxBatchCommands, 1}
 	if len(sizes) != len(want) {
 		t.Fatalf("entries of %v commands, want %v", sizes, want)
@@ -270,8 +271,8 @@ func TestWellFormed(t *testing.T) {
 	}
 }
 
-// Every well-formed command must decode from the log exactly as it was encoded. One that did
-// not would stop every node.
+// Every well-formed command must decode from the log exactly as it was encoded. A command that could not
+// be decoded would stop every node.
 func TestWellFormedCommandsRoundTrip(t *testing.T) {
 	for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 		for _, name := range []string{"", "in", "a b", strings.Repeat("n", fsm.MaxNameBytes), strings.Repeat("n", fsm.MaxNameBytes+1)} {

@@ -16,8 +16,8 @@ type call struct {
 
 	mu        sync.Mutex
 	left      int           // the number of offered items that are not settled yet
-	done      chan struct{} // closed when left reaches 0
-	abandoned bool          // whether the caller has given up, so that results go to late
+	done      chan struct{} // closed when c.left reaches 0
+	abandoned bool          // whether the caller has given up; results then go to the callback c.late
 
 	single [1]Item
 	out    [1]fsm.Outcome
@@ -27,7 +27,7 @@ type call struct {
 // errPending is the placeholder for a command that has no outcome yet.
 var errPending = errors.New("no outcome yet")
 
-// newCall returns a call with n items, whose commands the caller must set. late receives any
+// newCall returns a call with n items, whose commands the caller must set. The callback receives any
 // result that arrives after the caller has given up.
 func newCall(n int, late func(fsm.Result)) *call {
 	c := &call{late: late}
@@ -38,7 +38,8 @@ func newCall(n int, late func(fsm.Result)) *call {
 	return c
 }
 
-// begin returns the items to offer. It rejects malformed commands instead of returning them.
+// begin returns the items to offer. It leaves out malformed commands, and sets their result to
+// [fsm.CodeInvalidCommand].
 func (c *call) begin(id callID) []*Item {
 	open := c.open[:0]
 	if len(c.items) > 1 {
@@ -83,8 +84,8 @@ func (c *call) settle(slot int, r fsm.Result, err error) {
 	}
 }
 
-// wait returns when every item has an outcome. If ctx ends first, it withdraws the items that
-// are still queued, and the outcome of the others is unknown.
+// wait returns when every item has an outcome. If ctx ends first, it withdraws the items that are still
+// queued. The items that were already proposed or forwarded get an unknown outcome.
 func (c *call) wait(ctx context.Context) {
 	select {
 	case <-c.done:
@@ -108,8 +109,9 @@ func (c *call) wait(ctx context.Context) {
 
 // again returns the items that are safe to retry. It overwrites the given slice.
 //
-// A call can be larger than the leader's queue. If some of the offered items have a result and all later
-// ones found no room, those follow in the next round, which keeps their order.
+// A call can be larger than the leader's queue. If the first offered items have a result and all the
+// remaining items were rejected with [ErrBusy], the remaining items are retried too. They are the end of
+// the call, so the retry keeps the commands in order.
 func (c *call) again(items []*Item) []*Item {
 	unqueued := len(c.items)
 	for unqueued > 0 && c.outs[unqueued-1].Err == ErrBusy {

@@ -9,16 +9,17 @@ const smallCommandBytes = 8 << 10
 // synchronize access.
 type commandQueue struct {
 	items     []*Item
-	commands  int // counts each command in a bundle
+	commands  int // the number of commands, counting each command of a bundle separately
 	bytes     int
-	copyBytes int // the part of bytes that stands for the copies of publishes
+	copyBytes int // how much of the byte count is due to [Item.Charge]
 	small     int // the number of small items
 }
 
 // fits reports whether the queue can take an item. An empty queue takes any item.
 //
-// The copies of publishes have a separate allowance of maxBytes, which the last publish may
-// exceed. A large fan-out therefore neither displaces other commands nor needs an empty queue.
+// A publish to a topic is charged for copying its message to further queues (see [Item.Charge]). These
+// charges have their own limit of maxBytes, which the last publish may exceed. A publish to many queues
+// therefore neither displaces other commands nor has to wait for an empty queue.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
 		return false
@@ -42,7 +43,7 @@ func (q *commandQueue) count(i *Item, sign int) {
 	}
 }
 
-// drain empties the queue without claiming its items.
+// drain empties the queue and returns its items. It does not call [Item.take] on them.
 func (q *commandQueue) drain() []*Item {
 	items := q.items
 	*q = commandQueue{}
@@ -53,11 +54,11 @@ func (q *commandQueue) drain() []*Item {
 type batch struct {
 	items    []*Item
 	bytes    int
-	commands int // counts each command in a bundle
+	commands int // the number of commands, counting each command of a bundle separately
 }
 
-// add moves an item into the batch, or drops it if its caller has withdrawn it. It reports false
-// if the batch is too full for it.
+// add moves an item into the batch, or drops the item if its caller has withdrawn it. It reports false if
+// the item does not fit into the batch.
 func (b *batch) add(from *commandQueue, i *Item) bool {
 	size := i.bytes()
 	if b.commands+i.cmd.Len() > maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
@@ -74,7 +75,7 @@ func (b *batch) add(from *commandQueue, i *Item) bool {
 	return true
 }
 
-// take claims the oldest commands.
+// take removes the oldest commands from the queue, as many as fit into one batch.
 func (q *commandQueue) take() (b batch) {
 	b.items = make([]*Item, 0, min(len(q.items), maxBatchCommands))
 	n := 0
@@ -90,9 +91,9 @@ func (q *commandQueue) take() (b batch) {
 	return b
 }
 
-// takeSmall claims small commands ahead of the large ones. The commands of one call keep their
-// order. Commands of different calls may be reordered, because neither caller has had a
-// response.
+// takeSmall removes a batch of small commands from the queue, even if large commands are ahead of them.
+// The commands of one call keep their order. Commands of different calls may be reordered, because the
+// calls are concurrent: neither caller has had a response.
 func (q *commandQueue) takeSmall() (b batch) {
 	if q.small == 0 {
 		return b

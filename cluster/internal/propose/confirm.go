@@ -20,13 +20,14 @@ type ConfirmerConfig struct {
 	Timeout    time.Duration // the timeout of one round
 }
 
-// Confirmer verifies that this node is still the leader by asking the voters for their term. A
-// voter that is still in the leader's term has not voted for a later leader. If a quorum
-// responds with that term after a read has arrived, no later leader had committed anything
-// before the read. This node's state is then current, once it has applied the entries that
-// followers may have responded to first.
+// Confirmer verifies that this node is still the leader by asking the voters for their term. A voter that
+// is still in the leader's term has not voted for a later leader. If a quorum responds with that term
+// after a read has arrived, no later leader had committed anything before the read.
 //
-// One round serves all requests that arrived before it began.
+// A follower may apply an entry and respond to its client before the leader does (see [Noticed]). The
+// check therefore also waits until this node has applied such entries. Its state is then current.
+//
+// One round of checks serves all requests that arrived before the round began.
 type Confirmer struct {
 	cfg ConfirmerConfig
 
@@ -38,8 +39,8 @@ type Confirmer struct {
 // NewConfirmer returns a confirmer.
 func NewConfirmer(cfg ConfirmerConfig) *Confirmer { return &Confirmer{cfg: cfg} }
 
-// Confirm passes the result of a leadership check to then, possibly before it returns. It never
-// blocks.
+// Confirm starts a leadership check and passes the result to the callback. It never blocks, but may run
+// the callback before it returns.
 func (c *Confirmer) Confirm(then func(leads bool)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, then)
@@ -68,7 +69,7 @@ type round struct {
 	c          *Confirmer
 	leadership *raftview.Leadership
 	waiting    []func(bool)
-	noticed    uint64 // the entry that this node must apply first
+	noticed    uint64 // the index that this node must apply before the check succeeds; see [Noticed]
 
 	mu    sync.Mutex
 	timer *time.Timer
@@ -143,8 +144,8 @@ func (r *round) finish(leads bool) {
 	}
 }
 
-// respond passes the result to the round's callbacks, and starts another round if more are
-// waiting.
+// respond passes the result to the round's callbacks. It starts another round if further callbacks have
+// arrived during this one.
 func (r *round) respond(leads bool) {
 	leads = leads && r.c.cfg.Leadership() == r.leadership
 	for _, then := range r.waiting {

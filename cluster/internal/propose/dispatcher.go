@@ -19,24 +19,24 @@ type DispatcherConfig struct {
 
 	MayBundle func() bool // reports whether the cluster has adopted [fsm.Bundles]
 
-	// Offer passes items to the leader's admission or to the [Forwarder], or refuses them. It may
-	// reorder the slice.
+	// Offer passes items to package admission on the leader or to the [Forwarder] on a follower, or refuses
+	// them. It may overwrite the slice.
 	Offer func(context.Context, []*Item)
-	// Explain adds the cause to the error of a command's last attempt.
+	// Explain adds the likely cause to the error with which a command's last attempt failed.
 	Explain func(error) error
 }
 
 // Dispatcher takes the commands of this node's own callers, and waits for their outcomes.
 type Dispatcher struct {
 	cfg   DispatcherConfig
-	calls atomic.Uint64 // numbers the calls of DoAll
+	calls atomic.Uint64 // counts the calls of DoAll, to give each its [callID]
 }
 
 // NewDispatcher returns a dispatcher.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher { return &Dispatcher{cfg: cfg} }
 
-// Do returns the outcome of one command. If late is not nil, it receives a result that arrives
-// after ctx has ended.
+// Do proposes one command and returns its outcome. If the result arrives only after ctx has ended, it goes
+// to the callback late, which may be nil.
 func (d *Dispatcher) Do(ctx context.Context, cmd *fsm.Command, late func(fsm.Result)) *fsm.Outcome {
 	c := newCall(1, late)
 	c.items[0].cmd = cmd
@@ -58,9 +58,9 @@ func (d *Dispatcher) DoAll(ctx context.Context, cmds []fsm.Command) []fsm.Outcom
 	return c.outs
 }
 
-// doBundled proposes commands as one bundle. It reports false if they cannot form one, or if the
-// bundle was rejected as a whole, for example because one of its keys is in flight. None of the
-// commands has been applied then, and each must be judged by itself.
+// doBundled proposes commands as one bundle. It reports false if the commands cannot form a bundle, or if
+// the bundle was rejected as a whole, for example because one of its keys is in flight. None of the
+// commands has then been applied, and the caller must propose them separately.
 func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.Outcome, bool) {
 	if !d.cfg.MayBundle() {
 		return nil, false

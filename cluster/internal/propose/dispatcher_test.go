@@ -74,7 +74,8 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 	}
 }
 
-// The leader rejects a bundle as a whole if one of its keys is in flight. That must fail only one send.
+// The leader rejects a bundle as a whole if one of its keys is in flight. Only the send with that key may
+// fail as a result.
 func TestABundleWithAKeyInFlightIsOfferedAsSingleSends(t *testing.T) {
 	n, b := parttest.New(t, nil), testBatcher()
 	b.Submit(new(outcomes).item(0, keyed("q", "busy", "")))
@@ -124,7 +125,8 @@ func TestTheKeysOfABundleAreInFlight(t *testing.T) {
 	}
 }
 
-// After an unknown outcome, a second attempt could store a send without a key twice.
+// A bundle with an unknown outcome must not be offered again, because a second attempt could store an
+// unkeyed send twice.
 func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
 	n, offers, broken := parttest.New(t, nil), 0, Unknown("the link broke")
 	d := NewDispatcher(DispatcherConfig{

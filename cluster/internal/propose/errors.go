@@ -22,9 +22,9 @@ var (
 	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
 )
 
-// VersionUndecided is an [fsm.BehindError] for which no member is known to run an older version.
-// The command is retried, because a member may soon report its version, or the cluster may adopt
-// one.
+// VersionUndecided is an [fsm.BehindError] in the case that no member is known to run an older version.
+// The dispatcher retries the command, because a member may soon report its version, or the cluster may
+// soon adopt the version that the command needs.
 type VersionUndecided struct{ *fsm.BehindError }
 
 // Unwrap returns the [fsm.BehindError].
@@ -40,14 +40,16 @@ func isBehind(err error) bool {
 	return ok
 }
 
-// Translate converts the error of a Raft proposal into one of this package's errors. No other
-// function interprets Raft's errors.
+// Translate converts the error of a Raft proposal into one of this package's errors. No other function
+// interprets Raft's errors.
 //
-// In Raft v1.8.0, a future returns three errors only before its entry is appended. ErrNotLeader
-// comes from followers, candidates and a leader that is stepping down.
-// ErrLeadershipTransferInProgress comes from a leader during a transfer. ErrEnqueueTimeout
-// means that Raft never accepted the proposal. Any other error may occur after the entry has
-// reached the disk or a follower.
+// In Raft v1.8.0, three errors of a future prove that its entry was never appended:
+//
+//   - ErrNotLeader comes from a follower, a candidate or a leader that is stepping down.
+//   - ErrLeadershipTransferInProgress comes from a leader during a transfer.
+//   - ErrEnqueueTimeout means that Raft never accepted the proposal.
+//
+// Any other error may occur after the entry has reached the disk or a follower.
 func Translate(err error) error {
 	switch {
 	case err == nil:
@@ -72,12 +74,12 @@ const (
 	outcomeNotLeader outcomeCode = 1 // The command is in no log, and may be retried.
 	outcomeRefused   outcomeCode = 2 // The command is in no log.
 	outcomeUnknown   outcomeCode = 3
-	// outcomeFirstCause and the codes after it are outcomeRefused with one of refusalCauses.
+	// The code outcomeFirstCause+i means the same as outcomeRefused, with the cause refusalCauses[i].
 	outcomeFirstCause outcomeCode = 4
 )
 
-// refusalCauses lists the errors that a leader reports to followers that know
-// [ExplainedRefusals]. Their order is part of the peer protocol.
+// refusalCauses lists the errors that a leader can report as the cause of a refusal, if the follower
+// supports the version [ExplainedRefusals]. The order of the list is part of the peer protocol.
 var refusalCauses = [...]error{ErrBusy, ErrDiskFull, ErrClocks, ErrCritical}
 
 // ExplainedRefusals is the first log version whose nodes understand the cause of a refusal.

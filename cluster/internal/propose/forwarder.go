@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// maxForwards bounds a follower's frames that have no response yet.
+	// maxForwards limits the number of frames that a follower has sent and that have no response yet.
 	maxForwards = 64
-	// maxForwardedBytes bounds the size of those frames. Beyond it, only small commands are
-	// sent. They do not count toward the limit, or a steady load of them would keep a large
-	// command waiting forever.
+	// maxForwardedBytes limits the total size of the frames without a response. Above the limit, the follower
+	// sends only small commands. Those small commands do not count toward the limit, because a steady load of
+	// them would then keep a large command waiting forever.
 	maxForwardedBytes = 4 << 20
-	// A follower spreads its commands in flight over about minShares frames, plus one more frame for
-	// each shareTime that a round trip takes. With few callers, each gets its own frame without
-	// waiting. With many callers, they share frames.
+	// A follower spreads its commands in flight over about minShares frames, plus one more frame for each
+	// shareTime in the round-trip time. If there are few callers, each command therefore gets its own frame
+	// without waiting. If there are many, their commands share frames.
 	minShares = 4
 	shareTime = 500 * time.Microsecond
 )
@@ -32,18 +32,19 @@ type Forwarder struct {
 	mu          sync.Mutex
 	queue       commandQueue
 	out         int // the number of frames with unsettled commands
-	outBytes    int // the size of those frames, except the ones that overtook
+	outBytes    int // the size of those frames, not counting frames sent above maxForwardedBytes
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
 	yielding    bool // whether a caller is about to call pump
 
-	leaders int                   // counts the changes of leader; out counts only the frames since the last
+	leaders int                   // the number of leader changes; f.out counts only the frames sent since the last change
 	frames  map[uint64]*sentFrame // the unsettled frames, by request id
 }
 
-// NewForwarder returns a forwarder. leader returns the link to the leader, or nil if that is
-// unknown or unreachable. sent is called for each frame.
+// NewForwarder returns a forwarder. The first function returns the link to the leader, or nil if the
+// leader is unknown or unreachable. The second is called for each frame, with the frame's number of
+// commands.
 func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder {
 	return &Forwarder{leader: leader, sent: sent, frames: make(map[uint64]*sentFrame)}
 }
@@ -64,7 +65,7 @@ func (f *Forwarder) Submit(items ...*Item) {
 	f.mu.Unlock()
 	RefuseAll(refused, ErrBusy)
 	if first {
-		runtime.Gosched() // The goroutines that can run now may have commands too, which then share a frame.
+		runtime.Gosched() // Yield, so that runnable goroutines can add their commands to the same frame.
 		f.mu.Lock()
 		f.yielding = false
 		f.mu.Unlock()
@@ -72,8 +73,9 @@ func (f *Forwarder) Submit(items ...*Item) {
 	}
 }
 
-// pump sends frames for as long as one is due. Only one goroutine does so at a time, and the
-// others leave their commands to it.
+// pump sends frames for as long as [Forwarder.due] reports true. Only one goroutine sends at a time. If
+// another goroutine is already sending, pump returns at once, and that goroutine sends the queued
+// commands.
 func (f *Forwarder) pump() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -149,8 +151,9 @@ func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 	}
 }
 
-// OnApplied settles the commands that an applied entry has tickets for, unless the leader's
-// response came first.
+// OnApplied settles forwarded commands from this follower's own results of an applied entry. The entry's
+// tickets say which results belong to which frame (see [ticket]). OnApplied skips the commands that the
+// leader's response has already settled.
 func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()
@@ -162,7 +165,7 @@ func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	})
 }
 
-// release allows the next frame after all commands of one are settled.
+// release stops counting a frame whose commands are all settled, and sends further frames if they are due.
 func (f *Forwarder) release(fr *sentFrame) {
 	f.mu.Lock()
 	delete(f.frames, fr.id)

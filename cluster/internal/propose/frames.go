@@ -11,8 +11,9 @@ import (
 
 // This file encodes forwarded commands and their results.
 
-// appendProposal encodes the commands that a follower forwards. A list of runs precedes the
-// commands. Each run is a count of consecutive commands and the number of their call.
+// appendProposal encodes the commands that a follower forwards. A list of runs precedes the commands. A
+// run describes consecutive commands that belong to the same call: it holds their count and the call's
+// number.
 func appendProposal(dst []byte, items []*Item) []byte {
 	if dst == nil {
 		dst = peer.Buffer(encodedBytes(items))
@@ -33,8 +34,8 @@ func appendCommands(dst []byte, items []*Item) []byte {
 	return fsm.AppendCommandsFunc(dst, len(items), func(i int) *fsm.Command { return items[i].cmd })
 }
 
-// encodedBytes returns the capacity that an entry or a frame of the items usually needs. It leaves
-// little to spare, because stored messages may keep the entry in memory.
+// encodedBytes returns the buffer capacity that is usually enough to encode the items as an entry or a
+// frame. The estimate is tight, because stored messages may keep the entry's whole buffer in memory.
 func encodedBytes(items []*Item) int {
 	size := 256
 	for _, i := range items {
@@ -73,8 +74,9 @@ func decodeProposal(b *fsm.Batch, data []byte) (runs []callRun, err error) {
 	return runs, err
 }
 
-// appendResults encodes the outcomes of consecutive commands, starting at slot first. It writes
-// all outcome codes, and then the results of the commands without an error.
+// appendResults encodes the outcomes of consecutive commands of a frame. The argument first is the
+// position of the first of these commands in the frame. The encoding has all outcome codes, and then the
+// results of the commands that have no error.
 func appendResults(dst []byte, first int, outs []fsm.Outcome) []byte {
 	dst = binary.AppendUvarint(dst, uint64(first))
 	dst = binary.AppendUvarint(dst, uint64(len(outs)))

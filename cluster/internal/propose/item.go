@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Item is one command on its way to a log. The part that holds an item must submit it, resolve it
-// or refuse it.
+// Item is one command on its way to a log. Whatever code holds an item must submit it to the batcher or
+// forwarder, or call [Item.Resolve] or [Item.Refuse].
 type Item struct {
 	cmd   *fsm.Command
 	to    sink
@@ -31,8 +31,7 @@ const (
 // Command returns the item's command.
 func (i *Item) Command() *fsm.Command { return i.cmd }
 
-// Replace proposes another command in place of the item's. Call it only before the item is
-// submitted.
+// Replace substitutes c for the item's command. Call it only before the item is submitted.
 func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
 
 // Charge adds bytes to the item's size, to account for the extra copies that a publish to a topic
@@ -67,11 +66,12 @@ func (i *Item) settle(r fsm.Result, err error) {
 	i.to.settle(i.slot, r, err)
 }
 
-// bytes returns the item's share of a log entry or a frame. It includes the copies of a publish,
-// which bounds the work of applying one entry.
+// bytes returns how much the item counts toward the size limit of a log entry or a frame. It includes the
+// bytes from [Item.Charge], so that the limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
-// small reports whether the item may overtake larger ones. A bundle counts by the average size of its commands.
+// small reports whether the item may overtake larger items. A bundle is small if the average size of its
+// commands is small.
 func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
 
 // encodedBytes estimates the length of the item's encoding.
@@ -100,8 +100,8 @@ func RefuseAll(items []*Item, err error) {
 	}
 }
 
-// Truncate makes the item propose only the first n messages of its ordered send. If those
-// succeed, the caller gets their results together with the refusal for a full node.
+// Truncate shortens the item's ordered send to its first n messages. If those messages are stored, the
+// caller gets a refusal that names the full node and also carries the results of the n messages.
 func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	prefix := fsm.SendInOrder(i.cmd.Sends()[:n])
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}
@@ -116,7 +116,7 @@ type truncatedSend struct {
 }
 
 func (t *truncatedSend) settle(slot int, r fsm.Result, err error) {
-	t.item.cmd, t.item.to = t.whole, t.to // The item may be retried at another leader.
+	t.item.cmd, t.item.to = t.whole, t.to // Restore the whole command, because the item may be retried at another leader.
 	if err == nil && r.Code == fsm.CodeOK {
 		sent := r.Sent
 		r = t.full.Refusal()

@@ -8,14 +8,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// flightKey is the hash of a deduplication key and its destination. If two keys in flight had the
-// same hash, the later send would be told to retry.
+// flightKey is the hash of a deduplication key and its destination. A hash collision between two keys in
+// flight is harmless: the later send is only asked to retry.
 type flightKey uint64
 
 var flightSeed = maphash.MakeSeed()
 
-// appendKeys appends everything by which a retry of the command can be recognized: its
-// deduplication keys, and the leased message of a repeatable ack-and-send.
+// appendKeys appends the keys by which a retry of the command can be recognized. These are the command's
+// deduplication keys and, for a repeatable ack-and-send, the id of the acked message.
 func appendKeys(keys []flightKey, c *fsm.Command) []flightKey {
 	if c.Keyed && (c.Op == fsm.OpSend || c.Op == fsm.OpAckAndSend) {
 		keys = append(keys, destinationOf(c).with(c.Key))
@@ -61,13 +61,14 @@ type keySet struct {
 	keys map[flightKey]flight
 }
 
-// flight is one call's use of a key.
+// flight records that a key is in flight. Several items can hold the key at once, for example the items of
+// one call.
 type flight struct {
-	first *Item // the item that began this use
+	first *Item // the item that put the key in flight
 	items int
 }
 
-// heldKeys are the keys that an item has in a set.
+// heldKeys are the keys that an item has entered in a [keySet].
 type heldKeys struct {
 	set    *keySet
 	keys   []flightKey
@@ -76,9 +77,10 @@ type heldKeys struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys as in flight. It reports false if another call has one of them in flight,
-// unless the argument always is true. It never rejects ordered sends or repeatable ack-and-sends,
-// because only the state machine can tell which of their messages are already stored.
+// enter records the item's keys as in flight, and reports whether it did. It fails if another call has one
+// of the keys in flight, unless the second argument is true. It never fails for an ordered send or a
+// repeatable ack-and-send, because only the state machine can tell which of their messages are already
+// stored.
 func (s *keySet) enter(i *Item, always bool) bool {
 	keys := appendKeys(i.held.single[:0], i.cmd)
 	if len(keys) == 0 {
@@ -87,14 +89,15 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var inherited []flightKey // The item takes these over only if all of its keys can enter.
+	var inherited []flightKey // keys of withdrawn items, which i takes over only if none of its keys is rejected
 	for n, k := range keys {
 		f, taken := s.keys[k]
 		switch {
 		case !taken:
 			f.first = i
 		case f.first.state.Load() == itemWithdrawn:
-			// A withdrawn item stays in the queue until its turn, but its caller has already got an error.
+			// The key counts as free. The withdrawn item that holds it is still in the queue, but will never be
+			// proposed, and its caller has already received an error.
 			inherited = append(inherited, k)
 		case !always && f.first != i && (i.call == callID{} || i.call != f.first.call):
 			s.remove(keys[:n])
@@ -110,7 +113,7 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	return true
 }
 
-// remove ends one use of each key. The caller holds the lock.
+// remove releases one item's hold on each key. The caller holds the lock.
 func (s *keySet) remove(keys []flightKey) {
 	for _, k := range keys {
 		if f := s.keys[k]; f.items > 1 {
@@ -130,7 +133,8 @@ func (s *keySet) has(c *fsm.Command) bool {
 	return slices.ContainsFunc(keys, func(k flightKey) bool { return s.keys[k].items > 0 })
 }
 
-// leave removes the item's keys from the set of keys in flight, whatever its outcome.
+// leave removes the item's keys from the set of keys in flight. It must be called whatever the item's
+// outcome is.
 func (i *Item) leave() {
 	if s := i.held.set; s != nil {
 		s.mu.Lock()

@@ -7,9 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 )
 
-// Noticed lets the leader wait until it has caught up with its followers. After a commit notice, a
-// follower can apply an entry and respond to the client before the leader has applied that entry.
-// Until the leader has, its state may lack a change that a client already knows of.
+// Noticed lets the leader wait until it has caught up with its followers. After a commit notice (see
+// package peer), a follower can apply an entry and respond to the client before the leader has applied
+// that entry. Until the leader applies the entry, its state may lack a change that a client already knows
+// of.
 type Noticed struct {
 	last    func() uint64
 	timeout time.Duration
@@ -18,8 +19,8 @@ type Noticed struct {
 	moved lifecycle.Broadcast
 }
 
-// NewNoticed returns a tracker whose waits end after the timeout. last returns the index of the
-// last entry that a follower may have applied first, or 0.
+// NewNoticed returns a tracker whose waits end after the timeout. The function last returns the index of
+// the last entry that a follower may have applied before the leader, or 0.
 func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }
@@ -38,8 +39,8 @@ func (e *Noticed) Pending() uint64 {
 	return 0
 }
 
-// after runs the callback once the entry at index has ended or the timeout has passed. It never
-// blocks.
+// after runs the callback once [Noticed.OnEnded] has reported the entry at index, or once the timeout has
+// passed. The callback's argument is false after a timeout. The call itself never blocks.
 func (e *Noticed) after(index uint64, then func(ended bool)) {
 	if e.ended.Load() >= index {
 		then(true)

@@ -9,10 +9,11 @@ import (
 // This file decides when the batcher proposes an entry. DESIGN.md gives the reasons.
 
 const (
-	// holdTime is how long the next entry may wait for new commands from the previous entry's
-	// callers.
+	// holdTime is how long the batcher may delay the next entry, so that the callers of the previous entry can
+	// submit their next commands.
 	holdTime = time.Millisecond
-	// maxEntriesInFlight is below the 128 batches that Raft queues for the state machine.
+	// maxEntriesInFlight limits the entries in flight. It is chosen to be below the 128 batches that Raft can
+	// queue for the state machine.
 	maxEntriesInFlight = 32
 	// maxOvertaking is how many entries of small commands may be in flight ahead of larger commands
 	// that arrived earlier. These entries do not count toward the limit on the bytes in flight.
@@ -25,18 +26,20 @@ const (
 	// If at least overlapBytes are queued, proposing another entry is cheaper than waiting for the
 	// entry in flight, even on a fast network.
 	overlapBytes = 128 << 10
-	// The batcher spreads the commands in flight over about minEntryShares entries, plus one more
-	// entry for each entryShareTime that a round trip takes.
+	// The batcher spreads the commands in flight over about minEntryShares entries, plus one more entry for
+	// each entryShareTime in the round-trip time.
 	minEntryShares = 2
 	entryShareTime = 4 * time.Millisecond
-	// The window limits the bytes in flight. It is just large enough to keep the network, the disks
-	// and the state machine busy, because every later command must wait for those bytes.
+	// The window limits the bytes in flight. Its size is baseWindowBytes, plus windowBytesPerMs for each
+	// millisecond of round-trip time. That is just enough to keep the network, the disks and the state machine
+	// busy. A larger window would add latency, because every later command must wait for the bytes in flight.
 	baseWindowBytes  = MaxBatchBytes
 	windowBytesPerMs = 512 << 10
 )
 
-// next returns the entry to propose now, or nil. The caller holds the lock and must propose it.
-// Small commands take turns with a backlog of large ones, and do not count toward the window.
+// next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
+// entry. If large commands are backed up in the queue, entries of small commands alternate with the large
+// ones. Such entries of small commands do not count toward the window.
 func (b *Batcher) next() *proposal {
 	if !b.running || b.proposing {
 		return nil
@@ -70,17 +73,19 @@ func (b *Batcher) next() *proposal {
 	return p
 }
 
-// mayAddEntry reports whether the batcher may propose an entry while others are in flight. It may not
-// during an fsync, because the new entry would block Raft's main goroutine, which also commits
-// entries. It also may not if the entries in flight are old. The cluster may then be in an outage, and
-// [fsm.OpResume] could not restart the deduplication windows of all those entries afterwards.
+// mayAddEntry reports whether the batcher may propose an entry while others are in flight. It reports
+// false during an fsync, because the new entry would block Raft's main goroutine, which also commits
+// entries. It also reports false if the oldest entry in flight is older than [fsm.MaxOverlapMs]. The
+// cluster may then be in an outage, and [fsm.OpResume] could not restart the deduplication windows of all
+// the entries afterwards.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
 
-// yields reports whether the next command should wait because it is oversized and small commands have
-// just overtaken it. Proposing it now would delay those small commands on every node. On a slow
-// network it does not wait, because the link would be idle in the meantime.
+// yields reports whether the next command should wait because it is larger than MaxBatchBytes and small
+// commands have just overtaken it. Proposing the large command now would delay those small commands on
+// every node. On a slow network the command does not wait, because the network would be idle in the
+// meantime.
 func (b *Batcher) yields() bool {
 	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
@@ -113,10 +118,10 @@ func (b *Batcher) windowFull() bool {
 	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes)
 }
 
-// worthAnEntry reports whether to propose the queued commands without waiting for the entries in
-// flight. Their number must exceed a fraction of the commands in flight, so that a busy cluster makes
-// larger entries instead of more of them. If they are too few, the next command or the end of an entry
-// triggers another check.
+// worthAnEntry reports whether to propose the queued commands without waiting for the entries in flight.
+// The number of queued commands must exceed a fraction of the commands in flight, so that a busy cluster
+// makes larger entries instead of more entries. If too few are queued, the next command or the end of an
+// entry triggers another check.
 func (b *Batcher) worthAnEntry() bool {
 	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false
@@ -128,9 +133,10 @@ func (b *Batcher) worthAnEntry() bool {
 	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
 }
 
-// onEntryEnded notes that an entry with the given number of commands has ended. On a fast
-// network, it holds the next entry until about as many commands have arrived, so that the same
-// callers share an entry again. A lone caller never waits.
+// onEntryEnded notes that an entry with the given number of commands has ended. On a fast network, it
+// delays the next entry for up to holdTime, until about the same number of commands is queued. The same
+// callers can then share an entry again. There is no delay after an entry with a single command, so a lone
+// caller never waits.
 func (b *Batcher) onEntryEnded(commands int) {
 	b.networkDelay = b.cfg.RoundTrip()
 	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
@@ -139,8 +145,8 @@ func (b *Batcher) onEntryEnded(commands int) {
 	}
 }
 
-// OnStored is called after each write to the log. It may run in Raft's main goroutine, so it
-// must leave proposing to another goroutine.
+// OnStored must be called after each write to the log. It proposes the next entry from a new goroutine,
+// because the caller may be Raft's main goroutine.
 func (b *Batcher) OnStored() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

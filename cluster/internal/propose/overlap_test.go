@@ -26,7 +26,8 @@ func newPlanner(t *testing.T, networkDelay time.Duration) *planner {
 	return p
 }
 
-// add queues sends of the given sizes. Their slots count from 0.
+// add queues one send for each of the given sizes. The planner numbers the slots of all its sends
+// consecutively from 0.
 func (p *planner) add(call uint64, sizes ...int) {
 	for _, size := range sizes {
 		i := p.item(p.slots, fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", size)})
@@ -36,7 +37,8 @@ func (p *planner) add(call uint64, sizes ...int) {
 	}
 }
 
-// expect checks which slots the next entry has, or that there is none.
+// expect checks that the next entry holds the sends with the wanted slots. If no slots are given, it
+// checks that no entry is due.
 func (p *planner) expect(t *testing.T, why string, want ...int) {
 	t.Helper()
 	var got []int
@@ -150,7 +152,8 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	}
 }
 
-// A batch of small messages must not wait longer because it became one command.
+// A bundle of small commands overtakes large commands, as its commands would separately. Bundling must not
+// make them wait longer.
 func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 	var q commandQueue
 	o := new(outcomes)
@@ -178,7 +181,7 @@ func TestBundledCommandsCountTowardTheQueuesLimit(t *testing.T) {
 	var q commandQueue
 	o := new(outcomes)
 	acks, _ := fsm.Bundled(slices.Repeat([]fsm.Command{{Op: fsm.OpAck, Spool: fsm.DefaultSpool}}, fsm.MaxBundled), MaxBatchBytes)
-	for range 2 { // Taking commands frees their places.
+	for range 2 { // The second round checks that taking the commands has freed the queue's capacity.
 		for i := o.item(0, acks); q.fits(i, maxQueueBytes); i = o.item(0, acks) {
 			q.push(i)
 		}

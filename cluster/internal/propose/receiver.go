@@ -18,14 +18,14 @@ type ReceiverConfig struct {
 	Respond     func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
 	PeerVersion func() fsm.Version                                  // returns the last log version that the follower knows
 	Received    func(commands int)                                  // is called for each frame
-	Accept      func(...*Item)                                      // passes items to the leader's admission
+	Accept      func(...*Item)                                      // passes items to package admission
 	Complete    func(*fsm.Outcome)                                  // loads the payloads of an outcome; it may block
 }
 
 // Receiver is the leader's end of one follower's [Forwarder].
 type Receiver struct {
 	cfg  ReceiverConfig
-	open atomic.Int64 // the frames that have no response yet
+	open atomic.Int64 // the number of frames that have no response yet
 }
 
 // NewReceiver returns the receiver for one incoming link.
@@ -38,14 +38,14 @@ func (r *Receiver) Idle() bool { return r.open.Load() == 0 }
 type forwarded struct {
 	from  *Receiver
 	id    uint64
-	frame []byte // holds the commands' payloads until all are settled
+	frame []byte // the frame's buffer, which the commands' payloads point into until all are settled
 	mu    sync.Mutex
 	left  int
 	*frameBuffers
 }
 
-// frameBuffers holds the commands of a frame and their outcomes. These are several times as large
-// as the frame, so they are reused once all are settled.
+// frameBuffers holds the decoded commands of a frame and their outcomes. They take several times as much
+// memory as the frame, so the buffers are pooled and reused once all commands are settled.
 type frameBuffers struct {
 	batch fsm.Batch
 	outs  []fsm.Outcome
@@ -103,7 +103,7 @@ func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
 	switch {
 	case !done:
 	case slices.ContainsFunc(fw.outs, func(o fsm.Outcome) bool { return !o.Result.Loaded() }):
-		go func() { // The goroutine that settles commands must not wait for the disk.
+		go func() { // Load payloads in a new goroutine, because the one that settles commands must not wait for the disk.
 			for i := range fw.outs {
 				fw.from.cfg.Complete(&fw.outs[i])
 			}

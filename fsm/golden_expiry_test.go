@@ -4,7 +4,8 @@ import "github.com/spoolraft/spoolraft/fsm"
 
 var expirySettings = fsm.Settings{RetentionSeconds: 60, DeadLetterQueue: "wide", DeadLetterExpired: true}
 
-// expiryCommands need version 28. Applied after deliveryCommands, they take effect.
+// expiryCommands returns commands that need version 28. They take effect if they are applied after
+// deliveryCommands.
 func expiryCommands() []namedCommand {
 	expiring := func(c fsm.Command) fsm.Command {
 		c.Spool, c.Queue = fsm.DefaultSpool, "expiring"

@@ -2,7 +2,8 @@ package fsm_test
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// tenantCommands need version 28. Applied after topicCommands, they take effect.
+// tenantCommands returns commands that need version 28. They take effect if they are applied after
+// topicCommands.
 func tenantCommands() []namedCommand {
 	shared := func(c fsm.Command) fsm.Command {
 		c.Spool, c.Queue = fsm.DefaultSpool, "shared"

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/goldenfile"
 )
 
-// The golden files pin every encoding that outlives a process: the next version reads this
-// version's log, and clients hold tokens.
+// The golden files pin every encoding that outlives a process. These encodings must not change, because
+// the next version reads this version's log and clients keep their tokens.
 
 type goldenLine = goldenfile.Line
 
@@ -24,7 +24,7 @@ func golden(t *testing.T, file string, lines []goldenLine) {
 	goldenfile.Check(t, filepath.Join("testdata", file), lines)
 }
 
-// aKey returns a key whose bytes count up from 16, so that a wrong byte order shows.
+// aKey returns a key whose bytes count up from 16, so that tests detect a wrong byte order.
 func aKey() (k fsm.Fingerprint) {
 	for i := range k {
 		k[i] = byte(i + 16)
@@ -201,7 +201,7 @@ func TestGoldenLog(t *testing.T) {
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})
 }
 
-// checkDecoded expects a batch to be decoded as it was encoded.
+// checkDecoded checks that encoding and then decoding a batch returns the same batch.
 func checkDecoded(t *testing.T, batch fsm.Batch) {
 	t.Helper()
 	got, err := fsm.DecodeBatch(fsm.AppendBatch(nil, batch))
@@ -338,8 +338,8 @@ func TestGoldenTokens(t *testing.T) {
 	golden(t, "tokens.golden", lines)
 }
 
-// TestGoldenState pins the state that a known log produces. Two versions that disagree here
-// would diverge in one cluster.
+// TestGoldenState pins the state that a known log produces. If two versions produced different states,
+// their nodes would diverge in a mixed cluster.
 func TestGoldenState(t *testing.T) {
 	m := fsm.New()
 	var lines []goldenLine

@@ -2,7 +2,8 @@ package fsm_test
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// topicCommands need version 28. Applied after expiryCommands, they take effect.
+// topicCommands returns commands that need version 28. They take effect if they are applied after
+// expiryCommands.
 func topicCommands() []namedCommand {
 	of := func(op fsm.Op, c fsm.Command) fsm.Command {
 		c.Op, c.Spool, c.Topic = op, fsm.DefaultSpool, "events"

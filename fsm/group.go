@@ -7,11 +7,11 @@ type groups struct {
 	ready   timeline // visible and delayed heads, by the time from which they are ready
 	failed  int      // number of failed heads
 
-	// unblocked holds, for a message, the latest time at which an earlier message of its group was removed. When a
-	// message is removed, its successor gets the later of their two times. The result therefore does not depend on
-	// the order in which expiries are applied.
+	// unblocked maps a message's number to the latest time at which an earlier message of its group was
+	// removed. When a message is removed, its successor gets the maximum of the removal time and the two
+	// messages' entries. The result therefore does not depend on the order in which expiries are applied.
 	unblocked treeMap[uint64, int64]
-	content   uint64 // sum of the digests of unblocked
+	content   uint64 // sum of the digests of the entries in the unblocked map
 }
 
 func newGroups(epoch uint64) groups {
@@ -42,8 +42,8 @@ func (g *groups) replace(number uint64, old, x *message) {
 	}
 }
 
-// remove takes a message out of its group as of atMs. If that gives the group a new head, it
-// returns that message.
+// remove takes a message out of its group as of atMs. If the group then has a new head, remove returns the
+// new head and its number.
 func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) (uint64, message) {
 	next, head := g.members.remove(x.group, number)
 	if head {
@@ -104,7 +104,7 @@ func unblockedDigest(number uint64, atMs int64) uint64 {
 	return uint64(digest(11).word(number).word(uint64(atMs)))
 }
 
-// firstReady returns the head or ungrouped message that is ready first, whatever its tenant.
+// firstReady returns the group head or ungrouped message that is ready first, regardless of its tenant.
 func (q *queue) firstReady() (timed, bool) {
 	first, ok := q.firstUnnamed()
 	if named, some := q.messages.firstNamed(); some && (!ok || lessTimed(named, first)) {
@@ -113,7 +113,7 @@ func (q *queue) firstReady() (timed, bool) {
 	return first, ok
 }
 
-// firstUnnamed is like firstReady, for the messages of the unnamed tenant.
+// firstUnnamed is like [queue.firstReady], but considers only the messages without a tenant.
 func (q *queue) firstUnnamed() (timed, bool) {
 	first, ok := q.messages.firstWaiting()
 	if head, some := q.groups.ready.Min(); some && (!ok || lessTimed(head, first)) {
@@ -122,8 +122,9 @@ func (q *queue) firstUnnamed() (timed, bool) {
 	return first, ok
 }
 
-// visibleSuccessor returns the message that follows another in its group, if it is visible. It removes expired
-// messages on the way, and subtracts one from *work for each.
+// visibleSuccessor returns the message that follows the given message in its group, and reports whether
+// that successor is visible. It removes expired messages on the way, and subtracts one from *work for
+// each.
 func (q *queue) visibleSuccessor(group *Fingerprint, number uint64, nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		_, _, next := q.groups.members.locate(group, number)

@@ -9,7 +9,7 @@ import (
 // constant time. One goroutine can read it while the machine continues.
 type Image struct {
 	m     *Machine
-	dueMs int64 // the time as of which it is read; 0 applies no expiries
+	dueMs int64 // queries read the image as of this time; if 0, they apply no expiries
 }
 
 // imageEpoch is an epoch that no machine has. An image therefore copies any shared data before it changes it.
@@ -65,8 +65,9 @@ func (i *Image) Read(q Query) Answer {
 	return i.m.Read(i.m.nowMs, q)
 }
 
-// sweep applies only the due expiries that affect a query. After an outage, one queue can have
-// millions of them, and they must not delay queries about other queues.
+// sweep applies the due expiries that can affect a query. If the query reads only the queues that it
+// names, sweep skips the other queues. After an outage, one queue can have millions of due expiries, and
+// they must not delay queries about other queues.
 func (i *Image) sweep(q *Query) {
 	names := q.Names
 	switch {
@@ -130,15 +131,16 @@ func (s SavedQueue) Record() QueueRecord {
 // Stats returns the queue's stats as of nowMs, which is the image's time or later.
 func (s SavedQueue) Stats(nowMs int64) Stats { return s.q.stats(nowMs) }
 
-// FirstVisibleMs returns when the message that has been ready longest became receivable, or will
-// become so. It reports false if no message is waiting.
+// FirstVisibleMs returns the earliest time at which a waiting message became receivable, or will become
+// receivable. It reports false if no message is waiting.
 func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 	first, ok := s.q.firstReady()
 	return first.atMs, ok
 }
 
-// BlockedSinceMs returns when the oldest message that waits behind another one of its group
-// became visible. It reports false if a deliverable message has waited at least as long.
+// BlockedSinceMs returns when the oldest blocked message became visible. A message is blocked while an
+// earlier message of its group exists. BlockedSinceMs reports false if no message is blocked, or if a
+// deliverable message has waited at least as long.
 func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 	first, ok := s.q.messages.firstQueued()
 	ready, some := s.q.firstReady()
@@ -219,7 +221,7 @@ func (i *Image) Connectors() iter.Seq[DocumentRecord] { return i.plain(Connector
 // APIKeys yields the documents of the API keys, ordered by digest.
 func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocument) }
 
-// KeyStores yields the documents that list each channel's key stores, by name.
+// KeyStores yields the documents that list each channel's key stores, ordered by name.
 func (i *Image) KeyStores() iter.Seq[DocumentRecord] { return i.plain(KeyStoresDocument) }
 
 func (i *Image) plain(kind DocumentKind) iter.Seq[DocumentRecord] {

@@ -13,10 +13,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// The auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks that a job changes only
-// messages that the operator saw before opening it. It compares listings from before and after each command and
-// predicts no result, so it also finds a mistake that the machine and the model share. The model only helps to
-// draw meaningful commands.
+// auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks that a job changes only
+// messages that the operator saw before opening the job. The auditor compares listings from before and
+// after each command and predicts no result, so it also finds mistakes that the machine and the model
+// share. It uses the model only to draw meaningful commands.
 type auditor struct {
 	*rapid.T
 	machine *subject
@@ -95,7 +95,7 @@ func (a *auditor) look(atMs int64) view {
 	return v
 }
 
-// without returns the messages of v that other lacks.
+// without returns the messages that are in v but not in the other view.
 func (v view) without(other view) (only []seenMessage) {
 	for id, x := range v.messages {
 		if _, ok := other.messages[id]; !ok {
@@ -224,7 +224,8 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 	}
 }
 
-// auditIDs checks that stable ids differ, and that neither a move nor the adoption changes one.
+// auditIDs checks that stable ids are unique. It also checks that a message keeps its stable id when it is
+// moved, and when the cluster adopts StableIDs.
 func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	known, seen := map[fsm.StableID]content{}, map[fsm.StableID]bool{}
 	for _, x := range before.messages {
@@ -242,8 +243,9 @@ func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	}
 }
 
-// auditClearing checks a receive with NoFailedState, which must first dead-letter or retry every failed message
-// that it can. It returns the messages as they were after that step, before any was leased.
+// auditClearing checks a receive with NoFailedState. Such a receive must first dead-letter or retry as
+// many failed messages as it can. auditClearing returns the view after that step, before any message was
+// leased.
 func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
 	settings, cleared := before.queues[c.Queue].Settings, before
 	cleared.messages = maps.Clone(before.messages)
@@ -326,9 +328,9 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
-		case x.Failure == fsm.FailedByExpiry: // Its lease may have ended earlier.
+		case x.Failure == fsm.FailedByExpiry: // If its lease expired before its retention ended, that counted as a retry.
 			was.Retries += min(x.Moves-was.Moves-1, 1)
-		case was.State == fsm.StateFailed: // recovered
+		case was.State == fsm.StateFailed: // The message was recovered.
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000
 		case named && c.Op == fsm.OpNack:
 			if retry(after.atMs, backoff); c.HasDelay {
@@ -376,8 +378,8 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	job := before.running[c.Queue]
 	count := a.jobs[[2]string{c.Queue, job.ID}]
 	for id, x := range before.messages {
-		// Skip the messages that the job did not change. Also skip those that had expired by the reader's clock,
-		// because the reader could not count them.
+		// Skip the messages that the job did not change. Also skip the messages that had expired by the reader's
+		// clock, because the reader could not count them.
 		if now, stored := after.messages[id]; stored && now.Moves == x.Moves || x.ExpiresAtMs <= count.atMs {
 			continue
 		}
@@ -411,8 +413,8 @@ func (a *auditor) auditProspects() {
 	}
 }
 
-// command draws a command that deletes no queue and changes no retention, because the auditor
-// does not track those.
+// command draws a command. It never deletes a queue or changes retention, because the auditor does not
+// track such changes.
 func (a *auditor) command() fsm.Command {
 	c := a.author.command(a.T)
 	switch {
@@ -429,9 +431,9 @@ func (a *auditor) command() fsm.Command {
 	return c
 }
 
-// countAndDiscard acts like an operator who counts the messages in one state and discards them at once. The
-// operator's clock is ahead of log time, so the count shows some messages as visible that are still delayed in
-// log time.
+// countAndDiscard acts like an operator who counts the messages in one state and immediately discards
+// them. The operator's clock is ahead of log time. Some messages are therefore counted as visible although
+// they are still delayed in log time.
 func (a *auditor) countAndDiscard() {
 	count := a.look(a.view.atMs + oneOf[int64](a.T, "ahead", 2_000, 62_000))
 	a.counts = append(a.counts, count)
@@ -440,7 +442,8 @@ func (a *auditor) countAndDiscard() {
 	a.step(a.view.atMs, fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "a", Count: 1_000})
 }
 
-// drain acks everything that can be received. Every deliverable message must be received.
+// drain receives and acks messages until a receive fails. It then checks that no deliverable message
+// remains.
 func (a *auditor) drain(queue string) {
 	nowMs := a.view.atMs
 	open := fsm.Patch{Set: fsm.FieldPaused | fsm.FieldRecvRateLimit}

@@ -4,27 +4,27 @@ import "slices"
 
 // Bounds of jobs.
 const (
-	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. A new job replaces the oldest one that has ended.
+	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. A new job replaces the oldest ended job.
 
 	// MaxJobPerSecond is the highest rate limit of a move.
 	MaxJobPerSecond = 1_000_000
 
-	// maxLooks limits how many messages one OpWork examines. It is higher than the number of messages that the
-	// command changes, because examining a message is cheaper.
+	// maxLooks limits how many messages one OpWork examines. It is higher than the limit on the messages that
+	// an OpWork changes, because examining a message is cheaper than changing it.
 	maxLooks = 20_000
 )
 
-// Action is what a job does to each of its messages. Numbers are part of the log format.
+// Action is what a job does to each of its messages. The numeric values are part of the log format.
 type Action uint8
 
 // The actions.
 const (
 	ActionDiscard Action = 1
 	ActionRecover Action = 2 // applies only to failed messages
-	ActionMove    Action = 3 // moves them to the end of another queue in the spool
+	ActionMove    Action = 3 // moves the messages to the end of another queue in the spool
 )
 
-// JobStatus says whether a job is running, or why it ended. Numbers are part of the snapshot
+// JobStatus says whether a job is running, or why it ended. The numeric values are part of the snapshot
 // format.
 type JobStatus uint8
 
@@ -36,18 +36,18 @@ const (
 	JobTargetGone JobStatus = 4 // the target queue was deleted or is draining
 )
 
-// Point marks a moment in a queue's history. It distinguishes the messages as they were then
-// from later arrivals and changes.
+// Point marks a moment in a queue's history. A job uses it to exclude the messages that arrived or changed
+// after that moment.
 type Point struct {
 	Last MessageID // the last message that had been sent
 	AtMs int64
-	// Changes is how many grants, renewals, nacks, releases, fails and recoveries the queue had
-	// seen since [DeliveryOptions]. Time alone cannot identify what a reader counted, because
-	// an entry that is applied after the read can carry an earlier time.
+	// Changes counts the queue's grants, renewals, nacks, releases, fails and recoveries up to this point.
+	// Counting starts when the cluster adopts [DeliveryOptions]. A time alone cannot identify the messages
+	// that a reader saw, because an entry that is applied after the read can carry an earlier time.
 	Changes uint64 `json:",omitempty"`
 }
 
-// IDRange is the messages of one queue with the numbers First to Last, inclusive.
+// IDRange selects the messages of one queue whose numbers are from First to Last, inclusive.
 type IDRange struct{ Queue, First, Last uint64 }
 
 // valid reports whether the range is unset or has at least one id.
@@ -55,18 +55,18 @@ func (r IDRange) valid() bool {
 	return r == IDRange{} || r.Queue > 0 && r.First > 0 && r.First <= r.Last
 }
 
-// Job is a bulk action on all messages of a queue that were in a given state at a [Point]. A
-// series of [OpWork] commands carries it out. It is an immutable value.
+// Job is a bulk action on all messages of a queue that were in a given state at a [Point]. A series of
+// [OpWork] commands carries it out. A Job is an immutable value.
 //
-// A leased message belongs to its consumer. No job can therefore select leased messages by
-// state, and a job for all states skips them unless it discards messages.
+// A leased message belongs to its consumer, so no job can select the leased state. A job that selects all
+// states skips leased messages, unless its action is [ActionDiscard].
 type Job struct {
 	ID     string // chosen by the client, so that opening the job is safe to repeat
 	Action Action
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
-	Range  IDRange      `json:",omitzero"`  // as requested; AsOf and Through limit the job to it
+	Range  IDRange      `json:",omitzero"`  // the requested range; AsOf and Through restrict the job to this range
 	AsOf   Point
 	Status JobStatus
 
@@ -81,13 +81,14 @@ type Job struct {
 	ToOrigin         bool   `json:",omitempty"` // see [JobOrder]
 	PerSecond        uint32 `json:",omitempty"`
 	RestartRetention bool   `json:",omitempty"` // see [Command]
-	// Skipped counts the messages that a move left in place, because their origin was
-	// unavailable or an earlier message of their group stayed. A redrive also counts leased ones.
+	// Skipped counts the messages that a move left in place, because their origin queue was unavailable or an
+	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
+	// messages.
 	Skipped uint64 `json:",omitempty"`
 	// Blocked counts the skipped messages whose target queue was available. It is set since [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
-	// Credit is the token bucket of PerSecond at CreditAtMs, in thousandths of a message. Like
-	// Through, both are zero in an [Answer].
+	// Credit is the content of the token bucket for PerSecond at the time CreditAtMs, in thousandths of a
+	// message. Credit, CreditAtMs and Through are zero in an [Answer].
 	Credit     uint64 `json:",omitempty"`
 	CreditAtMs int64  `json:",omitempty"`
 }
@@ -147,8 +148,8 @@ func (j *Job) takes(x message) bool {
 	case x.dueMs <= j.AsOf.AtMs:
 		return j.State == StateVisible
 	}
-	// The message was delayed at the job's point, unless it was under a lease that has expired
-	// since.
+	// The message becomes visible after the job's point. It was therefore delayed at that point, unless it was
+	// still under a lease that has expired since.
 	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 
@@ -227,8 +228,8 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 	default:
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
 		// The reader's clock may have been ahead of log time. Most jobs then use log time, which selects fewer
-		// messages. A job on delayed messages must keep the reader's time, or it would take messages that the
-		// reader counted as visible.
+		// messages. A job on delayed messages must keep the reader's time. Otherwise the job would select messages
+		// that the reader counted as visible.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
@@ -294,7 +295,7 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 			return false
 		}
 		x, stored := q.current(x, nowMs)
-		// A redrive of all states picks leased messages too, to count them as skipped.
+		// A redrive that selects all states also picks leased messages, so that it can count them as skipped.
 		mine := stored && (!known || x.tenant == tenant) &&
 			(j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)
 		if more = looks == maxLooks || mine && len(numbers) == n; more {
@@ -310,8 +311,9 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	return numbers, more
 }
 
-// moveTo moves a message to another queue. Message numbers must follow creation order, so it
-// becomes a new message there, created now with its remaining delay. Its payload is not copied.
+// moveTo moves a message to another queue, without copying its payload. Message numbers must follow
+// creation order, so the message gets a new number and the creation time nowMs in the target queue. It
+// keeps its remaining delay.
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.payloads.get(number, x.payload)
 	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
@@ -341,7 +343,7 @@ func (q *queue) point(nowMs int64) Point {
 	return Point{Last: MessageID{q.number, q.nextMessage - 1}, AtMs: nowMs, Changes: q.changes}
 }
 
-// readJobs finds the jobs of a queue, or the one of an id.
+// readJobs serves QueryJobs. It returns all jobs of a queue, or only the job whose id is query.Name.
 func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	if !ok {
@@ -350,7 +352,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // It depends on the sweep's progress, so it must not be visible.
+			j.Through = 0 // Through depends on the sweep's progress, so readers must not see it.
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

@@ -49,7 +49,7 @@ func (r *rig) wantStates(queue, want string) {
 	}
 }
 
-// oneOfEach leaves messages 1 to 4: failed, pending, visible and delayed.
+// oneOfEach creates messages 1 to 4, which are failed, pending, visible and delayed, in that order.
 func (r *rig) oneOfEach() {
 	r.t.Helper()
 	r.ok(send("q", "failed"))
@@ -105,12 +105,12 @@ func TestJobsSelectMessagesByRange(t *testing.T) {
 	r.wantStates("q", "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 ")
 }
 
-// A job takes the messages that were in the selected state at the job's point. It does not matter how much
-// later the job is opened, or when it reaches a message.
+// A job handles the messages that were in the selected state at the job's point. It does not matter how
+// much later the job is opened, or when the job reaches a message.
 func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()
-	r.ok(recv("q")) // 3 is pending too
+	r.ok(recv("q")) // Message 3 is now pending too.
 	asked := r.stats("q").AsOf
 	r.nowMs += 5
 	r.ok(send("q", "later"))
@@ -121,7 +121,7 @@ func TestJobsIgnoreLaterChanges(t *testing.T) {
 		c.AsOf = asked
 		r.ok(c)
 	}
-	r.nowMs += 61_000 // The leases expire, which fails 2 and 3, and the delay ends.
+	r.nowMs += 61_000 // The leases expire, so messages 2 and 3 fail. The delay also ends.
 	r.work(10)
 	r.wantStates("q", "2:failed/0 3:failed/0 5:failed/0 ")
 	r.wantStates("to", "1:visible/0 ")
@@ -207,7 +207,7 @@ func TestJobsEnd(t *testing.T) {
 	r.wantStates("q", "1:visible/0 ")
 }
 
-// A piece of a job is bounded even if the job selects few of the messages that it examines.
+// The work of one OpWork is bounded, even if the job selects few of the messages that it examines.
 func TestPiecesAreBounded(t *testing.T) {
 	const n = 45_000
 	r := newJobRig(t)
@@ -223,7 +223,7 @@ func TestPiecesAreBounded(t *testing.T) {
 	}
 }
 
-// Ended jobs are forgotten to make room for new ones, but running jobs are not.
+// A queue forgets ended jobs to make space for new jobs, but never forgets a running job.
 func TestOldJobsMakeRoom(t *testing.T) {
 	r := newJobRig(t)
 	r.ok(job("ended", fsm.ActionDiscard, fsm.AnyState, ""))
@@ -288,9 +288,9 @@ func TestFindMessages(t *testing.T) {
 	}
 }
 
-// TestAJobOnDelayedMessagesTakesOnlyThoseCounted delays messages in every possible way, both before and after a
-// reader counts them. The job must take only the former. All of this happens at the same log time, so the job
-// cannot tell them apart by time.
+// TestAJobOnDelayedMessagesTakesOnlyThoseCounted delays messages in every possible way, both before and
+// after a reader counts the delayed messages. The job must handle only the messages that were delayed
+// before the count. Log time does not advance, so the job cannot distinguish the two sets by time.
 func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	delayed := func(c fsm.Command) fsm.Command {
 		c.DelaySeconds, c.HasDelay = 60, c.Op == fsm.OpNack

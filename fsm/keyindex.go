@@ -2,14 +2,14 @@ package fsm
 
 import "encoding/binary"
 
-// places maps each key of a claimLog to its position in that log. It is a hash table with linear probing. A
-// slot holds a 32-bit hash of the key, called its part, and the lower 32 bits of the position. A lookup thus
-// costs one cache miss, which matters most when a node restores millions of keys.
+// places maps each key of a claimLog to its position in that log. It is a hash table with linear probing.
+// A slot holds a 32-bit hash of the key, which the code calls a "part", and the lower 32 bits of the
+// position. A lookup thus costs one cache miss. That matters most when a node restores millions of keys.
 type places struct {
-	shards []shard // one, or manyShards so that resizing a shard stays fast
+	shards []shard // a small index has one shard; a large one has manyShards, so that resizing a shard stays fast
 	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.
 	others  map[Fingerprint]uint64
-	fetched slot // keeps the reads of prefetch from being optimized away
+	fetched slot // stores what [places.prefetch] reads, so that the compiler keeps those reads
 }
 
 type shard struct {
@@ -65,8 +65,8 @@ func (s *shard) probe(part uint32) (found *slot, i int) {
 	return nil, 0
 }
 
-// prefetch reads the slots of keys that are about to be added. The reads do not depend on each
-// other, so the processor waits for them together.
+// prefetch loads the slots of keys that are about to be added into the processor's cache. The reads do not
+// depend on each other, so their cache misses overlap.
 func (p *places) prefetch(keys ...Fingerprint) {
 	for i := range keys {
 		part := partOf(keys[i])
@@ -82,8 +82,8 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 			return x, true
 		}
 	}
-	// Look in the overflow map even if no slot has this hash. The key that occupied the slot may have been removed
-	// since.
+	// Look in p.others even if no slot has this hash. The key may have collided with another key that has
+	// since been removed from its slot.
 	if len(p.others) == 0 {
 		return claim{}, false
 	}
@@ -119,7 +119,8 @@ func (p *places) addOther(key Fingerprint, place uint64) {
 	p.others[key] = place
 }
 
-// resize fits a shard to its keys.
+// resize rebuilds a shard with a size that fits its number of keys. If the index has only one shard and
+// that shard has grown too large, resize splits it.
 func (p *places) resize(s *shard, log *claimLog) {
 	old := s.slots
 	if len(p.shards) == 1 && s.used > splitAt {

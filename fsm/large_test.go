@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// fillLarge makes a queue with many messages, whose leases last a second and whose
-// keys are remembered.
+// fillLarge creates a queue with many messages. Its leases last one second, and it remembers the messages'
+// deduplication keys.
 func fillLarge(r *rig, name string, delaySeconds uint32) {
 	r.t.Helper()
 	r.create(name, func(s *fsm.Settings) { s.LeaseTimeoutSeconds, s.DedupWindowSeconds, s.MaxRetries = 1, 60, 0 })
@@ -23,7 +23,7 @@ func fillLarge(r *rig, name string, delaySeconds uint32) {
 	}
 }
 
-// batch applies commands as one entry, all of which must succeed.
+// batch applies commands as one log entry, and expects all of them to succeed.
 func (r *rig) batch(cs []fsm.Command) []fsm.Result {
 	r.t.Helper()
 	r.index++
@@ -46,8 +46,8 @@ func (r *rig) unswept(queue string) fsm.Stats {
 	return a.Queues[0].Stats
 }
 
-// Deleting a large queue leaves nothing in the spool's sums or in the hash, and does not affect
-// other queues.
+// Deleting a large queue removes all of its contribution to the spool's sums and to the hash. It does not
+// affect other queues.
 func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	r := newRig(t)
 	r.create("other", nil)
@@ -78,8 +78,8 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	}
 }
 
-// Messages that become visible together need no work. Leases and keys that expire together are
-// swept gradually, and commands meanwhile see them as expired.
+// The machine does no work when many messages become visible together. If many leases and keys expire
+// together, it sweeps them gradually, and commands meanwhile treat them as expired.
 func TestManySimultaneousExpiries(t *testing.T) {
 	r := newRig(t)
 	fillLarge(r, "q", 10)
@@ -114,7 +114,7 @@ func TestManySimultaneousExpiries(t *testing.T) {
 			break
 		}
 	}
-	// Commands see an expiry even if the sweep is far from reaching it.
+	// A command treats the lease as expired, although the sweep has not reached it.
 	r.want(fsm.CodeStaleToken, withLease(fsm.OpAck, last))
 	r.nowMs += 60_000
 	r.ok(keyedSend("q", fmt.Sprint(many-1)))

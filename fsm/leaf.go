@@ -13,8 +13,8 @@ const (
 	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
-// row is a row of a [table]. Rows of two or three columns are ordered by all of them, and longer
-// rows by the first.
+// row is a row of a [table]. Rows of two or three columns are ordered by all their columns. Longer rows
+// are ordered by their first column only.
 type row interface {
 	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[maxColumns]uint64
 }
@@ -35,9 +35,9 @@ func keyOf[R row](r *R) rowKey {
 	return rowKey{first: (*r)[0]}
 }
 
-// leaf holds consecutive rows of a [table]. A field is stored as its distance from the base of
-// its column, in as many bytes as the column needs in this leaf. A column whose values are
-// equal takes none.
+// leaf holds consecutive rows of a [table]. Each field is stored as its difference from the column's base
+// value. Each column uses only as many bytes per row as its values in this leaf need. A column whose
+// values are all equal needs no bytes.
 type leaf[R row, V comparable] struct {
 	epoch  uint64
 	base   R
@@ -45,7 +45,7 @@ type leaf[R row, V comparable] struct {
 	stride uint8  // the sum of the widths
 	rows   uint8  // at most leafRows
 	start  int    // the offset of the first row in data
-	data   []byte // its length equals its capacity
+	data   []byte // len(data) always equals cap(data)
 	ref    V      // the reference of every row, if refs is nil
 	refs   []V
 }
@@ -92,7 +92,8 @@ func (l *leaf[R, V]) read(i int, r *R) V {
 	return l.refs[i]
 }
 
-// search returns the index of the first row whose key is not below k, and whether it is k.
+// search returns the index of the first row whose key is not below k, and reports whether that row's key
+// equals k.
 func (l *leaf[R, V]) search(k rowKey) (i int, found bool) {
 	if l.rows == 0 || l.key(l.len()-1).less(k) {
 		return l.len(), false
@@ -119,7 +120,7 @@ func (l *leaf[R, V]) fits(r *R) bool {
 	return true
 }
 
-// write stores a row that fits.
+// write stores a row at index i. The row's values must fit into the leaf's column widths.
 func (l *leaf[R, V]) write(i int, r *R, ref V) {
 	var encoded [maxColumns * wordBytes]byte
 	n := 0
@@ -147,8 +148,8 @@ func (l *leaf[R, V]) restart(r *R, ref V) {
 	}
 }
 
-// open makes space for a row at index i. A leaf that is filling up at its end doubles its
-// capacity, and any other leaf grows in small steps.
+// open makes space for a row at index i. If the array is full and filling is set, the capacity doubles,
+// because the leaf is being filled at its end. Otherwise the array grows in small steps.
 func (l *leaf[R, V]) open(i int, filling bool) {
 	if l.offset(l.len()+1)+wordBytes > len(l.data) {
 		room := l.len() + 1 + l.len()/16
@@ -183,8 +184,8 @@ func (l *leaf[R, V]) resize(room int) {
 	copy(l.data, rows)
 }
 
-// allocate gives the leaf an array for the given number of rows. It keeps the present one if
-// that is neither too small nor much too large.
+// allocate gives the leaf an array for the given number of rows. It keeps the current array if that array
+// is neither too small nor much too large.
 func (l *leaf[R, V]) allocate(room int) {
 	if need := room*int(l.stride) + wordBytes; len(l.data) < need || l.wastes(room) {
 		l.data = slices.Grow([]byte(nil), need)
@@ -203,14 +204,14 @@ func (l *leaf[R, V]) clone(epoch uint64) *leaf[R, V] {
 	return &c
 }
 
-// unpacked holds the rows of a leaf, and one more, while it is packed again.
+// unpacked holds the decoded rows of a leaf while the leaf is repacked. It has space for one extra row.
 type unpacked[R row, V comparable] struct {
 	n    int
 	rows [leafRows + 1]R
 	refs [leafRows + 1]V
 }
 
-// add appends the rows of a leaf from one index up to another.
+// add appends the rows of l whose indexes are in the range [from, to).
 func (u *unpacked[R, V]) add(l *leaf[R, V], from, to int) {
 	for i := from; i < to; i++ {
 		u.refs[u.n] = l.read(i, &u.rows[u.n])
@@ -227,8 +228,8 @@ func (l *leaf[R, V]) pack(rows []R, refs []V) {
 		for i := range rows {
 			low, high = min(low, rows[i][c]), max(high, rows[i][c])
 		}
-		// Make the column wide enough for twice the current range of its values. Most of the unused range lies
-		// above them, because new values are usually higher.
+		// Make the column wide enough for twice the current range of its values. Choose the base so that most of
+		// the unused range lies above the current values, because new values are usually higher.
 		width := max(l.widths[c], widthOf(high-low), widthOf(2*(high-low)))
 		if l.base[c] = low - min(low, (widthMask(width)-(high-low))/4); widthOf(high) <= width {
 			l.base[c], width = 0, max(l.widths[c], widthOf(high))

@@ -40,7 +40,7 @@ func TestLifeOfALease(t *testing.T) {
 	if second.Retries != 1 {
 		t.Fatalf("an expired lease counts a retry: %+v", second)
 	}
-	r.ok(withLease(fsm.OpNack, second)) // Retries equal maxRetries, so the message fails and its count stays.
+	r.ok(withLease(fsm.OpNack, second)) // The message has reached maxRetries, so it fails and its retry count does not change.
 	if s := r.states("q"); s != "1:failed/1 " {
 		t.Fatalf("states %q", s)
 	}
@@ -79,8 +79,8 @@ func TestTheRetryBoundOfALease(t *testing.T) {
 	}
 }
 
-// A lease is either settled or expires, exactly once. This holds however close the two are, and
-// whether or not the sweep came first.
+// A lease is either settled or expires, exactly once. This holds however close the settlement is to the
+// deadline, and whether or not the sweep has run first.
 func TestALeaseIsEitherSettledOrExpires(t *testing.T) {
 	settled := map[fsm.Op]string{
 		fsm.OpAck: "", fsm.OpDiscard: "", fsm.OpFail: "1:failed/1 ",
@@ -159,7 +159,7 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 5}})
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // "y" would replace "x", but together with "taken" it needs 6 bytes.
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // the ack makes room for the send
+	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // The ack frees enough quota for the send.
 	if s := r.states("in"); s != "1:pending/0 " {
 		t.Fatalf("refusals moved the message: %q", s)
 	}
@@ -248,7 +248,7 @@ func TestReceiveMany(t *testing.T) {
 		{3, 0, []string{"large"}}, // The first message is delivered regardless of its size.
 		{2, 2, []string{"a", "b"}},
 		{9, 4, []string{"", "fits"}},
-		{9, 100, []string{"too much"}}, // there are no more tokens
+		{9, 100, []string{"too much"}}, // The rate limit has no more tokens.
 	} {
 		got := r.ok(many(step.count, step.maxBytes)).Deliveries
 		if !slices.Equal(payloads(got), step.want) {
@@ -325,7 +325,8 @@ func TestAnImageStaysAsItWas(t *testing.T) {
 	}
 }
 
-// Consecutive sends and acks of an entry share some of their bookkeeping, which must not show.
+// Consecutive sends and acks in one log entry share some of their bookkeeping. The results must be the
+// same as if each command had its own entry.
 func TestAnEntryIsLikeItsCommands(t *testing.T) {
 	commands := []fsm.Command{
 		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 5}},

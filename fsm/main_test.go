@@ -15,6 +15,6 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("rapid.seed", cmp.Or(os.Getenv("RAPID_SEED"), "1")); err != nil {
 		log.Fatal(err)
 	}
-	debug.SetGCPercent(600) // The heap is small, so the default would spend a third of the time on collections.
+	debug.SetGCPercent(600) // The heap is small, so with the default setting the tests would spend a third of their time on garbage collection.
 	m.Run()
 }

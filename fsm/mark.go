@@ -1,7 +1,7 @@
 package fsm
 
-// maxMarks is how many sources a channel remembers. That includes deleted Kafka topics, because the machine
-// never learns of their deletion.
+// maxMarks is how many sources a channel remembers. Deleted Kafka topics count toward this limit, because
+// the machine never learns of their deletion.
 const maxMarks = 100_000
 
 const maxOffset = 1<<63 - 1
@@ -67,8 +67,8 @@ func (s *marks) forgetOldest() {
 	s.content -= oldest.digest()
 }
 
-// check reports whether the command comes from the source's current reader, and expects the mark at its current
-// position. For a record that was already handled, it reports false with CodeOK.
+// check reports whether the command comes from the source's current reader and whether c.After equals the
+// mark's current position. For a record that was already handled, it reports false with CodeOK.
 func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	x, _ = s.bySource.Get(mark{source: c.Source})
 	switch {

@@ -93,7 +93,7 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 	r.messages(4)
 }
 
-// A record that repeats a settled key advances the mark. One whose key is in flight does not.
+// A record whose key is already settled advances the mark. A record whose key is still in flight does not.
 func TestRecordsAreDeduplicatedByKey(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
@@ -129,7 +129,8 @@ func TestDeletingAChannelDeletesItsMarks(t *testing.T) {
 	r.takeOver(0)
 }
 
-// Deleted topics leave their marks behind, so a channel must forget the oldest source.
+// The marks of deleted Kafka topics are never removed, so a channel at its limit must forget the oldest
+// source.
 func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	r := newMarkRig(t)
 	take := func(n int) fsm.Result {
@@ -141,8 +142,8 @@ func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	for n := range most {
 		take(n)
 	}
-	r.ok(record(r.takeOver(0), 0, 0)) // This source replaces the first one.
-	take(1)                           // This source is known, so none is forgotten.
+	r.ok(record(r.takeOver(0), 0, 0)) // This new source evicts the oldest source.
+	take(1)                           // The channel already knows this source, so it evicts nothing.
 	r.takeOver(1)
 	marks := 0
 	for ch := range r.m.Image().Channels() {

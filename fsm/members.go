@@ -14,13 +14,13 @@ type members struct {
 	count    int // the number of messages
 }
 
-// segment holds consecutive messages of one group. Images share the array of offsets, so
-// an element is never overwritten. Appending in place is safe, because images never append.
+// segment holds consecutive messages of one group. Images share the array of offsets with the machine, so
+// the machine never overwrites an element. Appending in place is safe, because images never append.
 type segment struct {
-	prefix  uint64       // the start of the fingerprint, so that most comparisons follow no pointer
+	prefix  uint64       // the first bytes of the group's fingerprint, so that most comparisons need no pointer dereference
 	group   *Fingerprint // all segments and messages of a group share this pointer
 	base    uint64
-	offsets []uint32 // ascending numbers minus base; never empty
+	offsets []uint32 // the message numbers as offsets from base, in ascending order; never empty
 }
 
 const segmentMessages = 128
@@ -57,7 +57,8 @@ func (m *members) firstFrom(group *Fingerprint, base uint64) uint64 {
 // head returns the group's lowest-numbered message.
 func (m *members) head(group *Fingerprint) uint64 { return m.firstFrom(group, 0) }
 
-// locate returns the segment and index of a stored message, and its successor or 0.
+// locate returns the segment that holds a stored message, and the message's index in that segment. It also
+// returns the number of the group's next message, or 0 if there is none.
 func (m *members) locate(group *Fingerprint, number uint64) (s segment, i int, next uint64) {
 	s, _ = m.floor(group, number)
 	i, _ = slices.BinarySearch(s.offsets, uint32(number-s.base))
@@ -84,8 +85,8 @@ func (m *members) add(group *Fingerprint, number uint64) (shared *Fingerprint, h
 	return s.group, !exists
 }
 
-// remove takes a message out of its group. It returns the successor or 0, and whether the
-// message was the head.
+// remove takes a message out of its group. It returns the number of the group's next message, or 0 if
+// there is none. It also reports whether the removed message was the head.
 func (m *members) remove(group *Fingerprint, number uint64) (next uint64, head bool) {
 	s, i, next := m.locate(group, number)
 	m.count--

@@ -38,7 +38,7 @@ func (l *load) apply(cs ...fsm.Command) []fsm.Result {
 	return results
 }
 
-// each applies n commands, 100 to an entry.
+// each applies n commands, in log entries of 100 commands.
 func (l *load) each(n int, command func(i int) fsm.Command) {
 	batch := make([]fsm.Command, 0, 100)
 	for i := range n {
@@ -112,8 +112,8 @@ func TestBacklogMemory(t *testing.T) {
 	}
 }
 
-// TestRepeatMemory measures what remains of messages that were received and acked, and that
-// it is freed after the window.
+// TestRepeatMemory measures the memory that messages still use after they were received and acked. It
+// checks that this memory is freed after the repeat window.
 func TestRepeatMemory(t *testing.T) {
 	const n = 20_000
 	for _, tt := range []struct {
@@ -145,7 +145,8 @@ func TestRepeatMemory(t *testing.T) {
 	}
 }
 
-// Footprint must not underestimate, or a node would measure its heap too late.
+// Footprint must not underestimate how much a command adds to the heap. Otherwise a node would measure its
+// heap too late.
 func TestFootprintCoversTheHeap(t *testing.T) {
 	const n = 10_000
 	waiting := func(l *load) { l.fill(n, n) }
@@ -214,8 +215,9 @@ func BenchmarkReceiveBehindBlocked(b *testing.B) {
 	}
 }
 
-// BenchmarkReceiveAmongGroups measures cycles among ready groups of one message each, and
-// among 100 interleaved groups whose payloads are on disk. Reading the disk is not included.
+// BenchmarkReceiveAmongGroups measures a send, a receive and an ack in two kinds of queue. One has many
+// ready groups of one message each. The other has 100 interleaved groups whose payloads are on disk. The
+// time does not include disk reads.
 func BenchmarkReceiveAmongGroups(b *testing.B) {
 	for _, tt := range []struct{ messages, groups int }{{100_000, 100_000}, {1_000_000, 1_000_000}, {1_000_000, 100}} {
 		b.Run(fmt.Sprintf("messages=%d,groups=%d", tt.messages, tt.groups), func(b *testing.B) {

@@ -8,15 +8,15 @@ type message struct {
 	dueMs           int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	firstReceivedMs int64        // 0 if not received since [DeliveryOptions]
 	group           *Fingerprint // nil if ungrouped
-	// change is the value of the queue's changes counter when this message last changed; see [Point].
+	// change is the value that queue.changes had when this message last changed; see [Point].
 	change           uint64
 	tenant           tenantID // not hashed; see [tenants]
-	backoffMs        uint32   // pending: the wait if the lease expires; waiting: the backoff that dueMs includes
+	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in dueMs
 	moves            uint32
 	retries          uint16
-	leaseMaxRetries  uint16       // pending: the retry limit that applies if the lease expires; failed: its [Failure]
+	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
 	state            MessageState // StateVisible includes delayed messages
-	unlimitedRetries bool         // pending: an expiry ignores leaseMaxRetries
+	unlimitedRetries bool         // if pending, an expiry of the lease ignores leaseMaxRetries
 }
 
 func (x message) digest(number uint64) uint64 {
@@ -77,8 +77,9 @@ func (x message) delivered(untilMs int64) message {
 	return x
 }
 
-// renewed returns x under a lease that ends at untilMs. If its last lease has ended, the new one
-// continues that delivery, so the retry that was counted for it is taken back.
+// renewed returns x under a lease that ends at untilMs. If the message's last lease has already ended, the
+// new lease continues the same delivery. The retry that was counted when that lease ended is then
+// subtracted again.
 func (x message) renewed(untilMs int64) message {
 	if x.state == StatePending {
 		x.dueMs = untilMs

@@ -7,9 +7,9 @@ type messages struct {
 	grouped    untouched // untouched messages with a group
 	named      untouched // untouched messages with a tenant
 	others     touched
-	ready      timeline // the waiting messages in the field others that have no group or tenant
-	queued     timeline // the waiting messages in the field others that have a group
-	namedReady timeline // the waiting messages in the field others that have a tenant
+	ready      timeline // the waiting messages that are not untouched, and have no group or tenant
+	queued     timeline // the waiting messages that are not untouched, and have a group
+	namedReady timeline // the waiting messages that are not untouched, and have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
@@ -156,7 +156,7 @@ func (m *messages) max() (uint64, message, bool) {
 	return number, x, ok
 }
 
-// ascend yields the messages from a number on.
+// ascend yields the messages whose numbers are at least from, in number order.
 func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	var row messageRow
 	other := m.others.seek(rowKey{first: from})
@@ -184,8 +184,8 @@ func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool
 	})
 }
 
-// ascendLikely is like ascend, but skips most messages that cannot be in the given state.
-// Listing a few failed or leased messages therefore does not walk the backlog.
+// ascendLikely is like [messages.ascend], but skips most messages that cannot be in the given state.
+// Listing a few failed or leased messages therefore does not scan the whole backlog.
 func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
 	switch state {
 	case AnyState, StateVisible:
@@ -222,13 +222,13 @@ func (m *messages) visiblePlain(nowMs int64) int { return m.untouched.count + m.
 // visibleNamed counts the visible messages that have a tenant.
 func (m *messages) visibleNamed(nowMs int64) int { return m.named.count + m.namedReady.dueBy(nowMs) }
 
-// firstWaiting returns the message without a group or a tenant that is visible first.
+// firstWaiting returns the message that becomes visible first among those without a group or a tenant.
 func (m *messages) firstWaiting() (timed, bool) { return firstOf(&m.untouched, &m.ready) }
 
-// firstQueued returns the grouped message that is visible first, whether or not it is blocked.
+// firstQueued returns the grouped message that becomes visible first, whether or not it is blocked.
 func (m *messages) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
 
-// firstNamed returns the message with a tenant that is visible first.
+// firstNamed returns the message that becomes visible first among those that have a tenant.
 func (m *messages) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
 
 func firstOf(u *untouched, others *timeline) (timed, bool) {

@@ -67,7 +67,7 @@ func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// change removes, leases or returns messages at regular intervals.
+// change picks every nth message of a random range, and removes it, leases it or returns it to the queue.
 func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	numbers := slices.Sorted(maps.Keys(p))
 	if len(numbers) == 0 {
@@ -93,7 +93,7 @@ func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// This test compares messages with a map. It also checks the copies that images hold, which may
+// This test compares the [messages] type with a map. It also checks the copies that images hold, which may
 // change too.
 func TestMessagesAreLikeAMap(t *testing.T) {
 	type pair struct {

@@ -9,8 +9,9 @@ const MaxMetadataBytes = 64 << 10
 // interpret it.
 type Metadata struct {
 	Text string // valid UTF-8
-	// Revision counts the writes, and is 0 before the first. In an OpUpdateThisQueue it is the
-	// revision that the queue must have. Otherwise the result is [CodeVersionConflict].
+	// Revision counts the writes, and is 0 before the first write. In an OpUpdateThisQueue, it is the revision
+	// that the queue's metadata must currently have. If the revisions differ, the result is
+	// [CodeVersionConflict].
 	Revision uint64
 }
 

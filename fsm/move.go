@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// Run is a sequence of payloads of one queue that can be moved together, from memory to a place
-// or between places.
+// Run is a sequence of payloads of one queue that can be moved together, either from memory to a [Place]
+// or from one Place to another.
 type Run struct {
 	Texts []string
 	Bytes int
-	Place Place // nil if they are in memory
+	Place Place // nil if the payloads are in memory
 
 	queue uint64
 	first uint64
-	after []uint16 // the run's message numbers when the texts were taken, as offsets from first
+	after []uint16 // the numbers of the messages whose texts were copied, as offsets from the field first
 	ends  []uint32
 }
 
-// Oldest yields the payloads that are in memory, roughly in the order in which they were sent.
-// After writing a run to a place, the caller reports that with [Machine.Move].
+// Oldest yields runs of the payloads that are in memory, roughly in the order in which they were sent.
+// After the caller has written a run to a [Place], it reports the new location with [Machine.Move].
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		order := newTree(lessTimed)   // queues by the time of their next run
@@ -45,8 +45,8 @@ func (i *Image) Oldest() iter.Seq[Run] {
 	}
 }
 
-// Placed yields the runs that are in places, without their texts. Their Bytes count only the
-// messages that still exist.
+// Placed yields the runs that are stored in a [Place], without their texts. The Bytes field of each run
+// counts only the messages that still exist.
 func (i *Image) Placed() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		i.m.queues.Scan(func(_ uint64, q *queue) bool {
@@ -61,8 +61,8 @@ func (i *Image) Placed() iter.Seq[Run] {
 	}
 }
 
-// Load reads the texts of a run from its place, so that it can be moved to another. The error
-// is an [*UnreadError].
+// Load reads the texts of a run from its [Place], so that the caller can move the run to another Place.
+// The error is an [*UnreadError].
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	q, _ := i.m.queues.Get(run.queue)
 	r := q.payloads.run(run.first)
@@ -84,7 +84,7 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 	return nil
 }
 
-// inMemory returns the first run from a number on that is in memory.
+// inMemory returns the first in-memory run that starts at or after the given message number, or nil.
 func (p *payloads) inMemory(from uint64) *run {
 	for _, e := range p.full.from(from) {
 		if e.value.place == nil {
@@ -106,9 +106,9 @@ func newRun(queue uint64, r *run) Run {
 	return out
 }
 
-// Move records that a run's payloads are now stored consecutively in the place to, starting at
-// the offset at, and releases their old location. It ignores a run that has grown meanwhile. It
-// needs the same lock as Apply, and changes no result and no hash.
+// Move records that the payloads of r are now stored consecutively in the given [Place], starting at the
+// given offset. It releases their old location. It does nothing if messages were added to the run after
+// the caller obtained r. Move needs the same lock as Apply, and affects neither results nor the hash.
 func (m *Machine) Move(r Run, to Place, at int64) {
 	q, ok := m.queues.Get(r.queue)
 	if !ok {
@@ -143,8 +143,9 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns the offsets at which the texts of the given messages end. Those may be fewer messages than r
-// has, if some were removed since r was taken. It reports false if one of them was added since.
+// endsOf returns the offset at which the text of each given message ends. The list may be shorter than
+// r.after, because messages may have been removed since r was obtained. endsOf reports false if the list
+// has a message that was added since.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true

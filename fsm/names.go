@@ -1,6 +1,6 @@
 package fsm
 
-// MaxNameBytes is the longest name of a spool or a queue.
+// MaxNameBytes is the maximum length of a spool's or a queue's name.
 const MaxNameBytes = 128
 
 // DefaultSpool is the spool that always exists.

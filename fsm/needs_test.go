@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// cargo is something that a command can carry, with the version that introduced it.
+// cargo is an optional field or setting that a command can carry, with the version that introduced it.
 type cargo struct {
 	field string // the name of a field of Command or JobOrder
 	since fsm.Version
@@ -72,9 +72,9 @@ func everyCargo() []cargo {
 	}
 }
 
-// TestNeedsIsTheMaximum combines every operation with the optional fields that it can carry, and expects Needs
-// to return the highest of their versions. A lower result would let a command reach nodes that do not
-// understand it, and they would diverge during an upgrade.
+// TestNeedsIsTheMaximum combines every operation with the optional fields that it can carry, and expects
+// Needs to return the highest of their versions. A lower result would let a command reach nodes that do
+// not understand it, so the nodes would diverge during an upgrade.
 func TestNeedsIsTheMaximum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for op := fsm.OpInit; op <= fsm.LastOp; op++ {
@@ -102,8 +102,8 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 
 // TestEveryLaterFieldIsCargo fails if a new field or setting is missing from everyCargo.
 func TestEveryLaterFieldIsCargo(t *testing.T) {
-	// These fields are as old as the operations that take them, or matter only together with
-	// another field.
+	// These fields need no version of their own. Each was introduced together with the operations that use it,
+	// or has an effect only together with another field.
 	known := []string{
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",

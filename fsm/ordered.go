@@ -9,14 +9,14 @@ type OrderedSends struct{ Sends []Command }
 // Sent is an accepted item of an [OpSendInOrder].
 type Sent struct {
 	ID        MessageID
-	Duplicate bool // the key was remembered, and ID is that of the original message
+	Duplicate bool // the deduplication key was already known, and ID identifies the original message
 }
 
-// SendInOrder returns a command that applies sends in order and stops at the first one that
-// is refused, so no message overtakes its predecessor. Use [Result.Item] for the outcomes.
+// SendInOrder returns a command that applies sends in order and stops at the first one that is refused, so
+// no message overtakes its predecessor. Use [Result.Item] for the outcomes.
 //
-// There must be 1 to [MaxOrderedSends] valid OpSend commands, all for the same queue or topic,
-// with at most [MaxPayloadBytes] together. Otherwise the whole command is invalid.
+// There must be 1 to [MaxOrderedSends] valid OpSend commands, all for the same queue or topic. Their
+// payloads must total at most [MaxPayloadBytes]. Otherwise the whole command is invalid.
 func SendInOrder(sends []Command) Command {
 	c := Command{Op: OpSendInOrder, Ordered: &OrderedSends{sends}}
 	if len(sends) > 0 {

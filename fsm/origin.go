@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// Origin says where and why a message failed before it was moved to its queue. If the message fails and is
-// moved again, it gets a new origin. Since [FirstOrigins], a dead letter is an exception, and keeps its first
-// origin. An Origin is never modified.
+// Origin records where and why a message failed before it was moved to its current queue. If the message
+// fails and is moved again, it gets a new origin. Since [FirstOrigins], a message that was dead-lettered
+// keeps its first origin instead. An Origin is never modified.
 type Origin struct {
 	Queue      string // the queue's name
 	FailedAtMs int64  // 0 if unknown
@@ -19,8 +19,9 @@ type Origin struct {
 	ID          MessageID `json:",omitzero"`  // the id in the queue where it failed
 	CreatedAtMs int64     `json:",omitempty"` // the creation time in that queue
 
-	// DeadLettered says that the message's last move was an [OpDeadLetter]. Receives and FirstReceivedAtMs are set
-	// only in that case. They accumulate over a chain of dead-letter queues.
+	// DeadLettered says that the message's last move was an [OpDeadLetter]. Receives and FirstReceivedAtMs are
+	// set only in that case. If the message passes through several dead-letter queues, both fields cover all
+	// of its earlier queues.
 	DeadLettered      bool   `json:",omitempty"`
 	Receives          uint32 `json:",omitempty"` // the number of deliveries before the move
 	FirstReceivedAtMs int64  `json:",omitempty"` // 0 if unknown
@@ -63,7 +64,7 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 	if deadLetter {
 		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, uint32(x.retries)+1, x.firstReceivedMs
 		if x.failure() == FailedByExpiry {
-			o.Receives-- // It failed by expiry, not by a delivery.
+			o.Receives-- // The message failed because its retention ended, so there is no final delivery to count.
 		}
 		if was != nil {
 			o.Receives += min(was.Receives, math.MaxUint32-o.Receives)

@@ -2,14 +2,14 @@ package fsm
 
 import "encoding/binary"
 
-// Patch changes the settings named in Set and leaves the others.
+// Patch changes the settings named in Set, and leaves all other settings unchanged.
 type Patch struct {
 	Set Field
 	To  Settings
 }
 
-// FullPatch returns the patch that gives a new queue the settings s. It leaves out unused
-// settings that came after [BaseVersion], so that older nodes can read it.
+// FullPatch returns the patch that gives a new queue the settings s. It leaves out each setting that was
+// introduced after [BaseVersion] and is zero in s, so that older nodes can read the patch.
 func FullPatch(s Settings) Patch {
 	p := Patch{Set: baseFields, To: s}
 	for _, setting := range settingTable {
@@ -23,7 +23,8 @@ func FullPatch(s Settings) Patch {
 // Valid reports whether every setting that the patch carries is within its bounds.
 func (p Patch) Valid() bool { return p.Set == 0 || p.validValues() }
 
-// validValues is separate because it copies the patch to the heap, and most commands have none.
+// validValues checks the values in a patch that is not empty. It is separate from [Patch.Valid] because it
+// copies the patch to the heap, and most commands have an empty patch.
 func (p Patch) validValues() bool {
 	for setting := range p.Set.Settings() {
 		valid := true
@@ -79,12 +80,12 @@ func (d *decoder) patch() Patch {
 	return p
 }
 
-// AppendSettings appends the values of the settings that version v introduced, as the log
-// encodes them. Version 0 selects those of the first release.
+// AppendSettings appends the values of the settings that version v introduced, as the log encodes them.
+// Version 0 selects the settings of the first release.
 func AppendSettings(dst []byte, s Settings, v Version) []byte { return s.append(dst, introducedBy(v)) }
 
-// DecodeSettings reads what [AppendSettings] wrote into s, and returns the rest of data. The
-// error is [ErrMalformed].
+// DecodeSettings decodes the output of [AppendSettings] into s, and returns the rest of data. The error is
+// [ErrMalformed].
 func DecodeSettings(data []byte, s *Settings, v Version) (rest []byte, err error) {
 	d := decoder{b: data}
 	d.settings(s, introducedBy(v))

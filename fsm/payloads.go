@@ -5,22 +5,23 @@ import (
 	"slices"
 )
 
-// stored holds the length and checksum of a message's stored text, which is its payload with any trace context
-// and envelope in front. The state hash includes only these two numbers, so it is the same whether the text is
-// in memory or on disk.
+// stored holds the length and checksum of a message's stored text. The stored text is the payload,
+// preceded by any trace context and envelope. The state hash includes only these two numbers, so the hash
+// is the same whether the text is in memory or on disk.
 type stored struct {
 	bytes uint32 // the length of envelope and payload, plus the flags below
-	sum   uint32 // the checksum of all that is stored
+	sum   uint32 // the checksum of the whole stored text
 }
 
-// Flags in the length of a payload, which say what is stored in front of it, in this order.
+// These flags in stored.bytes say whether a trace context and an envelope precede the payload. The trace
+// context comes first.
 const (
 	traced    = 1 << 31
 	enveloped = 1 << 30
 )
 
-// storedAs returns the description of a text with the given length and checksum, which include
-// any trace context.
+// storedAs describes a stored text. The arguments bytes and sum are the length and checksum of the whole
+// text, including any trace context.
 func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
@@ -69,18 +70,18 @@ type run struct {
 	epoch uint64
 	first uint64   // the number of the first message
 	atMs  int64    // when the first message was created
-	after []uint16 // the message numbers as offsets from first; may include removed messages
+	after []uint16 // the message numbers as offsets from the field first; may include removed messages
 	left  int      // how many of the messages still exist
 	bytes uint64   // the size of the remaining payloads
 
 	texts []string // set while the run is in memory
 	place Place    // nil while the run is in memory
 	at    int64    // the offset of the run in its place
-	ends  []uint32 // the end of each payload, relative to at
+	ends  []uint32 // the offset at which each payload ends, relative to the start of the run
 }
 
-// noRun is the empty run that all queues share. Its epoch is that of no machine, so it is always copied instead
-// of changed.
+// noRun is the empty run that all queues share. No machine has its epoch, so a machine always copies it
+// instead of changing it.
 var noRun = new(run)
 
 // textOverhead is the approximate overhead of a payload in memory.
@@ -114,7 +115,7 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	p.last = r
 }
 
-// pushPlaced is like push, for a payload that is in a place.
+// pushPlaced is like [payloads.push], for a payload that is stored in a [Place].
 func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	if p.last.left > 0 {
 		p.full.set(p.last.first, p.last)
@@ -132,7 +133,8 @@ func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	p.size.Placed += uint64(x.Bytes)
 }
 
-// remove forgets the payload of a removed message. The callback reports whether another message still exists.
+// remove forgets the payload of a removed message. The exists callback reports whether the message with a
+// given number is still stored.
 func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bool) {
 	was := p.run(number)
 	r := p.own(was)
@@ -149,15 +151,16 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // The first run is usually about to be consumed anyway.
+	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the first run, because it is usually about to be consumed.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
 	}
 }
 
-// thinned returns a copy of r without the entries of removed messages. A message that outlives its neighbors
-// would otherwise keep all their entries in memory, and [Machine.Reserve] does not account for that.
+// thinned returns a copy of r without the entries of removed messages. Without this step, a message that
+// outlives its neighbors would keep all their entries in memory. [Machine.Reserve] does not account for
+// that memory.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil
@@ -174,14 +177,14 @@ func (r *run) thinned(exists func(number uint64) bool) *run {
 	return &c
 }
 
-// own returns r, or a copy if an image may hold r.
+// own returns a version of r that the caller may change. It copies r if an image may share it.
 func (p *payloads) own(r *run) *run {
 	if r.epoch == p.epoch {
 		return r
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // In a placed run, only the counts change.
+	if r.place == nil { // A run in a [Place] can share its slices, because only its counts change.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c
@@ -197,7 +200,7 @@ func (p *payloads) run(number uint64) *run {
 	return p.last
 }
 
-// index returns the index of a message number in the run.
+// index returns the position of a message in the run.
 func (r *run) index(number uint64) int {
 	distance := number - r.first
 	if distance < uint64(len(r.after)) && uint64(r.after[distance]) == distance {

@@ -48,7 +48,7 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	}
 }
 
-// This test compares payloads with a map. It also checks the copies that images hold.
+// This test compares the [payloads] type with a map. It also checks the copies that images hold.
 func TestPayloadsAreLikeAMap(t *testing.T) {
 	type pair struct {
 		payloads
@@ -110,7 +110,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // Their runs now belong to another machine.
+				images = nil // Drop the images, because their runs now belong to another machine.
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },

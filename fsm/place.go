@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Place stores payloads that were moved out of memory. It must stay readable for as long as
-// anything refers to it. The machine never reads it; callers do, with [Result.Load].
+// Place stores payloads that were moved out of memory. It must stay readable for as long as anything
+// refers to it. The machine never reads from a Place. Its callers do that with [Result.Load].
 type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }
@@ -54,12 +54,13 @@ type Placed struct {
 	layout stored // says what is stored in front of the payload
 }
 
-// Matches reports whether b is the payload.
+// Matches reports whether b has the length and checksum of the payload.
 func (p *Placed) Matches(b []byte) bool {
 	return len(b) == int(p.Bytes) && crc32.Checksum(b, castagnoli) == p.Sum
 }
 
-// check verifies the result of a read that began at the payload.
+// check verifies the bytes and the error of a read that started at the payload's offset. It returns an
+// [*UnreadError] unless b begins with the intact payload.
 func (p *Placed) check(b []byte, err error) error {
 	switch {
 	case len(b) < int(p.Bytes) && err != nil:
@@ -74,7 +75,8 @@ func (p *Placed) check(b []byte, err error) error {
 	return &UnreadError{err}
 }
 
-// text is like check, but also returns the payload, and notifies the place of a failure.
+// text is like [Placed.check], but also returns the payload. If the check fails, it notifies a
+// [RepairablePlace].
 func (p *Placed) text(b []byte, err error) (string, error) {
 	if err := p.check(b, err); err != nil {
 		if place, ok := p.In.(RepairablePlace); ok {
@@ -116,9 +118,9 @@ func (r *Result) Loaded() bool {
 	return r.placed == nil
 }
 
-// Load reads the payloads of the result that are not in memory, which are empty until then. It
-// blocks on the disk, and needs no lock. It reads as many as it can, and returns an
-// [*UnreadError] for one of the others.
+// Load reads the result's payloads that are not in memory. Those payloads are empty until Load is called.
+// It blocks on the disk, and needs no lock. If some payloads cannot be read, Load still reads the rest,
+// and returns an [*UnreadError] for the first failure.
 func (r *Result) Load() error {
 	failure := load(&r.Trace, &r.Envelope, &r.Payload, &r.placed)
 	for left := r.Deliveries; len(left) > 0; {
@@ -128,9 +130,9 @@ func (r *Result) Load() error {
 	return failure
 }
 
-// loadTogether loads the first delivery's payload and those that directly follow it in its
-// place, with a single read. Messages that were sent together are usually adjacent. It returns
-// how many deliveries it handled.
+// loadTogether loads the payload of the first delivery. With the same read, it also loads the following
+// deliveries whose payloads are adjacent in the [Place]. Messages that were sent together are usually
+// adjacent. It returns how many deliveries it handled.
 func loadTogether(all []Delivery) (n int, err error) {
 	first := all[0].placed
 	if first == nil {
@@ -181,8 +183,8 @@ func (a *Answer) Unread() []Stored {
 	return []Stored{{a.Messages[0].ID, *a.placed}}
 }
 
-// Supply completes the result with other copies of its unread payloads. It ignores a copy
-// that does not match.
+// Supply fills in the payloads that [Result.Load] could not read, using copies that the caller obtained
+// elsewhere. It ignores a copy whose length or checksum does not match.
 func (r *Result) Supply(copies map[MessageID][]byte) {
 	supply(&r.Trace, &r.Envelope, &r.Payload, &r.placed, copies[r.ID])
 	for i := range r.Deliveries {
@@ -205,9 +207,10 @@ func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Pla
 	}
 }
 
-// Withhold takes the messages with unread payloads out of a receive's result, and returns their
-// leases. It also takes out the messages that may follow one of them in an ordered group. If no
-// message is left, the result becomes [CodeEmpty].
+// Withhold removes the messages whose payloads could not be read from a receive's result, and returns
+// their leases as the first list. It also removes the messages that may follow such a message in an
+// ordered group, and returns their leases as the second list. If no message is left, the result becomes
+// [CodeEmpty].
 func (r *Result) Withhold() (unread, behind []Token) {
 	lease := func(id MessageID, moves uint32) Token {
 		return Token{Sort: Lease, Queue: id.Queue, Message: id.Message, Moves: moves}
@@ -215,8 +218,9 @@ func (r *Result) Withhold() (unread, behind []Token) {
 	if r.placed != nil {
 		unread = append(unread, lease(r.ID, r.Moves))
 	}
-	// The messages of a group are consecutive in a result. The group of an unread message is unknown, because its
-	// envelope is unread too. It is therefore assumed to be the group of the next message.
+	// The messages of a group are consecutive in a result. The group of an unread message is unknown, because
+	// its envelope could not be read either. The loop therefore assumes that an unread message belongs to the
+	// same group as the next message.
 	kept, afterUnread, blocked := r.Deliveries[:0], false, ""
 	for _, d := range r.Deliveries {
 		if d.placed != nil {
@@ -239,12 +243,12 @@ func (r *Result) Withhold() (unread, behind []Token) {
 // firstRead is how much a [PlaceReader] reads when it starts at a new position.
 const firstRead = 32 << 10
 
-// PlaceReader reads payloads from places. It reads further ahead the longer the reads are
-// sequential.
+// PlaceReader reads payloads from a [Place] through a buffer. Its read-ahead grows as long as the reads
+// are sequential.
 type PlaceReader struct {
 	in   Place
 	at   int64
-	data []byte // the buffered bytes, starting at the offset at
+	data []byte // the buffered bytes; the field above is their offset in the place
 }
 
 // Read returns a payload. The error is an [*UnreadError].
@@ -260,7 +264,7 @@ func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	return b[:p.Bytes], nil
 }
 
-// from returns the bytes of the place from the start of a payload on.
+// from returns the contents of the payload's [Place], starting at the payload's offset.
 func (r *PlaceReader) from(p *Placed) ([]byte, error) {
 	start := p.At - r.at
 	if r.in == p.In && start >= 0 && start+int64(p.Bytes) <= int64(len(r.data)) {

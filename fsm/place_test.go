@@ -11,8 +11,8 @@ import (
 // pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut imitates a node that spills and compacts payloads. It moves every nth run of spilled payloads to a
-// new place. It then spills the runs that are still in memory, except for every nth.
+// moveOut imitates a node that compacts and spills payloads. It first moves every nth spilled run to a new
+// place. It then spills the runs that are still in memory, but skips every nth of them.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {
@@ -68,7 +68,7 @@ func TestDamagedPayloadIsNeverDelivered(t *testing.T) {
 	}
 }
 
-// PayloadSizes follows payloads as they are spilled, and as their queue is deleted.
+// PayloadSizes stays correct when payloads are spilled, and when their queue is deleted.
 func TestPayloadSizes(t *testing.T) {
 	r := newRig(t)
 	r.create("q", nil)

@@ -1,15 +1,16 @@
 package fsm
 
-// Publication identifies the publish that a message is a copy of. The message keeps it when it is moved.
+// Publication identifies the publish to a topic that created a message. The message keeps its Publication
+// when it is moved.
 //
-// It is stored beside the message and not in its [Envelope]. The stored text of a copy therefore equals the
-// text in the log entry, from which a node can repair a damaged payload.
+// The Publication is stored beside the message and not in its [Envelope]. The message's stored text
+// therefore equals the text in the log entry, so a node can repair a damaged payload from its log.
 type Publication struct {
 	Topic       string
 	ID          MessageID // the publish id: the topic's number and the number of the publish
 	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
 
-	// These are derived from the rest of the state, and are zero in a [MessageRecord].
+	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].
 	AtMs     int64    // the time of the publish
 	StableID StableID // the publish id in a form that differs between clusters
 }
@@ -18,7 +19,7 @@ type Publication struct {
 // parts of the publish id, and SNSEnvelope. Each row also points to the topic's name.
 type copies = table[[4]uint64, *string]
 
-// copyOf is the stored part of a [Publication].
+// copyOf holds the fields of a [Publication] that the machine stores.
 type copyOf struct {
 	topic       *string
 	id          MessageID
@@ -54,7 +55,8 @@ func (q *queue) removeCopy(number uint64) {
 	}
 }
 
-// recordedPublication returns the stored part of a message's publication, or nil if it has none.
+// recordedPublication returns the fields of a message's [Publication] that a snapshot stores, or nil if
+// the message has no Publication.
 func (q *queue) recordedPublication(number uint64) *Publication {
 	if q.copies.Len() == 0 {
 		return nil
@@ -66,7 +68,7 @@ func (q *queue) recordedPublication(number uint64) *Publication {
 	return &Publication{Topic: *c.topic, ID: c.id, SNSEnvelope: c.snsEnvelope}
 }
 
-// publication returns nil for a message that was sent to a queue.
+// publication returns a message's [Publication], or nil if the message was sent directly to a queue.
 func (q *queue) publication(number uint64, x *message) *Publication {
 	p := q.recordedPublication(number)
 	if p != nil {

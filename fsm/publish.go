@@ -5,22 +5,23 @@ import (
 	"strings"
 )
 
-// MaxCopiesBytes limits the size of all copies of one publish together.
+// MaxCopiesBytes limits the total size of the copies of one published message in all subscribed queues.
 const MaxCopiesBytes = 32 << 20
 
 // Route tells the machine which subscriptions of a topic get a message. The node that accepts the publish
-// evaluates the filters. The machine therefore parses no JSON, and a bug fix in the matching code cannot make
-// nodes diverge. A nil Route equals the zero value, which fits a topic without filters.
+// evaluates the filters. The machine therefore parses no JSON, and a bug fix in the matching code cannot
+// make nodes diverge. A nil Route is equivalent to the zero value, which is the route for a topic without
+// filters.
 type Route struct {
 	Filters  FilterVersion // the filters that were evaluated
 	Excluded []uint64      // the numbers of the subscriptions whose filters do not match, in ascending order
 	Delays   []QueueDelay  // sorted by queue
 }
 
-// FilterVersion identifies the filters of a topic at one time. It is zero if there are none.
+// FilterVersion identifies the filters of a topic at one time. It is zero if the topic has no filters.
 type FilterVersion struct{ Topic, Revision uint64 }
 
-// QueueDelay replaces [Command.DelaySeconds] for the copy in one queue.
+// QueueDelay overrides [Command.DelaySeconds] for the copy of a published message that goes to one queue.
 type QueueDelay struct {
 	Queue   string
 	Seconds uint32
@@ -86,8 +87,9 @@ func (q *queue) filterVersion() FilterVersion {
 	return FilterVersion{q.number, q.topic.filterRevision}
 }
 
-// routeIsStale reports whether the topic's filters have changed since the route of a publish was computed. The
-// machine checks this before anything else, so that the command has no effect at all and can be proposed again.
+// routeIsStale reports whether the topic's filters have changed since the command's [Route] was computed.
+// The machine checks this before anything else, so that a stale command has no effect at all and can be
+// proposed again.
 func (m *Machine) routeIsStale(c *Command) bool {
 	t, ok := m.peekTopic(c.Spool, c.Topic)
 	if !ok {
@@ -99,7 +101,8 @@ func (m *Machine) routeIsStale(c *Command) bool {
 	return c.route().Filters != t.filterVersion()
 }
 
-// targets returns how many queues would get a copy of a publish to the topic t, and the last one.
+// targets returns how many queues would get a copy of a message that is published to the topic t. It also
+// returns the last of those queues.
 func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last *queue) {
 	for i := range t.topic.subscriptions {
 		s := &t.topic.subscriptions[i]
@@ -113,8 +116,8 @@ func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last
 	return count, last
 }
 
-// checkCopies returns the number of copies that a publish to the topic t would store, and
-// whether the topic allows that.
+// checkCopies returns the number of copies that a publish to the topic t would store. The result is a
+// rejection if the topic does not allow those copies.
 func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	copies, _ := m.targets(t, c, m.nowMs)
 	switch {
@@ -126,8 +129,8 @@ func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	return copies, Result{}
 }
 
-// fanOut stores the copies of an accepted publish, which share one text in memory. It returns
-// the numbers of their queues.
+// fanOut stores a copy of a published message in each target queue, and returns the numbers of those
+// queues. The copies share one text in memory.
 func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, payload stored) (targets []uint64) {
 	sp, _ := m.spools.Get(t.spool)
 	for i := range t.topic.subscriptions {
@@ -159,7 +162,7 @@ func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, paylo
 	return targets
 }
 
-// mergeTargets adds the targets of another publish to all, unless they are there already.
+// mergeTargets returns the union of two lists of queue numbers. It appends to the first list.
 func mergeTargets(all, more []uint64) []uint64 {
 	if slices.Equal(all, more) {
 		return all

@@ -3,8 +3,8 @@ package fsm
 // QueueState is the lifecycle state of a queue.
 type QueueState uint8
 
-// The states. Numbers are part of the snapshot format. A forced deletion removes the whole
-// queue in one log entry, so it needs no state.
+// The queue states. Their numeric values are part of the snapshot format. There is no state for a forced
+// deletion, because that removes the whole queue in one log entry.
 const (
 	QueueActive   QueueState = 1
 	QueueDraining QueueState = 2 // accepts no sends, and is deleted after its last message
@@ -37,14 +37,15 @@ type QueueInfo struct {
 type Totals struct {
 	Added, Acked, Nacked, Released, Failed, Discarded, Expired uint64
 
-	// DeadLettered counts moves to the dead-letter queue. Like every move, they also count as Discarded.
+	// DeadLettered counts the moves to the dead-letter queue. Like every move, such a move also counts as
+	// Discarded.
 	DeadLettered uint64 `json:",omitempty"`
-	// FailedByExpiry counts the messages that [Settings.DeadLetterExpired] kept from deletion.
-	// They also count as Failed, but not as Expired.
+	// FailedByExpiry counts the messages that failed at the end of their retention because
+	// [Settings.DeadLetterExpired] was set. They also count as Failed, but not as Expired.
 	FailedByExpiry uint64 `json:",omitempty"`
 }
 
-// Stats of a queue, or the sum over a spool's queues.
+// Stats holds the statistics of a queue, or their sum over a spool's queues.
 type Stats struct {
 	Total, DataBytes                               uint64
 	Delayed, Visible, Pending, Failed, Unavailable uint64
@@ -53,10 +54,10 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; a sum has the earliest
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; a sum has the earliest
-	AsOf                                           Point  `json:",omitzero"` // the point of these stats, for opening a job; not set in a sum
+	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, for opening a job; not set in a sum
 
-	// These are set since [DeliveryOptions]. A time is 0 if there is none. A sum has the earliest
-	// of each time, but the latest LastReceiveMs.
+	// The following fields are set since [DeliveryOptions]. A time is 0 if it does not apply. A sum over
+	// several queues has the latest LastReceiveMs, and the earliest value of each other time.
 	Groups             uint64 `json:",omitempty"` // groups with a stored message
 	ReadyGroups        uint64 `json:",omitempty"` // groups whose head is visible
 	FailedGroups       uint64 `json:",omitempty"` // groups whose head has failed
@@ -65,16 +66,17 @@ type Stats struct {
 	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
 	LastReceiveMs      int64  `json:",omitempty"` // when a message was last granted
 
-	// Exhausted counts the failed messages whose last lease expired, since [VisibilityTimeouts].
+	// Exhausted counts the messages that failed because their last lease expired. It is set since
+	// [VisibilityTimeouts].
 	Exhausted uint64 `json:",omitempty"`
 
-	// Tenants counts the named tenants that have a message. QuietSinceMs is since when a tenant with a visible
-	// message and no lease has been waiting, for the tenant that has waited longest. Both are 0 in a queue without
-	// named tenants.
+	// Tenants counts the named tenants that have a message. QuietSinceMs is when the longest-waiting quiet
+	// tenant began to wait. A tenant is quiet if it has a visible message but no lease. Both fields are 0 in a
+	// queue without named tenants.
 	Tenants      uint64 `json:",omitempty"`
 	QuietSinceMs int64  `json:",omitempty"`
 
-	// WaitingConsumers counts long polls. They are not replicated, so the leader fills it in.
+	// WaitingConsumers counts long polls. Long polls are not replicated, so the leader fills in this field.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
 
@@ -97,17 +99,18 @@ type MessageInfo struct {
 	VisibleAtMs      int64 // if delayed or visible
 	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
 	ExpiresAtMs      int64
-	FailedAtMs       int64        `json:",omitempty"` // if failed since [FailureCauses]
+	FailedAtMs       int64        `json:",omitempty"` // if the message has failed; set since [FailureCauses]
 	Failure          Failure      `json:",omitempty"`
 	Origin           *Origin      `json:",omitempty"`
 	Reason           string       `json:",omitempty"` // the latest failure reason
 	Publication      *Publication `json:",omitempty"`
 }
 
-// Failure is why a message has failed. Numbers are part of the snapshot format.
+// Failure is why a message has failed. The numeric values are part of the snapshot format.
 type Failure uint8
 
-// The reasons. A message that failed by the rules before [FailureCauses] has none.
+// The reasons for a failure. A message that failed before the cluster adopted [FailureCauses] has no
+// reason.
 const (
 	FailedByCall  Failure = 1 // its consumer failed it
 	FailedByNack  Failure = 2 // it was nacked, and had no retry left
@@ -119,8 +122,8 @@ const (
 // QueryKind says what a [Query] asks for.
 type QueryKind uint8
 
-// The queries. Each comment lists the fields of [Query] that the query takes besides Kind and
-// Spool, and after the arrow the fields of [Answer] that it sets.
+// The kinds of query. In each comment, the names before the arrow are the fields of [Query] that the query
+// uses besides Kind and Spool. The names after the arrow are the fields of [Answer] that it sets.
 const (
 	QueryQueue    QueryKind = 1 // Queue -> Queues[0] without Stats
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
@@ -165,17 +168,17 @@ type Query struct {
 	State        MessageState
 	Token        Token
 	Document     DocumentKind
-	Name         string // of a document or a tenant, or the id of a job
+	Name         string // the name of a document or a tenant, or the id of a job
 
 	Message MessageID   `json:",omitzero"`
 	Key     Fingerprint `json:",omitzero"`
 	Topic   string      `json:",omitempty"`
 
-	// Largest lists the tenants with the most waiting messages first, and ignores After.
+	// Largest makes QueryTenants list the tenants with the most waiting messages first. After is then ignored.
 	Largest bool `json:",omitempty"`
 
-	// Abandoned reports whether the caller has stopped waiting. The query then ends early with
-	// an incomplete answer. It may be nil.
+	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
+	// an incomplete answer. Abandoned may be nil.
 	Abandoned func() bool `json:"-"`
 }
 

@@ -9,26 +9,26 @@ type queue struct {
 	name        string
 	uid         string
 	createdAtMs int64
-	identity    digest // of the fields above
+	identity    digest // the digest of the fields above
 	rules       Version
 	state       QueueState
 	settings    Settings
 	nextMessage uint64
 	ids         IDSpace
-	rateMicros  int64 // see allowance
+	rateMicros  int64 // when the rate limit's bucket is full again; see [queue.allowance]
 	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
 	totals      Totals
 
 	messages    messages
 	payloads    payloads
-	leases      timeline // pending messages by lease expiry, if their lease expires
-	late        timeline // waiting messages whose retention starts after their creation, by that start
+	leases      timeline // pending messages whose lease can expire, ordered by that expiry
+	late        timeline // waiting messages whose retention starts later than their creation, ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
 	soonest     uint64   // where firstKeptFromCreation resumes its search
 	claims      claims
 	invocations invocations
 	jobs        jobs
-	pending     timeline // leased messages by the start of their retention
+	pending     timeline // leased messages, ordered by the start of their retention
 	dataBytes   uint64
 	content     uint64 // sum of the messages' digests
 
@@ -41,9 +41,9 @@ type queue struct {
 	tenants tenants
 	keyed   keyedLeases
 
-	exhausted  timeline // messages that failed because a lease expired, by when they failed
-	failures   timeline // the other failed messages that can be dead-lettered now, by when they failed
-	failedKept timeline // failed messages by the start of their retention
+	exhausted  timeline // messages that failed because a lease expired, ordered by failure time
+	failures   timeline // the other failed messages that can be dead-lettered now, ordered by failure time
+	failedKept timeline // failed messages, ordered by the start of their retention
 
 	changes        uint64 // see [Point]
 	lastReceiveMs  int64
@@ -67,7 +67,7 @@ type queueCounts struct {
 	payloads  PayloadSizes
 	reserve   int64
 	works     bool  // it has a running job, or dead letters to move
-	expiresMs int64 // the next end of retention, if it may unblock a group or free a tenant's slot
+	expiresMs int64 // when the next message expires, if that may unblock a group or let a tenant get another lease
 }
 
 // timed pairs the number of a message or a queue with a time.
@@ -168,11 +168,11 @@ func (q *queue) digest() uint64 {
 	return uint64(h)
 }
 
-// Every change of a message goes through insert, replace or remove, which maintain the indexes,
-// the counts and the content digest.
+// Every change of a message goes through [queue.insert], [queue.replace] or [queue.remove]. These methods
+// maintain the indexes, the counts and the content digest.
 
-// insert adds a message with its stored text or, if placed is not nil, with the location of
-// that text. An empty tenant is the unnamed one.
+// insert adds a message with its stored text. If placed is not nil, it records the location of the text
+// instead. The tenant is empty for a message without a tenant.
 func (q *queue) insert(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
 	if tenant != "" {
 		x.tenant = q.tenants.add(tenant, number, &x)
@@ -196,7 +196,8 @@ func (q *queue) replace(number uint64, old, x message) message {
 	return q.replaceGranted(number, old, x, 0)
 }
 
-// replaceGranted is like replace. If the change is a grant, grantedMs is its time.
+// replaceGranted is like [queue.replace]. If the change grants a lease, grantedMs is the time of the
+// grant.
 func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) message {
 	x = q.kept(old, x)
 	q.unindex(number, old)
@@ -214,13 +215,14 @@ func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) m
 	return x
 }
 
-// change is like replace, for a change by a command rather than an expiry.
+// change is like [queue.replace], but for a change that a command causes rather than an expiry.
 func (q *queue) change(number uint64, old, x message) {
 	q.countChange(&x)
 	q.replace(number, old, x)
 }
 
-// countChange numbers a change of a message, so that a job can tell whether it came after the job's [Point].
+// countChange gives a sequence number to a change of a message, so that a job can tell whether the change
+// came after the job's [Point].
 func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -228,7 +230,8 @@ func (q *queue) countChange(x *message) {
 	}
 }
 
-// remove deletes a message. Its successor in a group can be ready from atMs on.
+// remove deletes a message. If the message belongs to a group, the group's next message becomes ready no
+// earlier than atMs.
 func (q *queue) remove(number uint64, x message, atMs int64) {
 	if x.group != nil {
 		if head, successor := q.groups.remove(number, &x, atMs, &q.messages); successor.state == StateFailed {
@@ -296,9 +299,9 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
-// remember claims a free key for a message. If the key still has an expired claim, that claim stays until the
-// sweep reaches it. Before [SparingSweeps], the expired claim was removed first, together with all older
-// claims, which can be millions.
+// remember claims an unused deduplication key for a message. If the key still has an expired claim, that
+// claim stays until the sweep reaches it. Before [SparingSweeps], this method first removes the expired
+// claim and all older claims, of which there can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
 		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {
@@ -308,9 +311,9 @@ func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	q.claims.add(claim{key: key, message: number, atMs: nowMs})
 }
 
-// resume advances log time after an outage. It also restarts the windows of the keys and receipts that the last
-// entries before the outage created. Their senders could not retry during the outage, so those windows must not
-// run out because of it.
+// resume advances log time after an outage. It also restarts the windows of the keys and receipts that the
+// last entries before the outage created. The clients that sent those entries could not retry during the
+// outage, so the outage must not count toward their windows.
 func (m *Machine) resume(c *Command) Result {
 	was := m.nowMs
 	if m.nowMs = max(was, c.AtMs); m.nowMs == was {
@@ -318,7 +321,7 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		fromMs -= MaxOverlapMs // This is less than any window, so no expired key comes back.
+		fromMs -= MaxOverlapMs // Every window is longer than MaxOverlapMs, so this revives no expired key.
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {

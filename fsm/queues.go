@@ -20,7 +20,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 		return r
 	}
 	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
-		m.sweepSpool(sp, nil) // A drained queue still counts until it is swept.
+		m.sweepSpool(sp, nil) // Sweep and check again, because a drained queue counts toward the limit until it is swept.
 		if uint64(sp.queues.Len()) >= limit {
 			return Result{Code: CodeQueueLimit, Max: limit}
 		}
@@ -51,7 +51,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	}
 	next := c.Patch.apply(q.settings)
 	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired {
-		q.sweep(m.nowMs, never) // First apply what was due under the old setting.
+		q.sweep(m.nowMs, never) // First apply the expiries that were due under the old setting.
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
 		q.clearKeys()
@@ -98,8 +98,9 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// purge discards a queue's messages and keys. It visits only the messages with an overdue expiry. The totals
-// must count those as expired and not as discarded, whether or not the sweep has reached them.
+// purge discards a queue's messages and keys. It first applies the overdue expiries, so that the totals
+// count those messages as expired and not as discarded, however far the sweep has got. It does not visit
+// the other messages.
 func (m *Machine) purge(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {

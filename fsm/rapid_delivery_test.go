@@ -237,7 +237,8 @@ func (a *author) repeat(t *rapid.T) fsm.Command {
 	return c
 }
 
-// deliverySetup adopts version 27 or 28 and makes "b" the dead-letter queue of "a", which must exist.
+// deliverySetup returns commands that adopt version 27 or 28 and make "b" the dead-letter queue of "a".
+// The queue "a" must exist.
 func deliverySetup(t *rapid.T) []fsm.Command {
 	p := fsm.Patch{Set: fsm.FieldDeadLetterQueue | fsm.FieldRetention | fsm.FieldMaxRetries | fsm.FieldRetryBackoff, To: fsm.Settings{
 		DeadLetterQueue:  "b",
@@ -257,8 +258,8 @@ func deliverySetup(t *rapid.T) []fsm.Command {
 	}
 }
 
-// TestDeliveryIsLikeTheModel concentrates on the features of versions 27 and 28, which it adopts in a
-// cluster that may already hold messages and jobs.
+// TestDeliveryIsLikeTheModel concentrates on the features of versions 27 and 28. The cluster may already
+// hold messages and jobs when it adopts one of these versions.
 func TestDeliveryIsLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)

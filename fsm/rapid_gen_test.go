@@ -23,7 +23,7 @@ func oneOf[T any](t *rapid.T, label string, values ...T) T {
 	return rapid.SampledFrom(values).Draw(t, label)
 }
 
-// seldom is true once in n times.
+// seldom returns true with a probability of 1 in n.
 func seldom(t *rapid.T, label string, n int) bool {
 	return rapid.IntRange(0, n-1).Draw(t, label) == n-1
 }
@@ -38,9 +38,9 @@ type author struct {
 	settled  []fsm.Command // repeatable settlements that succeeded
 	points   []fsm.Point   // the points of queues, as readers saw them
 	delivery bool          // concentrate on the features of version 27
-	adapter  bool          // among those, concentrate on the features for protocol adapters
+	adapter  bool          // within version 27, concentrate on the features for protocol adapters
 	topics   bool          // concentrate on topics
-	routes   []fsm.Route   // of earlier publishes
+	routes   []fsm.Route   // the routes of earlier publishes
 	tenants  bool          // concentrate on tenants
 }
 
@@ -175,8 +175,8 @@ func (a *author) spoolCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// op draws an operation. If that needs a message in a state that no message is in, op usually
-// picks an operation that leads to the state.
+// op draws an operation. If the operation needs a message in a certain state and there is no such message,
+// op usually picks an operation that produces one instead.
 func (a *author) op(t *rapid.T) fsm.Op {
 	op := oneOf(t, "op",
 		fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpSend, fsm.OpSend,
@@ -235,7 +235,7 @@ func delay(t *rapid.T) uint32 {
 	return oneOf[uint32](t, "delay", 0, 0, 0, 1, 2, 61)
 }
 
-// caps draws quotas that are mostly unlimited or almost reached.
+// caps draws quotas. Most of them are either unlimited or close to the current usage.
 func (a *author) caps(t *rapid.T) fsm.Caps {
 	sum := a.sum()
 	near := func(label string, used uint64) uint64 {
@@ -309,7 +309,8 @@ func breakSettingBound(t *rapid.T, s *fsm.Settings) {
 	}
 }
 
-// uid draws the uid for a deletion. It is usually empty, and otherwise that of some queue.
+// uid draws the uid for a command that deletes a queue. The uid is usually empty, and otherwise belongs to
+// some queue.
 func (a *author) uid(t *rapid.T) string {
 	if len(a.uids) == 0 || oneOf(t, "any uid", true, true, false) {
 		return ""

@@ -13,7 +13,7 @@ import (
 // jobCommand draws a command that opens, advances or stops a job.
 func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op = oneOf(t, "job op", fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpStopJob, fsm.OpAdoptRules)
-	if c.Op == fsm.OpAdoptRules { // Jobs need an adopted version.
+	if c.Op == fsm.OpAdoptRules { // Jobs work only after the cluster has adopted a version.
 		return fsm.AdoptRules(oneOf(t, "rules", fsm.Jobs, fsm.LastVersion), false)
 	}
 	c.Queue = queueName(t)

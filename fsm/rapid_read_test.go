@@ -22,10 +22,11 @@ func show(v any) string {
 	return zeroField.ReplaceAllString(string(b), "")
 }
 
-// zeroField matches the fields that would only make a failure harder to read.
+// zeroField matches JSON fields with a zero value, which would only clutter a failure message.
 var zeroField = regexp.MustCompile(`"\w+":(0|false|null|""|\[0(,0)*\]),`)
 
-// listings returns the given query for one page, and the queries that together list the whole state.
+// listings returns queries that together list the whole state. It also includes the given query, which
+// asks for a single page.
 func listings(page fsm.Query) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool, Limit: 1000},
@@ -45,8 +46,8 @@ func listings(page fsm.Query) []fsm.Query {
 	return slices.Concat(queries, documentListings(), topicListings(), tenantListings())
 }
 
-// lightQueries returns queries that can run on the live machine. They cover every queue, and
-// its first messages with current and wrong handles.
+// lightQueries returns queries that can run on the live machine. They read every queue, and inspect each
+// queue's first messages with both valid and invalid handles.
 func lightQueries(m *model.Model) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "missing"},
@@ -125,9 +126,9 @@ func compareLightReads(t *rapid.T, s *subject, m, later *model.Model) {
 // receives describes what receives from a queue would return now.
 type receives struct {
 	first    fsm.Code
-	received int     // how many succeed in a row, up to a limit
+	received int     // how many receives succeed in a row, up to a limit
 	grouped  bool    // the queue has groups
-	limited  bool    // the queue has a limit for tenants
+	limited  bool    // the queue limits the leases per tenant
 	laterMs  []int64 // the due times at which a first receive would have a different outcome
 }
 
@@ -161,12 +162,14 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	if got.Code != want.first && (got.Code != fsm.CodeOK || want.first != fsm.CodeEmpty) {
 		t.Fatalf("%s at %d ms: a receive from %q gives %d; Receivable says %+v", s.name, nowMs, queue, want.first, got)
 	}
-	// Under a limit, the machine predicts only a lower bound. Each woken consumer then wakes the next.
+	// If the queue limits the leases per tenant, the machine predicts only a lower bound. One receive is
+	// enough, because each woken consumer wakes the next.
 	if want.limited {
 		want.received = min(want.received, 1)
 	}
-	// An expired message at the head of a group hides that the group is ready. The prediction may then be too low,
-	// because the first receive removes all such messages.
+	// If the head of a group has expired but is not swept yet, the machine cannot see that the group is ready.
+	// Its prediction may then be too low. That is acceptable if it predicts at least one receive, because the
+	// first receive removes all such heads.
 	dueMs, due := s.m.NextDueMs()
 	if hidden := due && dueMs <= nowMs && want.grouped && got.Visible > 0; got.Visible < want.received && !hidden {
 		t.Fatalf("%s at %d ms: %q has %d to receive; Receivable says %+v", s.name, nowMs, queue, want.received, got)
@@ -181,7 +184,7 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 func checkNextDue(t *rapid.T, s *subject, m *model.Model) {
 	dueMs, ok := s.m.NextDueMs()
 	if ok && dueMs <= m.NowMs() {
-		return // A change of settings in the last batch made something overdue.
+		return // A settings change in the last batch made an expiry overdue.
 	}
 	state := func(m *model.Model) (totals fsm.Totals, settled [4]uint64) {
 		a := m.Read(fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Limit: 1})

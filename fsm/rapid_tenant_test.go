@@ -43,7 +43,7 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 	case fsm.OpSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
 		c = name(c)
 	case fsm.OpAckAndSend:
-		// Changing the tenant of a repeated settlement would turn it into a new one.
+		// Leave a repeated settlement unchanged, because a different tenant would make it a new settlement.
 		if !slices.Contains(a.settled, c) {
 			c = name(c)
 		}
@@ -57,8 +57,8 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 	return c
 }
 
-// tenantSetup returns the commands that give the queue "a" a limit and a backlog. Apply them after those of
-// deliverySetup.
+// tenantSetup returns the commands that give the queue "a" a lease limit per tenant and a backlog. Apply
+// them after the commands from deliverySetup.
 func tenantSetup(t *rapid.T) []fsm.Command {
 	cs := []fsm.Command{fsm.AdoptRules(fsm.Tenants, false), limitTenants("a", oneOf[uint32](t, "limit", 0, 1, 2))}
 	for range rapid.IntRange(0, 8).Draw(t, "backlog") {
@@ -80,8 +80,8 @@ func tenantListings() (queries []fsm.Query) {
 	return queries
 }
 
-// TestTenantsAreLikeTheModel starts on an earlier version, which must refuse tenants and whose
-// messages must then belong to the unnamed tenant.
+// TestTenantsAreLikeTheModel starts on a version that must refuse tenants. After the upgrade, the messages
+// from that version must belong to the unnamed tenant.
 func TestTenantsAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)
@@ -152,7 +152,8 @@ func (v view) loads(queue string) map[string]uint32 {
 	return loads
 }
 
-// grantable reports whether x is visible, is not blocked by its group, and has a free slot.
+// grantable reports whether x is visible, its group does not block it, and its tenant is below the lease
+// limit.
 func (v view) grantable(x seenMessage) bool {
 	limit := v.queues[x.queue].Settings.TenantConcurrency
 	return x.State == fsm.StateVisible && len(v.predecessors(x)) == 0 && (limit == 0 || v.loads(x.queue)[x.content.envelope.Tenant()] < limit)
@@ -182,7 +183,8 @@ func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// auditTenants checks the listings, and that no command but a receive gets around the limit.
+// auditTenants checks the tenant listings. It also checks that no command raises a tenant's number of
+// leases above the limit.
 func (a *auditor) auditTenants(before, after view) {
 	image := a.machine.m.ImageAt(after.atMs)
 	for name, q := range after.queues {

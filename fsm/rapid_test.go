@@ -19,8 +19,8 @@ import (
 // everything observable. -rapid.checks=N and -rapid.steps=N make them run longer, and
 // -rapid.seed=N repeats a run.
 
-// noSweep is a sweep limit that turns the sweep off. Each command of a batch raises the limit, so it must be
-// far below zero.
+// noSweep is a sweep limit that turns the sweep off. Each command of a batch raises the limit, so noSweep
+// must be far below zero.
 const noSweep = -1 << 30
 
 // subject is a machine under test. It keeps its sweep limit when it is restored.
@@ -78,8 +78,8 @@ func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
 	return decoded
 }
 
-// restored copies the machine through a snapshot, which verifies its hash against one computed
-// from scratch.
+// restored copies the machine through a snapshot. Restoring the snapshot checks the machine's hash against
+// a hash that is computed from scratch.
 func (s *subject) restored(t *rapid.T) *fsm.Machine {
 	var buf bytes.Buffer
 	if err := snapshot.Write(&buf, s.m.Image()); err != nil {
@@ -95,8 +95,8 @@ func (s *subject) restored(t *rapid.T) *fsm.Machine {
 // savedImage is an image that is checked later, or concurrently with the machine's next steps.
 type savedImage struct {
 	of     *subject
-	differ func() string // describes how the image differs from what is expected
-	beside chan string   // receives the result of differ, if that runs concurrently
+	differ func() string // describes how the image differs from the expected state
+	beside chan string   // receives the result of the differ function, if that function runs concurrently
 }
 
 // trial drives the model and the machines in lockstep.
@@ -104,8 +104,8 @@ type trial struct {
 	model    *model.Model
 	author   author
 	index    uint64
-	main     *subject   // sometimes restarted from a snapshot, and often imaged
-	twin     *subject   // like main, but never restarted or imaged while it runs
+	main     *subject   // is sometimes restarted from a snapshot, and often has images taken
+	twin     *subject   // like main, but has no restarts or images while it runs
 	subjects []*subject // all machines, including those that sweep differently
 	images   []savedImage
 }
@@ -125,8 +125,8 @@ func newTrial(t *rapid.T) *trial {
 	return r
 }
 
-// firstCommands returns commands that initialize a machine and create the queue "a". They
-// include a send that comes too early.
+// firstCommands returns commands that initialize a machine and create the queue "a". They begin with a
+// send that arrives before the initialization.
 func firstCommands() []fsm.Command {
 	return []fsm.Command{
 		{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "a"},
@@ -138,7 +138,7 @@ func firstCommands() []fsm.Command {
 	}
 }
 
-// batch draws a batch and applies it everywhere.
+// batch draws a batch and applies it to the model and to every machine.
 func (r *trial) batch(t *rapid.T) {
 	nextDueMs, ok := r.main.m.NextDueMs()
 	if !ok {
@@ -231,8 +231,9 @@ func reading(t *rapid.T, img *fsm.Image, want *model.Model) func() string {
 	return func() string { return readsDiffer(want, queries, img.Read) }
 }
 
-// writing saves a snapshot of the second image, which has the same content as the first. It returns a check
-// that writes the first image later, and reports if the two snapshots differ.
+// writing takes two images with the same content, and immediately writes a snapshot of the second. It
+// returns a function that writes a snapshot of the first image, and reports any difference between the two
+// snapshots.
 func writing(img, equal *fsm.Image) func() string {
 	var now bytes.Buffer
 	err := snapshot.Write(&now, equal)
@@ -325,8 +326,8 @@ func (r *trial) end(t *rapid.T) {
 	r.check(t)
 }
 
-// bulk draws many commands of one or two kinds, to cross limits and chunk boundaries that a few
-// commands never reach.
+// bulk draws many commands of one or two kinds, in order to cross limits and chunk boundaries that short
+// batches never reach.
 func (r *trial) bulk(t *rapid.T) {
 	b := fsm.Batch{NowMs: r.model.NowMs() + oneOf[int64](t, "step", 0, 0, 1, 500, 1_000, 5_000, 10_000, 59_000)}
 	for range rapid.IntRange(1, 2).Draw(t, "kinds") {
@@ -337,7 +338,7 @@ func (r *trial) bulk(t *rapid.T) {
 		}
 		first, stride := rapid.IntRange(0, 599).Draw(t, "first"), oneOf(t, "stride", 1, 1, 7)
 		groups := 0 // how many groups the sends are spread over
-		traced := 0 // Every nth send has a trace context, which needs an adopted version.
+		traced := 0 // If not 0, one in this many sends has a trace context. That needs an adopted version.
 		if oneOf(t, "adopt", false, false, true) {
 			b.Commands = append(b.Commands, fsm.AdoptRules(fsm.LastVersion, false))
 			traced = oneOf(t, "traced", 0, 1, 2)

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The first topic has the name of a queue.
+// topicNames are the topics that the generators use. The first topic has the same name as a queue.
 var topicNames = []string{"a", "t"}
 
 func topicName(t *rapid.T) string {
@@ -36,8 +36,8 @@ func topicListings() []fsm.Query {
 	}
 }
 
-// topicCommand draws a command that manages a topic or changes what a publish depends on, or any
-// other command. It turns most sends into publishes.
+// topicCommand draws a command for a test of topics. The command may manage a topic, change the state that
+// a publish depends on, or be any other command. Most sends are turned into publishes.
 func (a *author) topicCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool}
 	switch oneOf(t, "kind", "send", "any", "manage", "any", "send", "step", "any", "manage", "channel", "queue", "quotas", "repeat") {
@@ -74,7 +74,8 @@ func (a *author) topicCommand(t *rapid.T) fsm.Command {
 	return a.published(t, c)
 }
 
-// published turns a command that stores messages into a publish to a topic, in most cases.
+// published usually turns a command that stores messages into a publish to a topic. Otherwise it returns
+// the command unchanged.
 func (a *author) published(t *rapid.T, c fsm.Command) fsm.Command {
 	sends := []fsm.Op{fsm.OpSend, fsm.OpSendInOrder, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend}
 	if !slices.Contains(sends, c.Op) || c.Topic != "" || seldom(t, "to a queue", 6) {
@@ -93,8 +94,8 @@ func (a *author) published(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// route draws the result of evaluating the topic's filters for the command. It sometimes returns a route for
-// filters that the topic had earlier, which the machine must reject.
+// route draws the result of evaluating the topic's filters for the command. It sometimes returns a route
+// for an earlier version of the filters. The machine must reject such a route.
 func (a *author) route(t *rapid.T, c *fsm.Command) *fsm.Route {
 	route := new(fsm.Route)
 	for _, topic := range a.preview.Read(fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic}).Topics {
@@ -194,8 +195,8 @@ func topicSetup(t *rapid.T) []fsm.Command {
 	return setup
 }
 
-// TestTopicsAreLikeTheModel publishes in every way while subscriptions, filters, queues and
-// quotas change. It first tries topics in a cluster that may not have adopted them.
+// TestTopicsAreLikeTheModel uses every command that can publish, while subscriptions, filters, queues and
+// quotas change. Some runs first try topic commands before the cluster has adopted topics.
 func TestTopicsAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Read serves a query. A light query (see [Query.Light]) can run on the live machine as of
-// nowMs, concurrently with other readers, because it changes nothing. Other queries must run on
-// an [Image], in which no expiry is overdue.
+// Read serves a query. It changes nothing and applies no expiries. A light query (see [Query.Light]) can
+// run on the live machine as of nowMs, concurrently with other readers. Other queries must use
+// [Image.Read] on an image from [Machine.ImageAt], which first applies the due expiries that affect the
+// query. Other expiries may remain overdue in the image.
 func (m *Machine) Read(nowMs int64, q Query) Answer {
 	nowMs = max(nowMs, m.nowMs)
 	a := Answer{AppliedIndex: m.index}
@@ -70,8 +71,8 @@ func (m *Machine) readQueue(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// readQueues serves QueryQueues, and QueryStats, which also counts and sums over the whole
-// spool.
+// readQueues serves QueryQueues and QueryStats. For QueryStats, it also counts all queues of the spool and
+// sums their stats.
 func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
 	match, err := regexp.Compile(q.Match)
 	if err != nil || q.Limit < 1 {
@@ -139,7 +140,7 @@ func (q *queue) stats(nowMs int64) Stats {
 	return s
 }
 
-// deliveryStats fills in the stats that came with [DeliveryOptions].
+// deliveryStats fills in the stats that [DeliveryOptions] introduced.
 func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	due := func(first timed, ok bool) int64 {
 		if !ok || first.atMs > nowMs {

@@ -17,9 +17,9 @@ type TopicStats struct {
 	FilterRevision uint64
 	IDs            IDSpace // turns a publish id into the StableID of its [Publication]
 
-	// A listing leaves these out.
+	// QueryTopics leaves the following fields empty.
 	Metadata      Metadata           `json:",omitzero"`
-	Subscriptions []SubscriptionInfo `json:",omitempty"` // by the name of the queue
+	Subscriptions []SubscriptionInfo `json:",omitempty"` // sorted by queue name
 }
 
 // SubscriptionInfo describes a subscription.

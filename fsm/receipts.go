@@ -7,16 +7,17 @@ import (
 
 const repeatWindowMs = RepeatWindowSeconds * 1000
 
-// receipts remembers the repeatable settlements and the keyed receives of the last
-// [RepeatWindowSeconds], each by a fingerprint of the request. They belong to no queue, because
-// the last ack removes a draining queue.
+// receipts remembers the repeatable settlements and the keyed receives of the last [RepeatWindowSeconds].
+// Each is identified by a fingerprint of its request. Receipts are stored outside the queues, because the
+// last ack deletes a draining queue and the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
 	sent    tree[sentReceipt] // the messages that ack-and-sends appended
-	content uint64            // sum of the digests of sent
+	content uint64            // sum of the digests of the entries in the sent tree
 
-	// unpaid is the number of receipts that were added, minus one for each ack, discard or expiry that has freed
-	// memory since. Only [Machine.Ration] reads it. It is not replicated, and begins at 0 after a restore.
+	// unpaid counts the receipts whose memory has not been offset by freed memory. It rises by one for each
+	// new receipt, and falls by one for each ack, discard or expired receipt. Only [Machine.Ration] reads it.
+	// It is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 
@@ -33,7 +34,7 @@ func newReceipts() receipts {
 	return receipts{claims: newClaims(), sent: newTree(func(a, b sentReceipt) bool { return string(a.key[:]) < string(b.key[:]) })}
 }
 
-// image returns a copy to be saved, which stays as it is while r changes.
+// image returns a copy of r for a snapshot. Later changes to r do not affect the copy.
 func (r *receipts) image() receipts {
 	return receipts{r.claims.fork(true), r.sent.Copy(), r.content, r.unpaid}
 }
@@ -95,9 +96,10 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 	return r
 }
 
-// receiptKey identifies a settlement by its encoding in the log. A different operation on
-// the same lease finds no receipt, and so learns that the lease is stale. The trace context
-// and the route can differ between attempts, and a leader may omit the reason, so these are left out.
+// receiptKey identifies a settlement by its encoding in the log. A different operation on the same lease
+// therefore finds no receipt, and is rejected because the lease is stale. The key leaves out the trace
+// context and the route, because they can differ between attempts. It also leaves out the reason, because
+// a leader may omit it.
 func (c *Command) receiptKey() Fingerprint {
 	request := *c
 	request.Trace, request.Reason = TraceContext{}, ""
@@ -106,7 +108,8 @@ func (c *Command) receiptKey() Fingerprint {
 	return Fingerprint(sum[:])
 }
 
-// receiptKey identifies a receive key of this queue among all receipts.
+// receiptKey returns the key under which the machine stores the receipt for one of this queue's receive
+// keys.
 func (q *queue) receiptKey(receiveKey Fingerprint) Fingerprint {
 	b := append(make([]byte, 0, 32), byte(OpReceive))
 	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(b, q.number), receiveKey[:]...))

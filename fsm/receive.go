@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// receiveWork limits how many overdue messages the receives of one batch process. Beyond that
-// they find nothing for now, instead of stalling all other commands. Before [SparingSweeps],
-// the limit applied to each receive.
+// receiveWork limits how many overdue messages the receives of one batch process. Once the limit is
+// reached, the receives return no further messages, so that they do not stall all other commands. Before
+// [SparingSweeps], the limit applied to each receive.
 const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
@@ -39,8 +39,9 @@ func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 	return r
 }
 
-// grant appends at most count new leases to an empty slice. If the command's receive key already holds leases,
-// it appends those instead. If there are none, the result says why.
+// grant leases at most count messages and appends the deliveries to the given slice, which must be empty.
+// If the machine already knows the command's receive key, grant appends that key's live leases instead. If
+// it appends nothing, the result says why.
 func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Delivery, Result) {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -83,8 +84,8 @@ func (q *queue) granted(nowMs int64) Result {
 	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}}
 }
 
-// deliver leases at most count messages, within the queue's rate limit. The first is
-// delivered whatever its size, the others while they fit into the command's MaxBytes.
+// deliver leases at most count messages, within the queue's rate limit. It delivers the first message
+// regardless of its size. It delivers further messages only while the total fits into c.MaxBytes.
 func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever bool, work *int) []Delivery {
 	takesTurns := q.takesTurns()
 	if takesTurns && !q.applyOverdue(nowMs, work) {
@@ -93,7 +94,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
-		untilMs = 0 // The leases must not expire until the batch is complete, or it could contain a message twice.
+		untilMs = 0 // Set the deadlines only after the batch is complete. Otherwise a lease could expire at once, and the batch could contain a message twice.
 	}
 	var number uint64
 	var x message
@@ -143,7 +144,7 @@ func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bo
 	return q.delivery(number, &after)
 }
 
-// endLeases sets the deadline of leases that have just been granted to nowMs.
+// endLeases makes the leases that were just granted expire at nowMs.
 func (q *queue) endLeases(all []Delivery, nowMs int64) {
 	for i := range all {
 		x, _ := q.messages.get(all[i].ID.Message)
@@ -178,7 +179,8 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	return d
 }
 
-// deliverable counts the visible heads and ungrouped messages, whatever the tenants' limit.
+// deliverable counts the visible group heads and the visible ungrouped messages. It ignores the lease
+// limit per tenant.
 func (q *queue) deliverable(nowMs int64) int {
 	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
 }
@@ -191,7 +193,7 @@ func (q *queue) deliverableUnnamed(nowMs int64) int {
 // applies overdue expiries in time order, and subtracts one from *work for each.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
-		if q.groups.len() > 0 { // An expired head may block the message that should be delivered next.
+		if q.groups.len() > 0 { // Apply the overdue expiries first, because an expired group head may block the message that is next in line.
 			if number, x, _ := q.firstToExpire(); q.gone(x, nowMs) {
 				q.expireMessage(number, x, nowMs)
 				continue
@@ -220,9 +222,9 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	return 0, message{}, false
 }
 
-// allowance evaluates the queue's rate limit with the generic cell rate algorithm (GCRA), a
-// token bucket that needs no timer. q.rateMicros is when the bucket is full again. allowance
-// returns its new value after a delivery at nowMs, and the wait until a token is available.
+// allowance evaluates the queue's rate limit with the generic cell rate algorithm (GCRA), a token bucket
+// that needs no timer. q.rateMicros is the time at which the bucket is full again. nextMicros is the value
+// of q.rateMicros after a delivery at nowMs. waitMicros is the wait until a token is available.
 func (q *queue) allowance(nowMs int64) (nextMicros, waitMicros int64) {
 	limit := q.settings.RecvRateLimit
 	if limit.Burst == 0 {
@@ -275,7 +277,7 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 	visible, firstMs := q.grantable(nowMs)
 	visible += q.leases.dueBy(nowMs)
 	if q.counted.expiresMs <= nowMs {
-		visible++ // One receive is needed to find the groups and slots that the expiries have freed.
+		visible++ // A message has expired, which may unblock a group or a tenant. Only a receive can find out, so predict one more.
 	}
 	if visible > 0 {
 		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}

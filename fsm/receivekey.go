@@ -27,7 +27,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // A forgotten key was used again before its old leases were swept.
+	return a.number < b.number // Positions can repeat if a forgotten key was used again before its old leases were swept.
 }
 
 func newKeyedLeases() keyedLeases {

@@ -1,16 +1,16 @@
 package fsm
 
-// A saved machine consists of the records in this file. Package snapshot encodes and decodes
-// them. The machine derives everything else.
+// A saved machine consists of the records in this file. Package snapshot encodes and decodes them. The
+// machine derives the rest of its state from them.
 
 // HeaderRecord is the state that belongs to no spool.
 type HeaderRecord struct {
-	Index     uint64 // of the last applied log entry
+	Index     uint64 // the index of the last applied log entry
 	NowMs     int64  // log time
 	NextQueue uint64 // the number of the next queue to be created
 	Secret    Secret
 	ClusterID string   // empty until OpInit has been applied
-	Hash      uint64   // of the whole machine, see [Machine.Hash]
+	Hash      uint64   // the hash of the whole machine; see [Machine.Hash]
 	Revision  uint64   // see [Machine.Revision]
 	Rules     Version  // see [Machine.Rules]
 	Defaults  Settings // the default settings of a new queue, if Rules is not 0
@@ -43,7 +43,7 @@ type QueueRecord struct {
 	Metadata      Metadata
 	OffsetFrom    uint64 // see [IDSpace]
 
-	UnnamedGrantMs int64 // the last grant of a message without a tenant, since [Tenants]
+	UnnamedGrantMs int64 // when a message without a tenant was last leased; set since [Tenants]
 }
 
 // MessageRecord is one stored message.
@@ -55,7 +55,7 @@ type MessageRecord struct {
 	DueMs           int64 // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	Moves           uint32
 	Retries         uint32
-	LeaseMaxRetries uint32  // pending: the retry limit that applies if the lease expires; failed: its [Failure]
+	LeaseMaxRetries uint32  // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
 	Traced          bool    // the payload begins with a [TraceContext], in binary
 	Payload         string  // at most [MaxTextBytes] long
 	Placed          *Placed // the payload's location, if it is not in memory
@@ -63,27 +63,28 @@ type MessageRecord struct {
 
 	// These are set since [DeliveryOptions].
 	Enveloped         bool   // an [Envelope] follows the trace context
-	UnlimitedRetries  bool   // pending: an expiry ignores LeaseMaxRetries
-	BackoffMs         uint32 // pending: the wait if the lease expires; waiting: the backoff that DueMs includes
+	UnlimitedRetries  bool   // if pending, an expiry of the lease ignores LeaseMaxRetries
+	BackoffMs         uint32 // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in DueMs
 	Change            uint64 // the value of the queue's Changes when this message last changed
 	FirstReceivedAtMs int64
 	Reason            string
 	Group             Fingerprint // zero if ungrouped
-	UnblockedAtMs     int64       // the latest removal of a predecessor in its group, or 0
-	ReceiveKey        Fingerprint // pending: the key that it was granted under, or zero
-	Position          uint32      // its index in that grant
+	UnblockedAtMs     int64       // when an earlier message of its group was last removed, or 0
+	ReceiveKey        Fingerprint // if pending, the receive key under which it was leased, or zero
+	Position          uint32      // its index among the messages that were leased under ReceiveKey
 
 	// Birth is set since [PayloadIdentity], and only if it cannot be derived from the other fields. See
 	// [MessageRecord.BirthIn].
 	Birth Birth
-	// KeptID is the [EarlierID] of a message that was stored before [StableIDs] and moved since.
+	// KeptID is set for a message that was stored before the cluster adopted [StableIDs] and was moved
+	// afterwards. It is the message's [EarlierID].
 	KeptID StableID
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
 
-	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is the time of that
-	// tenant's last grant. It is set only in the tenant's next message, and only if that message was visible before
-	// the grant.
+	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is when that
+	// tenant last got a lease. TurnMs is set only in the message that the tenant would get next, and only if
+	// that message became visible before that lease was granted.
 	Tenant string
 	TurnMs int64
 }
@@ -96,14 +97,14 @@ type ReceiptRecord struct {
 	Sent MessageID // the message that an ack-and-send appended
 }
 
-// ClaimRecord is one remembered key. A queue's claims are recorded in the
-// order in which they were made, first those without attempts and then those with.
+// ClaimRecord is one remembered deduplication key. A snapshot lists a queue's ordinary claims first, and
+// then the claims with attempt numbers. Each list is in the order in which the claims were made.
 type ClaimRecord struct {
 	Key         Fingerprint
 	Message     uint64
 	ClaimedAtMs int64
-	// Attempts is 0 for an ordinary key. Otherwise it has bit n−1 for each [Command.Attempt] n that
-	// was applied, and bit 16 after a collision.
+	// Attempts is a bit set, and is 0 for an ordinary key. Bit n−1 is set if a send whose [Command.Attempt] is
+	// n was applied. Bit 16 is set after a collision.
 	Attempts uint32
 }
 

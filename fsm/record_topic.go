@@ -20,7 +20,7 @@ type TopicRecord struct {
 
 	LastRevision   uint64               // the latest revision that a subscription was given
 	FilterRevision uint64               // see [TopicStats]
-	Subscriptions  []SubscriptionRecord // by the name of the queue
+	Subscriptions  []SubscriptionRecord // sorted by queue name
 }
 
 // Topics yields the topics by number.

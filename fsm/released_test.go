@@ -14,14 +14,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// bound pairs a command at a limit of the first release with one just beyond it.
+// bound pairs two commands. One is exactly at a limit of the first release, and the other is just beyond
+// that limit.
 type bound struct {
 	name       string
 	at, beyond fsm.Command
 }
 
-// releasedBounds returns all numeric limits of release 72eb2f2. They never change, because
-// anything beyond them needs a later version.
+// releasedBounds returns all numeric limits of the first release, commit 72eb2f2. These limits never
+// change, because a command that exceeds them needs a later version.
 func releasedBounds() (bounds []bound) {
 	add := func(name string, base fsm.Command, at, beyond func(*fsm.Command)) {
 		b := bound{name, base, base}
@@ -85,8 +86,8 @@ func releasedBounds() (bounds []bound) {
 	return bounds
 }
 
-// A cluster that has adopted no later version rejects what the first release rejects, and the
-// proposer can tell that in advance.
+// A cluster that has adopted no later version rejects the same commands as the first release. The proposer
+// can detect such a command before proposing it.
 func TestReleasedBounds(t *testing.T) {
 	try := func(c fsm.Command, v fsm.Version) fsm.Code {
 		r := newRig(t)
@@ -110,8 +111,8 @@ func TestReleasedBounds(t *testing.T) {
 	}
 }
 
-// TestReleasedBounds26 pins what 175251d accepts: a cluster on version 26 rejects
-// everything that 72eb2f2 rejects, except for the bounds that version 26 widened.
+// TestReleasedBounds26 pins what release 175251d accepts. A cluster on version 26 rejects everything that
+// the first release rejects, except for the bounds that version 26 widened.
 func TestReleasedBounds26(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(26, false))
@@ -136,7 +137,8 @@ func TestReleasedBounds26(t *testing.T) {
 	}
 }
 
-// TestReleasedCommands27 checks that a cluster on version 27 still accepts what 7edd4ac added.
+// TestReleasedCommands27 checks that a cluster on version 27 still accepts the commands that release
+// 7edd4ac added.
 func TestReleasedCommands27(t *testing.T) {
 	for _, named := range deliveryCommands() {
 		if v := named.c.Needs(); v > 27 {
@@ -160,7 +162,8 @@ func TestEachCommandNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// Every later query must declare its version, because the first release ignores unknown fields.
+// Every query that was added after the first release must declare its version, because the first release
+// ignores unknown fields.
 func TestEachQueryNeedsItsVersion(t *testing.T) {
 	known := []string{"Kind", "Spool", "Queue", "Names", "Match", "Limit", "After", "AfterMessage", "State", "Token", "Document", "Name"}
 	for i := range reflect.TypeFor[fsm.Query]().NumField() {
@@ -206,7 +209,7 @@ func TestReleasedLimits(t *testing.T) {
 	}
 }
 
-// TestGoldenSweep pins how many overdue expiries a batch processes. Nodes that differ in this
+// TestGoldenSweep pins how many overdue expiries a batch processes. Nodes that processed different numbers
 // would temporarily have different states.
 func TestGoldenSweep(t *testing.T) {
 	m := fsm.New()
@@ -225,7 +228,8 @@ func TestGoldenSweep(t *testing.T) {
 	golden(t, "sweep.golden", lines)
 }
 
-// TestGoldenBacklog pins how many overdue expiries commands process beyond the batch's sweep.
+// TestGoldenBacklog pins how many overdue expiries a command processes itself, in addition to the sweep
+// that runs with every batch.
 func TestGoldenBacklog(t *testing.T) {
 	m := fsm.New()
 	apply := func(nowMs int64, cs ...fsm.Command) {
@@ -255,8 +259,8 @@ func TestGoldenBacklog(t *testing.T) {
 // entry must keep its meaning.
 func TestGoldenSession(t *testing.T) { golden(t, "session.golden", session(t, 0)) }
 
-// TestGoldenSession26 does the same for version 26, the version of 175251d. It also covers
-// jobs, pauses and trace contexts, and pins the encoded results.
+// TestGoldenSession26 is like TestGoldenSession, for version 26 (release 175251d). It also covers jobs,
+// pauses and trace contexts, and pins the encoded results.
 func TestGoldenSession26(t *testing.T) { golden(t, "session26.golden", session(t, 26)) }
 
 // TestGoldenSession27 adds the options of version 27.

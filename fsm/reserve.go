@@ -1,24 +1,24 @@
 package fsm
 
-// A message needs more memory once it is received, delayed or failed. The machine cannot refuse those changes,
-// because that would stop the consumers that free memory. Each message is therefore counted at its largest size
-// from the start. TestReserveCoversEveryState measures these figures.
+// A message needs more memory once it is received, delayed or failed. The machine cannot refuse those
+// changes, because refusing them would stop the consumers that free memory. Each message is therefore
+// counted at its largest size from the start. TestReserveCoversEveryState measures the sizes below.
 const (
 	chargedBytes   = 64 // the record and index entries of a message
-	untouchedBytes = 14 // their size before the message's first change
+	untouchedBytes = 14 // the size of that record and those entries before the message first changes
 	groupedBytes   = 24 // extra for a grouped message, which leaves gaps in the columns when it is removed
-	namedBytes     = 24 // more for a message with a tenant, which also has a row in the tenants' index
+	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
 	tenantRowBytes = 48 // the record and turn of a tenant, without its name
 
-	// The tables of a small queue allocate leaves that stay mostly empty. These extra amounts cover them. They are
-	// counted for each queue, and for each of its first messages.
+	// The tables of a small queue allocate leaves that stay mostly empty. To cover those leaves, each queue is
+	// charged queueBytes, plus startBytes for each of its first startMessages messages.
 	queueBytes    = 2560
 	startBytes    = 128
 	startMessages = 16
 )
 
-// Reserve returns by how many bytes the stored messages can still grow through leases, retries,
-// delays and failures. It is an estimate that may differ between nodes. A node counts it as used.
+// Reserve returns how many more bytes the stored messages may come to need through leases, retries, delays
+// and failures. It is an estimate that may differ between nodes. A node counts the reserve as used memory.
 func (m *Machine) Reserve() int64 { return m.reserve }
 
 func (q *queue) reserve() int64 {
@@ -34,18 +34,18 @@ func (q *queue) reserve() int64 {
 	return int64(max(0, charged-used))
 }
 
-// These limits bound what a cluster that is almost out of memory still allows beyond its
-// [Machine.Reserve].
+// These limits apply while a cluster is almost out of memory. They bound the new state that
+// [Machine.Reserve] does not cover.
 const (
 	spareReceipts = 50_000
 	spareMessages = 10_000 // shared by all queues, for keyed leases and for moves
 	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
-// Ration returns how many messages a command may handle while a node is almost out of memory.
-// If it is 0, the command must wait. Commands that add state which [Machine.Reserve] does not
-// cover get a small, bounded share, so that consumers can keep working until memory is free.
-// Plain receives and settlements are never limited. [Machine.Grows] decides about sends.
+// Ration returns how many messages a command may handle while a node is almost out of memory. If it
+// returns 0, the command must wait. Some commands add state that [Machine.Reserve] does not cover. They
+// get a small, bounded allowance, so that consumers can keep working until memory is free. Plain receives
+// and settlements are never limited. For sends, see [Machine.Grows].
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
@@ -62,7 +62,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
-	// An ack-and-send to several queues needs no check here, because Grows rejects it.
+	// An ack-and-send to several queues needs no check here, because [Machine.Grows] already rejects it.
 	receivers, q := m.receivers(c, nowMs)
 	if receivers == 0 {
 		return MaxReceiveCount
@@ -95,12 +95,12 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	return MaxReceiveCount
 }
 
-// removes reports whether a settlement frees a message. That frees about as much memory as two
-// receipts need: the settlement's own, and that of the receive before it.
+// removes reports whether a settlement deletes its message. A deletion frees about enough memory for two
+// receipts: one for the settlement, and one for the receive before it.
 func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
-// spare divides spareMessages equally among the queues, and returns what is left of one queue's share after the
-// given amount.
+// spare divides spareMessages equally among the queues. It returns one queue's share minus the amount
+// already used, or 0 if the share is used up.
 func (m *Machine) spare(used int) uint32 {
 	share := min(max(spareMessages/(m.queues.Len()-m.topicCount), 1), MaxReceiveCount)
 	return uint32(max(share-used, 0))

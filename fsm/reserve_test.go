@@ -11,8 +11,8 @@ import (
 
 const yearMs = 1000 * fsm.MaxRetentionSeconds
 
-// churn moves every message of a backlog through one state after another. It is as irregular as
-// a client can be, so that the tables compress as little as possible.
+// churn moves every message of a backlog through one state after another. It uses values that are as
+// irregular as a client can make them, so that the tables compress as little as possible.
 type churn struct {
 	*load
 	random *rand.Rand
@@ -53,8 +53,8 @@ func (c *churn) settleAll(command func() fsm.Command) {
 	}
 }
 
-// This test takes a backlog through every message state. The heap plus the reserve must never exceed what they
-// were when the messages were accepted.
+// This test takes a backlog through every message state. The sum of the heap size and the reserve must
+// never exceed its value from when the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)
@@ -176,9 +176,9 @@ func TestRationKeepsConsumersWorking(t *testing.T) {
 	want("a keyed receive after an ack", all, keyedRecv("q", "new"))
 }
 
-// A cluster that is out of memory still accepts an ack-and-send that replaces a message with one of the same
-// size. If one message fails while its neighbors are replaced, it must not keep their entries in memory, or the
-// state would grow.
+// A cluster that is out of memory still accepts an ack-and-send that replaces a message with another of
+// the same size. If one message fails while its neighbors are replaced, the failed message must not keep
+// the neighbors' entries in memory. Otherwise the state would grow.
 func TestAckAndSendLeavesLittleBehind(t *testing.T) {
 	const n, failing = 2_000, 250
 	l := newLoad(t)

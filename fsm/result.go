@@ -64,14 +64,15 @@ func (e *BehindError) Error() string {
 // Unwrap returns [ErrNotApplied].
 func (e *BehindError) Unwrap() error { return ErrNotApplied }
 
-// Code says what the machine decided. Numbers are part of the peer protocol.
+// Code says what the machine decided. The numeric values are part of the peer protocol.
 type Code uint8
 
-// The codes. Every code from CodeQueueNotFound on is a rejection. The command then changed
-// nothing, except for the items that [Result.Sent] lists and a recorded collision of attempts.
+// The result codes. CodeQueueNotFound and all later codes are rejections. A rejected command changes
+// nothing, with two exceptions. The items that [Result.Sent] lists were stored, and a collision of attempt
+// numbers is still recorded.
 const (
 	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // A repeat of a keyed send (ID is the original's), of a settled claim, of opening a job, or of a settlement.
+	CodeDuplicate      Code = 1 // The command repeats a keyed send (ID is the original message), a settled claim, the opening of a job, or a settlement.
 	CodeEmpty          Code = 2 // a receive found no visible message, or no job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
@@ -82,8 +83,8 @@ const (
 	CodeNotFailed      Code = 16
 	CodeDedupDisabled  Code = 17
 	CodeDedupInFlight  Code = 18 // from the leader's batcher, never from the machine
-	// An ack-and-send has a remembered key (ID is that key's message), or a settled channel key
-	// came with a different body.
+	// CodeDedupClaimed has two causes. An ack-and-send used a key that is already remembered, and ID is that
+	// key's message. Or a channel's key is already settled for a different body.
 	CodeDedupClaimed   Code = 19
 	CodeStaleToken     Code = 20
 	CodeInvalidToken   Code = 21
@@ -95,13 +96,13 @@ const (
 	CodeNotInitialised Code = 27 // no OpInit yet
 
 	CodeDocumentNotFound Code = 28 // for claims: the channel does not exist
-	// For CodeVersionConflict, the result's Version is the current one of the document or metadata, or 0 if there
-	// is none. In a command on marks, the code means that the mark is at another position.
+	// With CodeVersionConflict, [Result.Version] is the current version of the document or metadata, or 0 if
+	// none exists. For a command on marks, the code means that the mark is not at the expected position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses
-	// The owner has no claim on the key, or none that can be released. For marks: another
-	// reader has taken over the source.
+	// CodeClaimLost means that the owner has no claim on the key, or that its claim cannot be released. For a
+	// command on marks, it means that another reader has taken over the source.
 	CodeClaimLost   Code = 32
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
@@ -114,12 +115,12 @@ const (
 	CodeJobLimit       Code = 43 // the queue has the maximum number of running jobs; Max is set
 	CodeTargetNotFound Code = 44 // the target queue does not exist
 
-	CodeReceiveKeySpent   Code = 45 // the receive key was granted messages, and all their leases have ended
+	CodeReceiveKeySpent   Code = 45 // the leases that were granted under the receive key have all ended
 	CodePredecessorFailed Code = 46 // from [Result.Item]: an earlier send of the command was refused
 	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
 
 	CodeTopicNotFound        Code = 48
-	CodeTopicExists          Code = 49 // its settings differ; with equal settings the code is CodeDuplicate
+	CodeTopicExists          Code = 49 // the existing topic has other settings; with equal settings, the code is CodeDuplicate
 	CodeTopicReplaced        Code = 50
 	CodeTopicLimit           Code = 51 // Max is set
 	CodeSubscriptionNotFound Code = 52
@@ -129,7 +130,7 @@ const (
 	CodeStaleRoute           Code = 56 // the topic's filters have changed since the [Route] was computed
 )
 
-// Changed reports whether the command changed anything. A duplicate did not.
+// Changed reports whether the command changed anything. It is false for a duplicate.
 func (c Code) Changed() bool { return c == CodeOK }
 
 // CapKind identifies a quota of a spool, for [CodeSpoolFull].
@@ -142,8 +143,8 @@ const (
 	CapDedupKeys CapKind = 3
 )
 
-// MessageID identifies a message by its queue's number in the cluster and its own number in the
-// queue. Both start at 1.
+// MessageID identifies a message by its queue's number in the cluster and its own number in the queue.
+// Both numbers start at 1.
 type MessageID struct {
 	Queue   uint64
 	Message uint64
@@ -154,10 +155,10 @@ type MessageID struct {
 type Result struct {
 	Code             Code
 	Cap              CapKind
-	Stored           bool      // CodeStaleToken, since [DeliveryOptions]: the message is still in its queue
+	Stored           bool      // for CodeStaleToken: the message is still in its queue; set since [DeliveryOptions]
 	Collision        bool      // a send was stored although its key is remembered; see [Command.Attempt]
 	ID               MessageID // OpMarkAndSend: zero if the record was already handled
-	Moves            uint32    // the message's count of state changes, for its handle (sends) or its lease (receives)
+	Moves            uint32    // the message's count of state changes, needed to build its handle after a send or its lease after a receive
 	Retries          uint32    // OpSendMany: how many of its sends were duplicates
 	LeaseExpiresAtMs int64     // 0 if the lease never expires; for OpClaim, when the claim lapses
 	CreatedAtMs      int64     // when a received message was created; 0 before [MessageTimes]
@@ -176,12 +177,12 @@ type Result struct {
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin
-	Sent     []Sent // OpSendInOrder: the accepted items; Code is that of the first refused one
+	Sent     []Sent // OpSendInOrder: the accepted items; Code belongs to the first refused item
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner of the key that is settled or in flight
 
 	// These are set since [Topics].
 	Topic       *TopicInfo   // OpCreateTopic, OpUpdateTopic; for CodeTopicReplaced, the current topic
-	Targets     []uint64     // a publish: the numbers of the queues that got a copy, each once
+	Targets     []uint64     // for a publish: the numbers of the queues that got a copy, without duplicates
 	Publication *Publication // OpReceive: see [Delivery]
 
 	placed *Placed // the payload's location, if it is not loaded
@@ -195,7 +196,7 @@ type Delivery struct {
 	Retries           uint32
 	LeaseExpiresAtMs  int64 // 0 if the lease never expires
 	CreatedAtMs       int64 // see [Result]
-	FirstReceivedAtMs int64 // in this queue, since [DeliveryOptions]
+	FirstReceivedAtMs int64 // when the message was first received from this queue; set since [DeliveryOptions]
 	Trace             TraceContext
 	Payload           string
 	Envelope          Envelope     // like Payload, it may need [Result.Load]

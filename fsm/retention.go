@@ -1,15 +1,14 @@
 package fsm
 
-// Retention counts from the time at which a message first becomes visible, so that no message
-// expires during its delay. A release or a recovery with a delay restarts retention at the end
-// of that delay.
+// Retention counts from the time at which a message first becomes visible, so that no message expires
+// during its delay. A release or a recovery with a delay restarts retention at the end of that delay.
 //
-// Before [VisibleFirst], retention counted from creation, so messages expired in number order.
-// That still holds for messages that were never delayed, which are nearly all. The others have
-// separate indexes.
+// Before [VisibleFirst], retention counted from creation, so messages expired in number order. Nearly all
+// messages are never delayed, and those messages still expire in number order. Separate indexes track the
+// expiry of messages that were delayed.
 
-// firstVisible returns when the message first became visible, or will. For a message that was
-// stored under earlier rules, it returns the best available estimate.
+// firstVisible returns when the message first became visible, or will become visible. For a message that
+// was stored before [VisibleFirst], it returns the best available estimate.
 func (x message) firstVisible() int64 {
 	switch {
 	case x.firstVisibleMs != 0:
@@ -20,8 +19,9 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept prepares a message's new state x for storing. It copies the start of retention from the previous state,
-// and clears the failure details that earlier rules did not record.
+// kept prepares a message's new state x for storing. If x has no start of retention, kept copies it from
+// the previous state. Before [FailureCauses], it also clears the time and cause of a failure, because
+// those rules did not record them.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -32,8 +32,8 @@ func (q *queue) kept(was, x message) message {
 	return x
 }
 
-// restarted returns x, which has just returned to the queue. If restart is set, its retention
-// counts from when it is visible again.
+// restarted takes a message that has just returned to the queue. If restart is set, it returns the message
+// with its retention counting from when it is visible again. Otherwise it returns x unchanged.
 func (q *queue) restarted(x message, restart bool) message {
 	if restart && q.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs
@@ -41,9 +41,9 @@ func (q *queue) restarted(x message, restart bool) message {
 	return x
 }
 
-// restartSuccessors restarts the retention of the messages that follow the given one in its group, so that it
-// counts from fromMs at the earliest. For a job, it stops after the next message that the job will recover
-// itself, so that the job visits each message only once.
+// restartSuccessors restarts the retention of the messages that follow the given message in its group, so
+// that their retention counts from fromMs at the earliest. If j is not nil, the restarts stop after the
+// next message that the job will recover itself, so that the job visits each message only once.
 func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
 	if group == nil || q.rules < ExpiryOptions {
 		return
@@ -78,8 +78,8 @@ func (q *queue) expiresAtMs(x message) int64 {
 // gone reports whether retention has ended for x, even if the sweep has not noticed yet.
 func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= nowMs }
 
-// current returns x as it is at nowMs, whether or not its expiries have been noticed. It reports
-// false if retention has deleted it.
+// current returns x as it is at nowMs, whether or not the machine has applied its due expiries. It reports
+// false if the end of retention deletes the message by then.
 func (q *queue) current(x message, nowMs int64) (message, bool) {
 	if x.leaseOver(min(nowMs, q.expiresAtMs(x)-1)) {
 		x = q.afterLease(x)
@@ -91,7 +91,8 @@ func (q *queue) current(x message, nowMs int64) (message, bool) {
 }
 
 // afterRetention returns x after its retention has ended in a queue with [Settings.DeadLetterExpired]. The
-// message is then failed. It gets a new retention period each time that one ends, until one contains nowMs.
+// returned message is failed. Its retention is extended by whole periods, so that the current period
+// contains nowMs.
 func (q *queue) afterRetention(x message, nowMs int64) message {
 	endMs := q.expiresAtMs(x)
 	if x.state != StateFailed {
@@ -127,9 +128,9 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 // they cover every message whose retention starts after its creation.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
 
-// firstKeptFromCreation returns the first message whose retention starts at its creation, as it
-// does for all untouched messages. It skips each delayed message only once, because the start
-// of retention never moves back.
+// firstKeptFromCreation returns the first message whose retention starts at its creation. All untouched
+// messages qualify. The search resumes at q.soonest, so it skips each delayed message only once. That is
+// safe because the start of a message's retention never moves back.
 func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 	number, x, ok = q.messages.minUntouched()
 	q.messages.others.ascend(q.soonest, func(n uint64, y message) bool {
@@ -149,8 +150,8 @@ func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 // drained reports whether a draining queue has no message left at nowMs.
 func (q *queue) drained(nowMs int64) bool { return q.drainsAtMs() <= nowMs }
 
-// drainsAtMs returns when a draining queue is deleted if no consumer takes its messages. It
-// returns never for other queues.
+// drainsAtMs returns when a draining queue will be deleted if no consumer takes its messages. For a queue
+// that is not draining, it returns the constant [never].
 func (q *queue) drainsAtMs() int64 {
 	if q.state != QueueDraining {
 		return never
@@ -171,8 +172,8 @@ func (q *queue) drainsAtMs() int64 {
 	return last + q.retentionMs
 }
 
-// expireMessage applies the end of a message's retention, and reports whether the message is
-// still stored. It first applies a lease expiry that came earlier.
+// expireMessage applies the end of a message's retention, and reports whether the message is still stored.
+// If the message's lease expired before its retention ended, the lease expiry is applied first.
 func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, bool) {
 	if x.leaseOver(q.expiresAtMs(x) - 1) {
 		x = q.expireLease(number, x)

@@ -16,9 +16,9 @@ func (b Backoff) valid() bool {
 	return b == Backoff{} || b.InitialSeconds >= 1 && b.InitialSeconds <= b.MaxSeconds && b.MaxSeconds <= MaxDelaySeconds
 }
 
-// WaitMs returns the wait before a retry, counted from 1. It lies between d/2 and d, where d = min(max, initial
-// × 2^(retry−1)). The jitter is a fixed hash of the message's id and of its count of state changes, so every
-// node computes the same wait.
+// WaitMs returns the wait before the given retry, where the first retry is 1. The wait lies between d/2
+// and d, where d = min(max, initial × 2^(retry−1)). The jitter is a fixed hash of the message's id and of
+// its count of state changes, so every node computes the same wait.
 func (b Backoff) WaitMs(retry uint32, id MessageID, moves uint32) int64 {
 	if b == (Backoff{}) {
 		return 0
@@ -40,9 +40,10 @@ func CleanReason(s string) string {
 
 func validReason(s string) bool { return len(s) <= MaxReasonBytes && utf8.ValidString(s) }
 
-// retried returns x after an unsuccessful delivery that ended at atMs. It uses the retry policy that was copied
-// into the message when it was leased. The message fails if it has no retry left. It also fails if retention
-// would end during the backoff, so that it can be dead-lettered instead of vanishing.
+// retried returns x after an unsuccessful delivery that ended at atMs. It uses the retry policy that was
+// copied into the message when the message was leased. The message fails if it has no retry left. The
+// message also fails if its retention would end during the backoff, so that it can be dead-lettered
+// instead of being deleted.
 func (q *queue) retried(x message, atMs int64, why Failure) message {
 	dueMs := atMs + int64(x.backoffMs)
 	if x.retries >= x.leaseMaxRetries && !x.unlimitedRetries || x.backoffMs > 0 && q.gone(x, dueMs) {
@@ -63,7 +64,8 @@ func (q *queue) capturePolicy(number uint64, x *message) {
 	x.backoffMs = uint32(s.RetryBackoff.WaitMs(uint32(x.retries)+1, MessageID{q.number, number}, x.moves))
 }
 
-// nack ends a lease by the queue's current retry policy, or with the command's own delay.
+// nack ends a lease and applies the queue's current retry policy. If the command has its own delay, that
+// delay replaces the policy's backoff.
 func (q *queue) nack(number uint64, x message, c *Command, nowMs int64) {
 	after := x
 	q.capturePolicy(number, &after)

@@ -1,6 +1,7 @@
 package fsm
 
-// freed is what a command removes from the spool before it sends, as an ack-and-send does.
+// freed is the quota that a command releases before it sends a message. For example, an ack-and-send
+// releases the quota of the acked message.
 type freed struct{ messages, dataBytes uint64 }
 
 func (m *Machine) send(sp *spool, c *Command) Result {
@@ -37,10 +38,10 @@ func (m *Machine) prefetchKeys(commands []Command) {
 	}
 }
 
-// accept checks everything that can reject a send. Callers may rely on the order: the queue or
-// topic exists, deduplication is enabled, the key is new, the queue is not draining, the topic
-// allows the copies, and the quotas allow them. A retry of a stored send is therefore reported as
-// a duplicate, even if the queue has since filled up or started to drain.
+// accept checks everything that can reject a send. Callers may rely on the order of the checks: the queue
+// or topic exists, deduplication is enabled, the key is new, the queue is not draining, the topic's limits
+// allow the copies, and the spool's quotas are not exceeded. A retry of a stored send is therefore
+// reported as a duplicate, even if the queue has since filled up or started to drain.
 func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {
@@ -85,7 +86,7 @@ func (m *Machine) findDestination(sp *spool, c *Command) (*queue, Code) {
 	return nil, CodeQueueNotFound
 }
 
-// peekDestination is like findDestination, for reading.
+// peekDestination is like [Machine.findDestination], but the caller must not change the returned queue.
 func (m *Machine) peekDestination(c *Command, nowMs int64) (*queue, bool) {
 	if c.Topic != "" {
 		return m.peekTopic(c.Spool, c.Topic)
@@ -112,7 +113,8 @@ func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 // payload that has no trace context or envelope.
 func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
 
-// enqueue appends the message of an accepted send, or the copies of a publish, and claims its key.
+// enqueue stores the message of an accepted send, and claims its deduplication key. If q is a topic, it
+// stores a copy in each target queue.
 func (m *Machine) enqueue(q *queue, c *Command) Result {
 	number := q.nextMessage
 	q.nextMessage++

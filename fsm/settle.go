@@ -78,7 +78,7 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	case code == CodeOK && x.state != StatePending:
 		code = CodeStaleToken
 	case c.options()&optLate != 0 && q != nil && m.acceptsLate(c, &x):
-		// A late renewal of a message without a lease starts one, so the tenant's limit applies.
+		// A late renewal starts a new lease if the message has none, so it must respect the tenant's lease limit.
 		if code = CodeStaleToken; c.Op == OpAck || x.state == StatePending || m.hasFreeSlot(sp, q, x.tenant) {
 			code = CodeOK
 		}
@@ -86,7 +86,8 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	return q, x, code
 }
 
-// acceptsLate reports whether a command with [Command.Late] takes effect with an earlier lease of x.
+// acceptsLate reports whether a command with [Command.Late] takes effect although its token is for an
+// earlier lease of x.
 func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	switch {
 	case m.rules < VisibilityTimeouts:
@@ -101,20 +102,19 @@ func (m *Machine) acceptsLate(c *Command, x *message) bool {
 }
 
 // refuseToken returns the result of a command whose token was not accepted. x is the message that
-// [Machine.named] returned for the token, which is zero if there was none.
+// [Machine.named] returned for the token, or the zero value if there was no such message.
 func (m *Machine) refuseToken(code Code, x *message) Result {
 	return Result{Code: code, Stored: x.state != AnyState && m.rules >= DeliveryOptions}
 }
 
-// named returns the message that the command's token identifies, and its queue, if it is
-// stored. The code is CodeOK only if the message has not changed state since the token was
-// issued.
+// named returns the message that the command's token identifies, and its queue, if the message is still
+// stored. The code is CodeOK only if the message has not changed state since the token was issued.
 func (m *Machine) named(sp *spool, c *Command) (*queue, message, Code) {
 	if !c.Op.takes(c.Token.Sort) {
 		return nil, message{}, CodeInvalidToken
 	}
 	if q, ok := m.queues.Get(c.Token.Queue); ok && q.spool != sp.name {
-		if q.drained(m.nowMs) { // Treat the queue as deleted, but leave its removal to its own spool.
+		if q.drained(m.nowMs) { // Treat the queue as deleted. Do not remove it here, because it belongs to another spool.
 			return nil, message{}, CodeStaleToken
 		}
 		return nil, message{}, CodeInvalidToken

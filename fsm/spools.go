@@ -8,7 +8,7 @@ const MaxSpools = 1_000
 // CapField is a set of spool properties, for [OpUpdateSpool].
 type CapField uint8
 
-// The caps that an update can carry. The numbers are part of the log format.
+// The properties that an [OpUpdateSpool] can change. The numeric values are part of the log format.
 const (
 	FieldMaxMessages CapField = 1 << iota
 	FieldMaxDataBytes
@@ -29,8 +29,8 @@ type SpoolInfo struct {
 	Queues, Messages, DataBytes, DedupKeys uint64
 }
 
-// managesSpool reports whether the command changes a spool itself. Such commands are accepted
-// while the spool is suspended, because it could otherwise never be resumed.
+// managesSpool reports whether the command changes a spool itself. Such commands are accepted while the
+// spool is suspended, because otherwise a suspended spool could never be resumed.
 func (op Op) managesSpool() bool {
 	switch op {
 	case OpSetCaps, OpCreateSpool, OpUpdateSpool, OpDeleteSpool:
@@ -75,11 +75,11 @@ func (m *Machine) createSpool(c *Command) Result {
 	return Result{Spool: m.spoolInfo(sp)}
 }
 
-// deleteSpool removes a spool that has no queues or topics. They must be deleted individually,
-// to prevent mistakes.
+// deleteSpool removes a spool that has no queues or topics. To prevent mistakes, the operator must first
+// delete each queue and topic individually.
 func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 {
-		m.sweepSpool(sp, nil) // A drained queue still counts until it is swept.
+		m.sweepSpool(sp, nil) // Sweep first, because a drained queue stays in the spool until it is swept.
 	}
 	if sp.queues.Len() > 0 || sp.topics.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
@@ -91,7 +91,7 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 	limited := sp.caps.MaxRetentionSeconds != caps.MaxRetentionSeconds
 	if limited {
-		m.sweepSpool(sp, nil) // First apply what was due under the old limit.
+		m.sweepSpool(sp, nil) // First apply the expiries that were due under the old limit.
 	}
 	sp.caps, sp.suspended = caps, suspended
 	if !limited {
@@ -132,7 +132,7 @@ func (c *Command) suspends(already bool) bool {
 	return already
 }
 
-// spoolInfo sweeps a spool and describes it. The machine must own sp.
+// spoolInfo sweeps a spool and describes it. The sweep changes sp, so sp must not be shared with an image.
 func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 	m.sweepSpool(sp, nil)
 	return sp.info()

@@ -7,8 +7,9 @@ import (
 	"iter"
 )
 
-// StableID identifies a message in all clusters and across all moves. It is the id of the
-// message's [Birth] plus the cluster's offset, and its parts fit into 60 and 62 bits.
+// StableID identifies a message uniquely across clusters, and does not change when the message is moved.
+// It is the id of the message's [Birth] plus the cluster's offset. Its Queue field fits into 60 bits, and
+// its Message field into 62 bits.
 //
 // A message that was stored before [StableIDs] keeps its [EarlierID] instead.
 type StableID MessageID
@@ -25,10 +26,10 @@ func EarlierID(id MessageID, o *Origin) StableID {
 // adopts [StableIDs], and never changes afterwards.
 type IDSpace struct {
 	Offset StableID
-	From   uint64 // the first message number that has the offset
+	From   uint64 // the lowest message number whose stable id includes the offset
 }
 
-// Of returns the stable id of the message that was sent as id.
+// Of returns the stable id of the message that was given id when it was sent.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)
@@ -36,8 +37,8 @@ func (s IDSpace) Of(id MessageID) StableID {
 	return StableID{id.Queue + s.Offset.Queue, id.Message + s.Offset.Message}
 }
 
-// IDOffset derives from the secret the offset that a cluster adds to its ids once it has adopted [StableIDs].
-// The offset is larger than any queue's number, so no new id equals an [EarlierID].
+// IDOffset returns the offset that a cluster adds to its ids once it has adopted [StableIDs]. The offset
+// is derived from the secret. It is larger than any queue's number, so no new id equals an [EarlierID].
 func (s Secret) IDOffset() StableID {
 	h := hmac.New(sha256.New, s[:])
 	h.Write([]byte("message ids"))
@@ -45,7 +46,7 @@ func (s Secret) IDOffset() StableID {
 	return StableID{1<<58 | binary.BigEndian.Uint64(sum)>>6, binary.BigEndian.Uint64(sum[8:]) >> 3}
 }
 
-// stableID returns the zero value before [StableIDs].
+// stableID returns a message's [StableID], or the zero value if the cluster has not adopted [StableIDs].
 func (q *queue) stableID(number uint64, x *message) StableID {
 	switch kept := q.keptID(number); {
 	case kept != StableID{}, q.rules < StableIDs:
@@ -56,7 +57,8 @@ func (q *queue) stableID(number uint64, x *message) StableID {
 	return IDSpace{Offset: q.ids.Offset}.Of(q.birth(number, x).ID)
 }
 
-// keptIDs holds the earlier ids of the messages that were moved since [StableIDs], by number.
+// keptIDs maps a message's number to its [EarlierID]. It holds only the messages that were stored before
+// the cluster adopted [StableIDs] and were moved afterwards.
 type keptIDs = table[[4]uint64, struct{}]
 
 func (q *queue) keptID(number uint64) StableID {
@@ -69,8 +71,8 @@ func (id StableID) digest(number uint64) uint64 {
 	return uint64(digest(29).word(number).word(id.Queue).word(id.Message))
 }
 
-// keepID records a moved message's stable id if that is an [EarlierID]. Any other stable id can be derived from
-// the message's birth.
+// keepID records a moved message's stable id if that id is an [EarlierID]. Any other stable id needs no
+// record, because it can be derived from the message's [Birth].
 func (q *queue) keepID(number uint64, id StableID) {
 	if id != (StableID{}) && id.Queue < q.ids.Offset.Queue {
 		q.keptIDs.set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})

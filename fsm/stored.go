@@ -5,14 +5,14 @@ import (
 	"strconv"
 )
 
-// This file finds payloads by message and by place, for scrubbing, repair and transfer.
+// This file finds payloads by message id and by [Place], for scrubbing, repair and transfer.
 
 // String returns the id as the API shows it.
 func (id MessageID) String() string {
 	return strconv.FormatUint(id.Queue, 10) + "-" + strconv.FormatUint(id.Message, 10)
 }
 
-// Stored is the payload of a message that is in a [Place].
+// Stored identifies a message's payload that is stored in a [Place].
 type Stored struct {
 	ID MessageID
 	Placed
@@ -21,11 +21,12 @@ type Stored struct {
 // Extent describes consecutive payloads of one queue in a place.
 type Extent struct {
 	First MessageID // no message of the extent has a lower number
-	Bytes int64     // of the messages that still exist
+	Bytes int64     // the size of the payloads whose messages still exist
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields all extents with their places. It takes time per extent, not per message.
+// Extents yields all extents with their places. Its running time depends on the number of extents, not on
+// the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
@@ -75,13 +76,13 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	return all
 }
 
-// StoredBetween is like [Image.Stored], for the messages that were born from fromMs to toMs. It
-// yields their birth times too.
+// StoredBetween is like [Image.Stored], for the messages whose [Birth] time is between fromMs and toMs. It
+// also yields each message's birth time.
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
-			// Skip the run if its last message was created before fromMs. Earlier messages were created earlier,
-			// and no message's birth is later than its creation.
+			// Skip the run if its last message was created before fromMs. The run's other messages are even older, and
+			// a message's birth time is never later than its creation time.
 			older := false
 			q.messages.ascend(r.first+uint64(r.after[len(r.after)-1]), func(_ uint64, x message) bool {
 				older = x.createdAtMs < fromMs
@@ -133,8 +134,9 @@ func (q *queue) storedIn(r *run, yield func(Stored) bool) bool {
 	return true
 }
 
-// Payload returns the stored text of a message, or its location if it is not in memory. It reports false if the
-// message does not exist, or if its text has another length or checksum than the one requested.
+// Payload returns the stored text of a message, or the text's location if it is not in memory. It reports
+// false if the message does not exist, or if the text's length or checksum differs from want.Bytes or
+// want.Sum.
 func (m *Machine) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	q, ok := m.queues.Get(want.ID.Queue)
 	if !ok {
@@ -162,8 +164,8 @@ func (m *Machine) QueueOf(id MessageID) (spool, queue string) {
 	return "", ""
 }
 
-// Drop discards a message whose payload is lost. Like [Machine.Succeed], it is not a command,
-// and may only be used on a state from which a new cluster starts.
+// Drop discards a message whose payload is lost. Like [Machine.Succeed], it bypasses the log, so it may be
+// used only to prepare the initial state of a new cluster.
 func (m *Machine) Drop(id MessageID) {
 	q, ok := m.queues.Get(id.Queue)
 	if !ok {

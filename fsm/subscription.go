@@ -9,17 +9,18 @@ import (
 
 // Limits of subscriptions.
 const (
-	MaxSubscriptions             = 100 // of one topic
+	MaxSubscriptions             = 100 // per topic
 	MaxFilterBytes               = 16 << 10
 	MaxSubscriptionMetadataBytes = 16 << 10
 )
 
-// IfAbsent is the [Command.Version] with which an OpSubscribe does not replace a subscription.
+// IfAbsent is a special value of [Command.Version]. It lets an OpSubscribe create a subscription, but not
+// replace an existing one.
 const IfAbsent = math.MaxUint64
 
 // Subscription says which of a topic's messages a queue gets, and in which form.
 type Subscription struct {
-	Filter          string // The machine does not interpret it; see [Route]. It is empty if there is none.
+	Filter          string // empty if there is no filter; the machine does not interpret it (see [Route])
 	FilterOnPayload bool   // the filter applies to the payload instead of the attributes
 	SNSEnvelope     bool   // see [Publication]
 }
@@ -32,23 +33,23 @@ func validSubscriptionMetadata(text string) bool {
 	return len(text) <= MaxSubscriptionMetadataBytes && utf8.ValidString(text)
 }
 
-// SubscriptionRecord is a subscription with its identity and its totals. Every publish since its
-// creation is counted in exactly one of the totals.
+// SubscriptionRecord is a subscription with its identity and its totals. Each publish since the
+// subscription was created is counted in exactly one of the totals.
 type SubscriptionRecord struct {
 	Subscription
-	Queue    string // The queue is referred to by name, so the subscription survives its deletion.
+	Queue    string // The subscription refers to the queue by name, so it survives the queue's deletion.
 	Number   uint64 // the revision with which it was created
 	Revision uint64 // Every write gets a revision that the topic has not used before.
 	Metadata string // a text that a protocol adapter keeps with the subscription
 
 	Copied   uint64
 	Filtered uint64
-	Skipped  uint64 // The filter matched, but the queue was missing or draining.
+	Skipped  uint64 // publishes for which the filter matched, but the queue was missing or draining
 }
 
 type subscription struct {
 	SubscriptionRecord
-	identity digest // of all fields but the totals
+	identity digest // the digest of all fields except the totals
 }
 
 func newSubscription(r SubscriptionRecord) subscription {
@@ -59,7 +60,8 @@ func newSubscription(r SubscriptionRecord) subscription {
 // Created reports whether an OpSubscribe added a subscription instead of replacing one.
 func (r *Result) Created() bool { return r.Code == CodeOK && r.Version == r.ID.Message }
 
-// find returns the subscription of a queue, or the zero value, and the index at which it belongs.
+// find returns the subscription of the named queue and its index. If there is no such subscription, it
+// returns the zero value and the index at which to insert one.
 func (t *topic) find(queue string) (s SubscriptionRecord, i int, found bool) {
 	i, found = slices.BinarySearchFunc(t.subscriptions, queue, func(s subscription, queue string) int { return strings.Compare(s.Queue, queue) })
 	if found {
@@ -74,7 +76,8 @@ func (c *Command) expects(revision uint64) bool {
 	return c.Version == 0 || c.Version == revision || c.Version == IfAbsent && revision == 0
 }
 
-// subscriptionResult returns a result that identifies a subscription of the topic, if s is one.
+// subscriptionResult returns a result with the given code. Unless s is the zero value, the result also has
+// the id and revision of s.
 func (q *queue) subscriptionResult(code Code, s *SubscriptionRecord) Result {
 	if s.Number == 0 {
 		return Result{Code: code}
@@ -131,7 +134,7 @@ func (q *queue) unsubscribe(c *Command) Result {
 }
 
 // reviseFilters records that a filter has changed, so that the machine rejects routes that were computed
-// before.
+// before the change.
 func (t *topic) reviseFilters() {
 	t.filterRevision = 0
 	if t.hasFilters() {
@@ -143,17 +146,18 @@ func (t *topic) hasFilters() bool {
 	return slices.ContainsFunc(t.subscriptions, func(s subscription) bool { return s.Filter != "" })
 }
 
-// SubscriptionState says whether a subscription's queue can take copies.
+// SubscriptionState says whether a subscription's queue accepts published messages.
 type SubscriptionState uint8
 
-// The states. Numbers are part of the peer protocol.
+// The subscription states. Their numeric values are part of the peer protocol.
 const (
 	SubscriptionActive        SubscriptionState = 1
 	SubscriptionQueueMissing  SubscriptionState = 2
 	SubscriptionQueueDraining SubscriptionState = 3
 )
 
-// subscriber returns the state of a subscription and, if it is active, its queue for reading.
+// subscriber returns the state of a subscription. If the subscription is active, it also returns the
+// subscribed queue, which the caller must not change.
 func (m *Machine) subscriber(spool, name string, nowMs int64) (*queue, SubscriptionState) {
 	switch q, ok := m.peek(spool, name, nowMs); {
 	case !ok:

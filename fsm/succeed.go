@@ -2,8 +2,8 @@ package fsm
 
 import "slices"
 
-// Gap is a range of message numbers that a restore left out, from From up to but excluding
-// To. The previous cluster may have issued some of them, but their fate is unknown.
+// Gap is a range [From, To) of message numbers that a restore skipped. The previous cluster may have
+// issued some of these numbers, but this cluster does not know what became of those messages.
 type Gap struct{ From, To uint64 }
 
 // issued reports whether the queue is known to have had a message with this number.
@@ -12,29 +12,29 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is the unit in which a restored cluster skips queue and message numbers. The old cluster cannot
-// have issued nearly that many after the backup was taken.
+// successionGap is the unit in which a restored cluster skips queue and message numbers. It is far more
+// numbers than the old cluster can have issued after the backup was taken.
 const successionGap = 1_000_000_000
 
-// gapOf returns how many numbers a new cluster skips. A backup can be restored twice, so the
-// gap depends on the cluster's id.
+// gapOf returns how many numbers a new cluster skips. The gap depends on the cluster's id, so that two
+// clusters that are restored from the same backup issue different numbers.
 func gapOf(clusterID string) uint64 {
 	return successionGap * (1 + uint64(digest(5).text(clusterID))%10_000)
 }
 
-// Succeed prepares the state of an old cluster for a new one, after a restore or a recovery.
-// The old cluster may have continued beyond this state, and the ids and tokens that it issued
-// must not get a different meaning here.
+// Succeed prepares the state of an old cluster for use by a new cluster, after a restore or a recovery.
+// The old cluster may have continued beyond this state. The ids and tokens that it issued must not get a
+// different meaning in the new cluster.
 //
-// The new secret invalidates all tokens and changes the uids of queues and topics. Leases end
-// without counting as retries, because no consumer can settle them. The next numbers of queues,
-// messages, publishes, subscriptions and document versions skip a gap.
+// The new secret invalidates all tokens and changes the uids of queues and topics. Leases end without
+// counting as retries, because no consumer can settle them. The counters that number queues, messages,
+// publishes, subscriptions and document versions each skip ahead by a large gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
-	m.receipts = newReceipts() // The leases that they refer to are now invalid.
+	m.receipts = newReceipts() // Drop the receipts, because the leases that they refer to are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // Older nodes can read a snapshot only if the revision stays 0.
+	if m.revision > 0 { // Keep a revision of 0, because older nodes cannot read a snapshot with any other revision.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {
@@ -50,7 +50,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 		q.nextMessage += gap
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]
-			j.end(JobStopped, m.nowMs) // The operator may be restoring the backup to get back what the job removes.
+			j.end(JobStopped, m.nowMs) // Stop the job, because the operator may be restoring the backup to get back the messages that it removes.
 			q.jobs.update(i, j)
 		}
 		for lease, ok := q.pending.Min(); ok; lease, ok = q.pending.Min() {

@@ -61,7 +61,7 @@ func TestSuccession(t *testing.T) {
 	if got := r.ok(connector).Version; got < put.Version+1_000_000_001 || (got-put.Version)%1_000_000_000 != 1 {
 		t.Errorf("the next version is %d, was %d", got, put.Version)
 	}
-	// The successor can be saved and restored like any other machine.
+	// The new cluster's machine can be saved and restored like any other.
 	image = r.m.Image()
 	b := fsm.NewBuilder(image.Header())
 	fill(t, b, image)

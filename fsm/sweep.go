@@ -16,7 +16,8 @@ const (
 	attemptWindowEnds
 )
 
-// nextDue returns the earliest expiry in the queue. Its time is never if there is none.
+// nextDue returns the earliest expiry in the queue. If there is no expiry, the returned time is the
+// constant [never].
 func (q *queue) nextDue() expiry {
 	next := expiry{atMs: never}
 	if _, x, ok := q.firstToExpire(); ok {
@@ -79,8 +80,8 @@ func (m *Machine) sweep(limit int) {
 	}
 }
 
-// nextDue returns the queue and the channel with the earliest expiry. The time is never if
-// there is none.
+// nextDue returns the queue and the channel with the earliest expiry. If there is no such queue or
+// channel, its time is the constant [never].
 func (m *Machine) nextDue() (timed, dueChannel) {
 	queue, some := m.due.Min()
 	if !some {
@@ -100,7 +101,7 @@ func (m *Machine) sweepChannel(name string, limit int) int {
 	return max(done, 1)
 }
 
-// sweepQueue sweeps one queue, and returns how many expiries it applied, but at least 1.
+// sweepQueue sweeps one queue. It returns how many expiries it applied, or 1 if it applied none.
 func (m *Machine) sweepQueue(number uint64, limit int) int {
 	q, _ := m.queues.Get(number)
 	sp, _ := m.spools.Get(q.spool)
@@ -110,9 +111,10 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 	return max(done, 1)
 }
 
-// sweepSpool applies a spool's due expiries, and stops as soon as the callback returns true. Without a callback
-// it applies all of them, which makes the spool's usage exact. A send calls it only if the spool seems full,
-// and each expiry is processed only once. Before [SparingSweeps], all due expiries were always applied.
+// sweepSpool applies a spool's due expiries, and stops as soon as the callback returns true. If the
+// callback is nil, it applies all due expiries, which makes the spool's usage exact. The total cost is
+// low, because a send calls sweepSpool only if the spool seems full, and each expiry is processed only
+// once. Before [SparingSweeps], the callback is ignored.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	m.finishDone()
 	step := sweepBase

@@ -30,7 +30,7 @@ func TestOneCommandAfterAnOutage(t *testing.T) {
 		return messages, keys
 	}
 
-	again := r.ok(keyedSend("q", string(rune(n-1)))) // the last key is free again, and the spool is not full
+	again := r.ok(keyedSend("q", string(rune(n-1)))) // The last key has expired, and the spool is not full.
 	if messages, keys := left(); messages+keys < n {
 		t.Errorf("one send left %d of %d messages, and %d of as many keys", messages, n, keys)
 	}

@@ -5,14 +5,14 @@ import "slices"
 const (
 	pageLeaves = 128
 	// Two neighboring leaves are merged if they have at most mergeAt rows together. Two neighboring pages are
-	// merged if they have at most that many leaves.
+	// merged if they have at most mergeAt leaves together.
 	mergeAt = 96
 )
 
-// table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference. The
-// table is a B-tree with two levels, pages and leaves. Leaves are compressed: neighboring rows are similar, so
-// most fields take two bytes or fewer. An image may share the pages and leaves of an earlier epoch, so the
-// table copies those before it changes them. The zero value is an empty table.
+// table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference.
+// The table is a B-tree with two levels, pages and leaves. Leaves are compressed: neighboring rows are
+// similar, so most fields take two bytes or fewer. An image may share the pages and leaves of an earlier
+// epoch, so the table copies such a page or leaf before changing it. The zero value is an empty table.
 type table[R row, V comparable] struct {
 	epoch  uint64
 	shared bool // the pages slice is shared with an image
@@ -66,8 +66,8 @@ func (t *table[R, V]) fork(epoch uint64) table[R, V] {
 // Len returns the number of rows.
 func (t *table[R, V]) Len() int { return t.rows }
 
-// locate returns the page, the leaf and the index at which a key is or belongs. The table must
-// have a page.
+// locate returns the page, the leaf and the index of the row with key k. If there is no such row, it
+// returns the position at which to insert it. The table must have at least one page.
 func (t *table[R, V]) locate(k rowKey) (p, l, i int, found bool) {
 	p = partFor(t.pages, k)
 	l = partFor(t.pages[p].to.leaves, k)
@@ -82,7 +82,7 @@ func (t *table[R, V]) lastLeaf() *leaf[R, V] {
 	return leaves[len(leaves)-1].to
 }
 
-// get reads the row with a key into r.
+// get reads the row with key k into r.
 func (t *table[R, V]) get(k rowKey, r *R) (ref V, ok bool) {
 	if t.rows == 0 {
 		return ref, false
@@ -189,7 +189,7 @@ func (t *table[R, V]) count(p, l, rows int) {
 	t.pages[p].to.leaves[l].rows += rows
 }
 
-// set adds a row, or replaces the one with its key.
+// set adds a row, or replaces the row that has the same key.
 func (t *table[R, V]) set(r *R, ref V) {
 	if t.pages == nil {
 		first := &leaf[R, V]{epoch: t.epoch}
@@ -216,7 +216,7 @@ func (t *table[R, V]) set(r *R, ref V) {
 	t.bytes += into.bytes()
 }
 
-// repack is like set, for a row that needs wider columns or another leaf.
+// repack is like [table.set], for a row that needs wider columns or a new leaf.
 func (t *table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
 	left := t.leaf(p, l)
 	var u unpacked[R, V]
@@ -256,7 +256,7 @@ func (t *table[R, V]) splitPage(p int) {
 	t.pages = slices.Insert(t.pages, p+1, part[page[R, V]]{right[0].from, rowsIn(right), &page[R, V]{t.epoch, right}})
 }
 
-// remove deletes the row with a key, if there is one.
+// remove deletes the row with key k, if there is one.
 func (t *table[R, V]) remove(k rowKey) {
 	if t.rows == 0 {
 		return
@@ -275,7 +275,7 @@ func (t *table[R, V]) remove(k rowKey) {
 	case from.len() == 0 && t.rows > 0:
 		t.dropLeaf(p, l)
 		return
-	case from.wastes(from.len()) && p+l > 0: // The first leaf is usually about to be consumed anyway.
+	case from.wastes(from.len()) && p+l > 0: // Do not shrink the first leaf, because it is usually about to be consumed.
 		from.resize(from.len())
 	}
 	t.bytes += from.bytes()

@@ -69,8 +69,8 @@ func (p *plainTable) check(t *testing.T, random *rand.Rand) {
 	}
 }
 
-// TestTableIsLikeASortedSlice grows a table to several pages and shrinks it again, with values
-// of every width. The copies that images hold must stay as they were.
+// TestTableIsLikeASortedSlice grows a table to several pages and shrinks it again, with values of every
+// width. These changes must not affect the copies that images hold.
 func TestTableIsLikeASortedSlice(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var now plainTable

@@ -2,8 +2,9 @@ package fsm
 
 import "strings"
 
-// tenantID identifies a named tenant in one queue of one machine, and 0 is the unnamed tenant.
-// Ids are neither saved nor hashed, so they differ between nodes and no result may depend on them.
+// tenantID identifies a named tenant in one queue of one machine. The id 0 stands for the unnamed tenant,
+// which owns all messages without a tenant. Ids are neither saved nor hashed, so they differ between nodes
+// and no result may depend on them.
 type tenantID uint32
 
 // tenant is the record of a named tenant. It exists exactly as long as the tenant has a message.
@@ -12,14 +13,14 @@ type tenant struct {
 	name                     string
 	waiting, pending, failed uint64
 
-	// These are zero unless a message is waiting.
+	// The following fields are zero unless the tenant has a waiting message.
 	candidate timed // the waiting message that is visible first
-	turnMs    int64 // the later of the candidate's time and the tenant's last grant
+	turnMs    int64 // the later of the candidate's visibility time and the time of the tenant's last grant
 }
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
 
-// tenants tracks the named tenants of a queue. The messages of the unnamed tenant are not in it.
+// tenants tracks the named tenants of a queue. It does not track the messages of the unnamed tenant.
 type tenants struct {
 	ids     treeMap[string, tenantID]
 	lastID  tenantID
@@ -47,7 +48,7 @@ func (s *tenants) fork(epoch uint64) tenants {
 
 func (s *tenants) len() int { return s.records.Len() }
 
-// get returns a tenant's record. That of the unnamed tenant is zero.
+// get returns a tenant's record. For the unnamed tenant, it returns the zero value.
 func (s *tenants) get(id tenantID) tenant {
 	var r [8]uint64
 	name, _ := s.records.get(rowKey{first: uint64(id)}, &r)
@@ -69,13 +70,14 @@ func (s *tenants) name(id tenantID) string {
 	return s.get(id).name
 }
 
-// add gives a new message to the tenant of that name, and returns the tenant's id.
+// add records a new message for the named tenant, and returns the tenant's id. It creates the tenant's
+// record if necessary.
 func (s *tenants) add(name string, number uint64, x *message) tenantID {
 	var was tenant
 	if id, ok := s.ids.Get(name); ok {
 		was = s.get(id)
 	} else {
-		was = tenant{id: s.freeID(), name: strings.Clone(name)} // The name must not keep its envelope in memory.
+		was = tenant{id: s.freeID(), name: strings.Clone(name)} // Clone the name, so that it does not keep the whole envelope in memory.
 		s.ids.Set(was.name, was.id)
 	}
 	t := was
@@ -94,7 +96,7 @@ func (s *tenants) freeID() tenantID {
 	return s.lastID
 }
 
-// replace records a message's new state. If the change is a grant, grantedMs is its time.
+// replace records a message's new state. If the change grants a lease, grantedMs is the time of the grant.
 func (s *tenants) replace(number uint64, old, x *message, grantedMs int64) {
 	was := s.get(x.tenant)
 	t := was
@@ -113,8 +115,9 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone moves a tenant's turn to the time of a grant, if the turn is earlier. A tenant without waiting
-// messages need not remember the grant: its next message becomes visible at that time or later.
+// postpone moves a tenant's turn to grantedMs, unless the turn is already later. It does nothing for a
+// tenant without waiting messages, because that tenant's next message cannot become visible before
+// grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)
@@ -131,8 +134,9 @@ func (s *tenants) restoreTurn(name string, turnMs int64) {
 	}
 }
 
-// saved returns what a snapshot records about a message's tenant. That is always the name. The tenant's turn
-// time is recorded with its candidate, and only if a grant has made it later than the candidate's time.
+// saved returns the tenant name and the turn time that a snapshot records with a message. The name is
+// always set. The turn time is 0 unless the message is the tenant's candidate and a grant has moved the
+// turn past the message's visibility time.
 func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) {
 	t := s.get(id)
 	if t.candidate.number == number && t.turnMs > t.candidate.atMs {
@@ -141,8 +145,8 @@ func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) 
 	return t.name, 0
 }
 
-// enter adds a message to its tenant's count for the message's state. A waiting message also enters the index,
-// and may become the candidate.
+// enter counts a message in its tenant's record, under the message's state. It also adds a waiting message
+// to the index, and makes it the tenant's candidate if it is visible first.
 func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:
@@ -158,7 +162,7 @@ func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	}
 }
 
-// leave reverses enter.
+// leave reverses [tenants.enter].
 func (s *tenants) leave(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:

@@ -32,13 +32,14 @@ func TestTenantsLeaveNothingBehind(t *testing.T) {
 	}
 }
 
-// timeReceives reports the median time of a receive and an ack, which other work on the machine
-// hardly affects. Each iteration sends 50 messages, and then times the removal of as many.
+// timeReceives reports the median time of a receive and an ack. It uses the median because other work on
+// the computer hardly affects it. Each iteration sends 50 messages, and then times receiving and acking 50
+// messages.
 func (l *load) timeReceives(b *testing.B, next func(int) fsm.Command) {
 	const n = 50
 	var times []time.Duration
 	l.spill()
-	runtime.GC() // A collection of the whole backlog would otherwise outlast a short run.
+	runtime.GC() // Collect now, because a collection of the whole backlog would take longer than a short benchmark run.
 	for b.Loop() {
 		l.each(n, next)
 		start := time.Now()
@@ -51,7 +52,8 @@ func (l *load) timeReceives(b *testing.B, next func(int) fsm.Command) {
 	b.ReportMetric(float64(times[len(times)/2]), "ns/op")
 }
 
-// BenchmarkTenantBehindLimited serves one tenant beside a limited one, whose backlog must not matter.
+// BenchmarkTenantBehindLimited serves one tenant while another tenant is at its lease limit. The size of
+// the limited tenant's backlog must not affect the time.
 func BenchmarkTenantBehindLimited(b *testing.B) {
 	for _, n := range []int{100_000, 1_000_000, 10_000_000} {
 		b.Run(fmt.Sprint("backlog=", n), func(b *testing.B) {
@@ -63,8 +65,8 @@ func BenchmarkTenantBehindLimited(b *testing.B) {
 	}
 }
 
-// BenchmarkTenantAmongMany serves a backlog that tenants share equally. With 0 tenants, the
-// messages have none.
+// BenchmarkTenantAmongMany receives from a backlog that is divided equally among tenants. In the case with
+// 0 tenants, the messages have no tenant.
 func BenchmarkTenantAmongMany(b *testing.B) {
 	for _, tt := range []struct{ messages, tenants int }{{1_000_000, 0}, {1_000_000, 100}, {1_000_000, 100_000}, {100_000, 100_000}, {1_000_000, 1_000_000}} {
 		b.Run(fmt.Sprintf("messages=%d,tenants=%d", tt.messages, tt.tenants), func(b *testing.B) {

@@ -39,9 +39,10 @@ func (m *Machine) readTenants(nowMs int64, query *Query, a *Answer) {
 	}
 }
 
-// largestTenants returns the tenants with the most waiting messages. It looks at every tenant,
-// but holds at most twice the query's limit in memory. Once it has enough tenants, it skips those
-// that rank behind the last of them, which are nearly all.
+// largestTenants returns the tenants with the most waiting messages. It looks at every tenant, but holds
+// at most twice query.Limit tenants in memory. Whenever the list reaches that size, it is sorted and cut
+// to query.Limit. From then on, the scan skips each tenant that ranks below the last one kept. Nearly all
+// tenants are skipped this way.
 func (q *queue) largestTenants(query *Query, nowMs int64) (largest []TenantInfo) {
 	trim := func() {
 		slices.SortFunc(largest, func(a, b TenantInfo) int {

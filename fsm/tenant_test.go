@@ -12,7 +12,8 @@ import (
 
 func sendAs(tenant string) fsm.Command { return withTenant(send("q", ""), tenant) }
 
-// tenantRig starts a machine whose queue "q" has a limit and one message for each given tenant.
+// tenantRig starts a machine whose queue "q" has the given lease limit per tenant, and one message for
+// each given tenant.
 func tenantRig(t *testing.T, limit uint32, tenants ...string) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.Tenants, false))
@@ -51,7 +52,8 @@ func TestANewcomerPassesABacklog(t *testing.T) {
 	}
 }
 
-// The queue looks empty while its only tenant is limited, and each way of freeing the slot ends that.
+// A queue looks empty while its only tenant is at the lease limit. Every way of bringing the tenant below
+// the limit must make a message receivable again.
 func TestAFreeSlotWakesConsumers(t *testing.T) {
 	settle := func(op fsm.Op) func(*rig, fsm.Result) {
 		return func(r *rig, leased fsm.Result) { r.ok(withLease(op, leased)) }
@@ -109,7 +111,8 @@ func TestALateRenewalNeedsAFreeSlot(t *testing.T) {
 	r.ok(late)
 }
 
-// An earlier release stored the group id of an SQS standard queue as protocol data.
+// An earlier release stored the group id of a message in an SQS standard queue as protocol data. That
+// group id must not become the message's tenant after an upgrade.
 func TestEarlierMessagesBelongToTheUnnamedTenant(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.DeliveryOptions, false))

@@ -21,7 +21,7 @@ func FingerprintOf(key string) Fingerprint {
 // TokenSort distinguishes leases from handles.
 type TokenSort uint8
 
-// The sorts. Numbers are part of the token format.
+// The sorts of token. Their numeric values are part of the token format.
 const (
 	Lease  TokenSort = 1
 	Handle TokenSort = 2
@@ -70,7 +70,7 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 		return Token{}, ErrInvalidToken
 	}
 	var buf [maxTokenBytes + 2]byte
-	b, err := tokenEncoding.AppendDecode(buf[:0], []byte(text)) // The decoder ignores newlines, so the length is checked too.
+	b, err := tokenEncoding.AppendDecode(buf[:0], []byte(text)) // The decoder ignores newlines, so the decoded length is checked too.
 	if err != nil || len(text) != tokenEncoding.EncodedLen(len(b)) || len(b) <= tokenMACBytes || b[0] != byte(sort) {
 		return Token{}, ErrInvalidToken
 	}
@@ -87,8 +87,8 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 	return t, nil
 }
 
-// mac returns the HMAC-SHA256 of a token's body, as RFC 2104 defines it. Package hmac would
-// allocate six times for each token.
+// mac returns the HMAC-SHA256 of a token's body, as RFC 2104 defines it. It does not use package hmac,
+// because that package would allocate six times for each token.
 func (s Sealer) mac(body []byte) [sha256.Size]byte {
 	inner := s.keyedHash(0x36, body)
 	return s.keyedHash(0x5c, inner[:])

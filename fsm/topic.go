@@ -2,10 +2,10 @@ package fsm
 
 import "slices"
 
-// Limits and defaults of topics.
+// The limits and defaults for topics.
 const (
 	MaxTopicNameBytes         = 256
-	MaxTopics                 = 10_000 // in a cluster
+	MaxTopics                 = 10_000 // per cluster
 	DefaultTopicWindowSeconds = 300
 )
 
@@ -45,15 +45,15 @@ type TopicInfo struct {
 	Settings    TopicSettings
 }
 
-// topic holds what a topic has beyond a queue. The machine stores a topic as a [queue] without
-// messages, which gives it deduplication keys, metadata and a sequence of ids.
+// topic holds the state that only topics have. The machine stores a topic as a [queue] without messages.
+// That queue provides the topic's deduplication keys, metadata and sequence of ids.
 type topic struct {
-	name           *string // shared by all copies
+	name           *string // all messages that were published to the topic share this pointer
 	requireMatch   bool
 	unrouted       uint64
 	lastRevision   uint64         // the latest revision that a subscription was given
 	filterRevision uint64         // see [TopicStats]
-	subscriptions  []subscription // by the name of the queue
+	subscriptions  []subscription // sorted by queue name
 }
 
 // fork returns a copy that can change while t stays as it is. It returns nil for nil.

@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newTopicRig starts a machine with the topic "events" and a subscribed queue of each name.
+// newTopicRig starts a machine with the topic "events". It creates the given queues and subscribes them to
+// the topic.
 func newTopicRig(t *testing.T, queues ...string) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.Topics, false))
@@ -61,7 +62,8 @@ func TestTheLimitsOfTopics(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "extra"})
 }
 
-// A node repairs a damaged payload with the text in its log, so a copy must have exactly that text.
+// A node repairs a damaged payload with the text in its log, so each copy of a published message must
+// store exactly that text.
 func TestACopyHasTheTextOfItsLogEntry(t *testing.T) {
 	r := newTopicRig(t, "a", "b")
 	c := publish("two lamps")
@@ -101,7 +103,8 @@ func TestARestoredTopicKeepsItsKeysAndReusesNoID(t *testing.T) {
 	}
 }
 
-// A full cluster must still acknowledge repeats, and let consumers and operators free memory.
+// A cluster that is out of memory must still acknowledge repeated publishes. It must also accept the
+// commands with which consumers and operators free memory.
 func TestWhatGrowsATopic(t *testing.T) {
 	r := newTopicRig(t, "a")
 	r.create("b", nil)

@@ -11,7 +11,8 @@ type touched struct {
 // of neighboring messages, so that they compress well.
 type messageRow [maxColumns]uint64
 
-// since encodes a time of a message by its distance from the creation. 0 stays 0.
+// since encodes the time atMs as its distance from the message's creation time. It encodes the time 0 as
+// 0.
 func since(createdAtMs, atMs int64) uint64 {
 	if atMs == 0 {
 		return 0
@@ -58,7 +59,7 @@ func (t *touched) find(number uint64) (message, bool) {
 	return message{}, false
 }
 
-// ascend yields the messages from a number on.
+// ascend yields the messages whose numbers are at least from, in number order.
 func (t *touched) ascend(from uint64, yield func(uint64, message) bool) {
 	var r messageRow
 	for c := t.seek(rowKey{first: from}); ; {

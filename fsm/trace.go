@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// TraceContext identifies the span that sent a message, as defined by W3C Trace Context. The
-// zero value means none. The machine only stores it. It is kept in front of the payload, so
-// messages without one pay nothing for it.
+// TraceContext identifies the span that sent a message, as defined by W3C Trace Context. The zero value
+// means no trace context. The machine only stores the value. It is stored in front of the payload, so it
+// costs no memory in a message that has none.
 type TraceContext struct {
 	binary string // the trace id, the span id and the flags, traceBytes in total
 }

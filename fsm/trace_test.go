@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A valid W3C traceparent is passed on as version 00. Anything else gives the zero value.
+// A valid W3C traceparent header is parsed and then formatted as version 00. Any other input gives the
+// zero value.
 func TestParseTraceContext(t *testing.T) {
 	const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	plain := "00-" + id + "-" + span + "-01"

@@ -2,8 +2,8 @@ package fsm
 
 // This file decides which tenant a receive serves. TENANTS.md explains the rule.
 
-// turn is a tenant's position in the line for the next lease. A receive considers the turns whose time has
-// come, and serves the lowest one, comparing the fields in order.
+// turn is a tenant's position in the line for the next lease. A receive considers the turns whose atMs is
+// not in the future. It serves the lowest of those turns, comparing the fields in order.
 type turn struct {
 	load   uint64 // the number of the tenant's leases
 	atMs   int64  // the later of the candidate's ready time and the tenant's last grant
@@ -16,17 +16,16 @@ func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
 }
 
-// firstTurn finds the lowest load of a named tenant that is at least minLoad, and returns the earliest turn
-// with that load.
+// firstTurn returns the lowest turn among the named tenants that hold at least minLoad leases.
 func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
 	k, ok := s.turns.ceiling(rowKey{first: minLoad})
 	return turn{k.first, int64(k.second), k.third}, ok
 }
 
-// takesTurns reports whether a receive must choose a tenant or check a limit.
+// takesTurns reports whether a receive must choose among tenants or check the lease limit per tenant.
 func (q *queue) takesTurns() bool { return q.tenants.len() > 0 || q.settings.TenantConcurrency > 0 }
 
-// limited reports whether a tenant with this load has reached the queue's limit.
+// limited reports whether a tenant that holds this many leases has reached [Settings.TenantConcurrency].
 func (q *queue) limited(load uint64) bool {
 	return q.settings.TenantConcurrency > 0 && load >= uint64(q.settings.TenantConcurrency)
 }
@@ -46,15 +45,17 @@ func (q *queue) unnamedTurn() (turn, bool) {
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns yields the earliest turn of the named tenants for each load below the limit, in
-// ascending order. With n leases there are at most √(2n) + 1 different loads.
+// namedTurns yields one turn for each load (number of leases) that a named tenant has, in ascending order
+// of load. It yields the earliest turn with that load, and stops at the lease limit. With n leases in
+// total, there are at most √(2n) + 1 different loads.
 func (q *queue) namedTurns(yield func(turn) bool) {
 	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
 		t, ok = q.tenants.firstTurn(t.load + 1)
 	}
 }
 
-// nextTurn returns the turn that the next grant goes to. The caller must have applied all overdue expiries.
+// nextTurn returns the turn of the tenant that gets the next lease. The caller must have applied all
+// overdue expiries.
 func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	unnamed, ok := q.unnamedTurn()
 	ok = ok && unnamed.atMs <= nowMs
@@ -70,8 +71,8 @@ func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	return unnamed, ok
 }
 
-// nextInTurn is like nextVisible, for a queue with named tenants or a limit. The caller must have applied all
-// overdue expiries.
+// nextInTurn is like [queue.nextVisible], for a queue that has named tenants or a lease limit per tenant.
+// The caller must have applied all overdue expiries.
 func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	t, ok := q.nextTurn(nowMs)
 	if !ok {
@@ -81,9 +82,9 @@ func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	return t.number, x, true
 }
 
-// applyOverdue applies all overdue ends of leases and retention, because any of them can change a tenant's load
-// or candidate. It subtracts one from *work for each. It reports false if *work reaches zero, in which case
-// some may remain.
+// applyOverdue applies all overdue expiries of leases and retention, because any of them can change a
+// tenant's load or candidate. It subtracts one from *work for each. It reports false if *work reaches
+// zero, in which case some expiries may still be overdue.
 func (q *queue) applyOverdue(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -97,7 +98,7 @@ func (q *queue) applyOverdue(nowMs int64, work *int) bool {
 	return false
 }
 
-// hasFreeSlot reports whether the limit allows a tenant another lease.
+// hasFreeSlot reports whether [Settings.TenantConcurrency] allows a tenant another lease.
 func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 	if q.settings.TenantConcurrency == 0 {
 		return true
@@ -107,11 +108,12 @@ func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 	return current && !q.limited(q.load(id))
 }
 
-// grantable returns how many receives could succeed now, without regard to overdue expiries. If none could, it
-// also returns when the first one can.
+// grantable returns how many receives could succeed now, ignoring overdue expiries. If no receive could
+// succeed, firstMs is the earliest time at which one can.
 //
-// Under a limit, the count is a lower bound, because an exact one would have to visit every tenant. For each
-// load, it counts all free slots of the first eligible tenant, and one slot for each other tenant.
+// If the queue limits the leases per tenant, the count is a lower bound, because an exact count would have
+// to visit every tenant. Among the eligible tenants with the same load, it counts every lease that the
+// first tenant could get, but only one lease for each other tenant.
 func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	firstMs = never
 	limit := uint64(q.settings.TenantConcurrency)

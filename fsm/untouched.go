@@ -1,8 +1,9 @@
 package fsm
 
-// untouched holds the messages of a queue that were sent without a delay and have not changed since, which is
-// nearly all of a backlog. Their numbers and times ascend together, and their other state is identical. They
-// are therefore stored in columns, and need no index besides their number order.
+// untouched holds the messages of a queue that were sent without a delay and have not changed since.
+// Nearly all messages of a backlog are untouched. Their times ascend with their numbers, and the rest of
+// their state is identical. They are therefore stored in columns, and need no index besides their number
+// order.
 //
 // The columns are divided into chunks. An image may share a chunk of an earlier epoch, so such a chunk is
 // copied before it changes.
@@ -17,7 +18,7 @@ func newUntouched(epoch uint64) untouched {
 	return untouched{epoch: epoch, last: noChunk}
 }
 
-// isUntouched reports whether a message can be stored in untouched.
+// isUntouched reports whether a message can be stored in the [untouched] columns.
 func (x *message) isUntouched() bool {
 	return x.state == StateVisible && x.dueMs == x.createdAtMs && x.moves == 0 && x.retries == 0 && x.leaseMaxRetries == 0 &&
 		(x.firstVisibleMs == 0 || x.firstVisibleMs == x.createdAtMs)
@@ -78,7 +79,7 @@ func (u *untouched) get(number uint64) (x message, ok bool) {
 	return x, ok
 }
 
-// chunk returns the only chunk that can hold a number.
+// chunk returns the only chunk that can hold the message with this number.
 func (u *untouched) chunk(number uint64) *chunk {
 	if number < u.last.number || u.last.len() == 0 {
 		if k := u.full.floor(number); k != nil {
@@ -111,7 +112,8 @@ func (u *untouched) max() (number uint64, x message, ok bool) {
 	return number, x, true
 }
 
-// ascend yields the messages from a number on. It reports whether it reached the end.
+// ascend yields the messages whose numbers are at least from, in number order. It reports whether it
+// reached the end.
 func (u *untouched) ascend(from uint64, yield func(uint64, message) bool) bool {
 	for _, e := range u.full.from(min(from, u.chunk(from).number)) {
 		if !e.value.ascend(from, yield) {
@@ -130,8 +132,8 @@ func (u *untouched) ceiling(from uint64) (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// merge is like ascend, but also yields the messages of a second iterator, all in number order. That iterator
-// must start at the same number.
+// merge is like [untouched.ascend], but also yields the messages of a second iterator, all in number
+// order. The second iterator must start at the same message number.
 func (u *untouched) merge(from uint64, yield func(uint64, message) bool, rest func(func(uint64, message) bool) bool) bool {
 	next, y, more := u.ceiling(from)
 	on := rest(func(number uint64, x message) bool {

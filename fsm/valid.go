@@ -1,8 +1,8 @@
 package fsm
 
-// valid reports whether a command's fields are within their bounds. Handlers reject invalid
-// requests with better errors. This check keeps the state sound regardless of what proposed the
-// command.
+// valid reports whether a command's fields are within their bounds. The API handlers already reject
+// invalid requests, with more helpful errors. This check protects the state regardless of what proposed
+// the command.
 func (c *Command) valid() bool {
 	has, options := fieldsOf(c.Op), c.options()
 	switch {
@@ -15,7 +15,7 @@ func (c *Command) valid() bool {
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && c.DataBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
-		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // later settings have no defaults
+		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // Only the settings of the first release can have defaults.
 		has&hasTime != 0 && c.AtMs < 0,
 		has&hasCount != 0 && (c.Count < 1 || c.Count > MaxReceiveCount),
 		has&hasMaxBytes != 0 && c.MaxBytes > MaxPayloadBytes,
@@ -48,9 +48,9 @@ func (c *Command) valid() bool {
 	return true
 }
 
-// validMark reports whether a command's mark fields are valid. The offset must not overflow
-// when it is advanced. A takeover must name no position, because the new reader does not know
-// the mark yet.
+// validMark reports whether a command's mark fields are valid. The offset must not overflow when it is
+// advanced. In a takeover, which has Generation 0, After and Offset must be 0, because the new reader does
+// not know the mark's position yet.
 func (c *Command) validMark() bool {
 	return c.Offset <= maxOffset && (c.Generation > 0 || c.Op == OpMoveMark && c.After == 0 && c.Offset == 0)
 }

@@ -1,13 +1,14 @@
 package fsm
 
-// Version numbers the content that a log can hold and the rules by which the machine applies
-// it. Nodes announce the latest version that they support, and nothing enters the log unless
-// every member can read it.
+// Version identifies what a log can contain, and the rules by which the machine applies the log. Nodes
+// announce the latest version that they support, and nothing enters the log unless every member can read
+// it.
 type Version uint8
 
 const (
-	// BaseVersion is the version of a cluster that has adopted none. Each version up to this one equals the number
-	// of the last command that it added, and a cluster can use those commands without adopting a version.
+	// BaseVersion is the version of a cluster that has not adopted any version. Up to BaseVersion, each
+	// version equals the [Op] value of the last command that it added. A cluster can use those commands
+	// without adopting a version.
 	BaseVersion = Version(OpDeleteSpool)
 
 	// LastVersion is the latest version that this program supports. The first change after a
@@ -22,7 +23,7 @@ const (
 //	if m.rules >= WideSettings {
 const (
 	WideSettings    Version = 26 // leases and retention of up to a year, 65,535 retries
-	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped with it; see [AdoptRules]
+	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped at this version or later; see [AdoptRules]
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
 	MessageTimes    Version = 26 // a delivery says when its message was created
 	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, keys from headers, secrets in steps, and signatures
@@ -35,40 +36,41 @@ const (
 	Histories       Version = 26 // nodes can request the history of queue stats from each other
 	Pauses          Version = 26 // a queue can be paused
 
-	// DeliveryOptions adds attributes, lease lengths, backoff, failure reasons, receive keys,
-	// repeatable settlements, dead-letter queues, ordered groups, queue metadata, purges, late acks
-	// and attempt numbers. It also makes jobs exact: see [Point].
+	// DeliveryOptions adds attributes, lease lengths, backoff, failure reasons, receive keys, repeatable
+	// settlements, dead-letter queues, ordered groups, queue metadata, purges, late acks and attempt numbers.
+	// It also lets a job select exactly the messages that a reader counted; see [Point].
 	DeliveryOptions Version = 27
 	ChannelOptions  Version = 27 // forwarded headers, Idempotency-Key options, and leader epochs in Kafka positions
 	PayloadRepair   Version = 27 // a snapshot for a peer leaves out payloads, which the peer then fetches
 
-	// PayloadIdentity makes a moved message remember its [Birth]. A node that knows this version
-	// also keeps the payloads of its log when it installs a snapshot.
+	// PayloadIdentity makes a moved message remember its [Birth]. A node that supports this version also keeps
+	// the payloads from its own log when it installs a snapshot.
 	PayloadIdentity Version = 28
 
-	// ExpiryOptions adds [Settings.DeadLetterExpired], and makes a recovery restart the retention
-	// of the later messages of its group too.
+	// ExpiryOptions adds [Settings.DeadLetterExpired]. In addition, when recovering a message restarts its
+	// retention, the retention of the later messages in its group restarts too.
 	ExpiryOptions Version = 28
 
-	// LeasedSkips makes a redrive of all states count the leased messages that it skips.
+	// LeasedSkips makes a redrive that selects all states count the leased messages in [Job.Skipped].
 	LeasedSkips Version = 28
 
-	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. An
-	// earlier leader wakes them all at once.
+	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. A leader with an
+	// earlier version wakes all long polls at once.
 	RateLimitedWaits Version = 28
 
-	// ReplayEpochs adds leader epochs to the marks of Kafka replays. An earlier node would move such
-	// a mark without its epoch.
+	// ReplayEpochs adds leader epochs to the marks of Kafka replays. A node with an earlier version would move
+	// such a mark without updating its epoch.
 	ReplayEpochs Version = 28
 
-	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also makes a channel that forwards a key header send
-	// a different key in each of its channel_call steps.
+	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also changes channels that forward a key header:
+	// each channel_call step of such a channel sends a different key.
 	KeyStores Version = 28
 
 	// StableIDs gives each message a [StableID].
 	StableIDs Version = 28
 
-	// FirstOrigins makes a dead letter that fails again keep its [Origin], and adds [Job.Blocked].
+	// FirstOrigins makes a dead-lettered message keep its first [Origin] if it fails again. It also adds
+	// [Job.Blocked].
 	FirstOrigins Version = 28
 
 	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted], and extends
@@ -115,9 +117,9 @@ var laterOps = [...]Version{
 	OpAckMany:  Bundles,
 }
 
-// Needs returns the lowest version that understands the command: the maximum over its
-// operation and everything it carries. A cluster must adopt a version beyond [BaseVersion]
-// before it accepts the command.
+// Needs returns the lowest version that understands the command. That is the highest of the versions that
+// introduced its operation and the fields that it uses. If the result is above [BaseVersion], a cluster
+// must adopt that version before it accepts the command.
 func (c *Command) Needs() Version {
 	v := c.Op.needs()
 	if c.Trace != (TraceContext{}) {
@@ -169,8 +171,8 @@ func (op Op) needs() Version {
 	return LastVersion + 1 // No known version has this command.
 }
 
-// AdoptRules returns the command by which a cluster adopts a version. A cluster that is being
-// bootstrapped also takes that version's queue defaults.
+// AdoptRules returns the command by which a cluster adopts a version. The caller sets founding while the
+// cluster is being bootstrapped. The command then also installs that version's queue defaults.
 func AdoptRules(v Version, founding bool) Command {
 	c := Command{Op: OpAdoptRules, Rules: v}
 	if founding && v >= LaterDefaults {
@@ -179,13 +181,13 @@ func AdoptRules(v Version, founding bool) Command {
 	return c
 }
 
-// adoptRules switches the machine to the rules of a version. A repeat changes nothing, since
-// two leaders may both have proposed it.
+// adoptRules switches the machine to the rules of a version. Repeating the command changes nothing,
+// because two leaders may both have proposed it.
 func (m *Machine) adoptRules(c *Command) Result {
 	if c.Rules <= m.rules {
 		return Result{}
 	}
-	m.sweep(never) // First apply what was due under the old rules.
+	m.sweep(never) // First apply the expiries that were due under the old rules.
 	startsIDs := m.rules < StableIDs && c.Rules >= StableIDs
 	if startsIDs {
 		m.idOffset = m.secret.IDOffset()
@@ -204,8 +206,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 	return Result{}
 }
 
-// valid reports whether a command is valid under the rules that the cluster has adopted. A
-// later binary therefore rejects the same old entries as the one that first applied them.
+// valid reports whether a command is valid under the rules that the cluster has adopted. When a later
+// release replays old log entries, it therefore rejects the same commands as the release that first
+// applied them.
 func (m *Machine) valid(c *Command) bool {
 	return c.valid() && (c.Op == OpAdoptRules || c.Needs() <= max(BaseVersion, m.rules))
 }

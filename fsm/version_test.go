@@ -37,7 +37,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// A batch from a later version is never mistaken for damage.
+// Commands from a later version must give a LaterError, so that they are never mistaken for corrupt data.
 func TestLaterBatch(t *testing.T) {
 	for name, c := range map[string][]byte{
 		"a command":       {1, byte(fsm.LastOp) + 1},

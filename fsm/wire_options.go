@@ -2,10 +2,10 @@ package fsm
 
 import "encoding/binary"
 
-// optionSet names the optional fields that [DeliveryOptions] added to existing commands.
-// A command without options keeps its earlier encoding. One with options has withOptions
-// added to its number, and ends with the set and the options' values. Earlier versions
-// therefore see an unknown command instead of misreading it.
+// optionSet names the optional fields that [DeliveryOptions] added to existing commands. A command without
+// options keeps its earlier encoding. For a command with options, the encoder adds the constant
+// withOptions to the op number, and appends the set and the options' values. Earlier versions therefore
+// see an unknown command instead of misreading it.
 type optionSet uint32
 
 const withOptions = 0x80
@@ -34,7 +34,7 @@ const (
 	allOptions = 1<<iota - 1
 )
 
-// when returns the option if it is in use, and the empty set otherwise.
+// when returns o if used is true, and the empty set otherwise.
 func (o optionSet) when(used bool) optionSet {
 	if used {
 		return o
@@ -42,7 +42,7 @@ func (o optionSet) when(used bool) optionSet {
 	return 0
 }
 
-// options returns the options that the command's operation takes and that are set.
+// options returns the options that are set in the command and that its operation supports.
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
@@ -146,7 +146,7 @@ func (d *decoder) options(c *Command) {
 		c.HasDelay, c.DelaySeconds = true, d.uint32()
 	}
 	if set&optReason != 0 {
-		c.Reason = d.string(MaxPayloadBytes) // the machine rejects one that is too long
+		c.Reason = d.string(MaxPayloadBytes) // The machine, not the decoder, rejects a reason that is too long.
 	}
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
@@ -163,13 +163,13 @@ func (d *decoder) options(c *Command) {
 		c.Attempt = d.byte()
 	}
 	if set&optMetadata != 0 {
-		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // the machine rejects one that is too long
+		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // The machine, not the decoder, rejects a text that is too long.
 	}
 	if set&optTopic != 0 {
 		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()
 	}
 	if set&optTenant != 0 && c.JobOrder != nil {
-		c.Tenant = d.string(MaxPayloadBytes) // the machine rejects one that is too long
+		c.Tenant = d.string(MaxPayloadBytes) // The machine, not the decoder, rejects a name that is too long.
 	}
 	if set&optRange != 0 && c.JobOrder != nil {
 		c.Range = IDRange{d.uvarint(), d.uvarint(), d.uvarint()}
@@ -192,9 +192,9 @@ func (d *decoder) orderedSends() *OrderedSends {
 	return &OrderedSends{sends}
 }
 
-// extended reports whether the result has a field that came with [DeliveryOptions]. The encoding of results had
-// no flag bit left for these fields. Such a result is therefore marked by an encoded id of zero, and its real
-// id and the new fields follow at the end.
+// extended reports whether the result has a field that [DeliveryOptions] or a later version introduced.
+// The encoding of results has no flag bit left for these fields. An extended result is therefore marked by
+// an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
 		return true

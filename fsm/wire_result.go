@@ -144,8 +144,9 @@ func DecodeResults(data []byte, n int) ([]Result, error) {
 	})
 }
 
-// DecodeSharedResults is like [DecodeResults], but reads one result into each of the given ones,
-// which must be zero. Unless text is empty, it must equal data, and payloads may be substrings of it.
+// DecodeSharedResults is like [DecodeResults], but decodes into the Results that the iterator yields. Each
+// of those Results must be zero. The text argument must be empty or have the same content as data. If it
+// is not empty, the decoded payloads may be substrings of text instead of copies.
 func DecodeSharedResults(data []byte, text string, into iter.Seq[*Result]) error {
 	d := decoder{b: data, shared: text}
 	for r := range into {
@@ -209,8 +210,8 @@ func (d *decoder) deliveries() []Delivery {
 	return all
 }
 
-// expect fails the decoder unless ok is true. Callers use it to reject parts that are present but empty, so
-// that every value has only one encoding.
+// expect makes decoding fail unless ok is true. Callers use it to reject parts that are present but empty,
+// so that every value has only one encoding.
 func (d *decoder) expect(ok bool) {
 	if !ok {
 		d.fail()

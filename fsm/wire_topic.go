@@ -42,7 +42,7 @@ func (d *decoder) topicFields(c *Command, has fieldSet) {
 		c.Version = d.uvarint()
 	}
 	if has&hasSubscription != 0 && d.bool() {
-		// The machine rejects a filter that is too long.
+		// The machine, not the decoder, rejects a filter that is too long.
 		c.Subscription = &Subscription{Filter: d.string(MaxPayloadBytes), FilterOnPayload: d.bool(), SNSEnvelope: d.bool()}
 	}
 }
@@ -86,7 +86,7 @@ func appendRoute(dst []byte, r Route) []byte {
 	return dst
 }
 
-// route returns nil for the zero value.
+// route decodes a [Route]. It returns nil if the route is the zero value.
 func (d *decoder) route() *Route {
 	filters, excluded := FilterVersion{d.uvarint(), d.uvarint()}, d.numbers()
 	var delays []QueueDelay
@@ -121,7 +121,7 @@ func (d *decoder) numbers() (numbers []uint64) {
 	return numbers
 }
 
-// concernsTopics reports whether the result has a field that came with [Topics].
+// concernsTopics reports whether the result has a field that [Topics] introduced.
 func (r *Result) concernsTopics() bool {
 	return r.Topic != nil || len(r.Targets) > 0 || r.Publication != nil ||
 		slices.ContainsFunc(r.Deliveries, func(d Delivery) bool { return d.Publication != nil })

@@ -1,10 +1,11 @@
 package fsm
 
-// messageCredit is what moving one message costs a rate-limited job: see [Job].
+// messageCredit is how much [Job.Credit] a rate-limited job spends to move one message.
 const messageCredit = 1000
 
-// work handles the next few messages of a queue's current job. The result's ID has the number of the queue that
-// holds those messages now. It is zero for a redrive, which has many targets.
+// work handles the next few messages of a queue's current job. It sets ID.Queue in the result to the
+// number of the queue that now holds those messages. For a redrive, ID.Queue is zero, because a redrive
+// has many target queues.
 func (m *Machine) work(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -107,22 +108,23 @@ func (m *Machine) acceptsMoves(spool, name string) bool {
 	return ok && to.state == QueueActive
 }
 
-// creditAt returns the token bucket of a rate-limited job. It starts empty and holds one
-// second's worth of messages, so an outage is not followed by a burst.
+// creditAt returns the content of a rate-limited job's token bucket at nowMs. The bucket starts empty and
+// holds at most one second's worth of messages, so an outage is not followed by a burst.
 func (j *Job) creditAt(nowMs int64) uint64 {
 	elapsedMs := min(nowMs-max(j.CreditAtMs, j.OpenedAtMs), 1000)
 	return min(j.Credit+uint64(elapsedMs)*uint64(j.PerSecond), messageCredit*uint64(j.PerSecond))
 }
 
-// due reports whether the job can move enough messages now to justify a log entry. A rate-limited job waits
-// until its limit allows a twentieth of one second's messages, and at least one message.
+// due reports whether the job can move enough messages now to justify a log entry. A rate-limited job
+// waits until it has credit for PerSecond/20 messages, and for at least one message.
 func (j *Job) due(nowMs int64) bool {
 	return j.PerSecond == 0 || j.creditAt(nowMs) >= messageCredit*uint64(max(1, j.PerSecond/20))
 }
 
-// NextTasks returns the commands that the leader should propose at nowMs for one queue: an [OpDeadLetter], an
-// [OpWork], or both. The caller sets their Count. If the caller passes the returned queue number to its next
-// call, the queues take turns. Suspended spools have no tasks.
+// NextTasks returns the commands that the leader should propose at nowMs for one queue: an [OpDeadLetter],
+// an [OpWork], or both. The caller sets their Count. It also returns that queue's number. The caller
+// passes this number as the first argument of its next call, so that the queues take turns. Suspended
+// spools have no tasks.
 func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number uint64) {
 	number = m.nextWorking(after, func(q *queue) bool {
 		if q.hasDeadLetters() && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue) {

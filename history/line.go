@@ -55,7 +55,8 @@ type point struct {
 
 func (l *line) last() *point { return &l.points[len(l.points)-1] }
 
-// forget drops the points up to fromMs, except the last of them.
+// forget drops the points at or before fromMs. It keeps the last such point, because that point gives the
+// level at fromMs.
 func (l *line) forget(fromMs int64) {
 	over := 0
 	for over+1 < len(l.points) && l.points[over+1].atMs <= fromMs {
@@ -94,7 +95,8 @@ type reading struct {
 	Level
 }
 
-// note takes the readings of all queues or all spools, and records a limited number of changes.
+// note takes the readings of all queues or all spools. It records at most limit changes, and prefers the
+// lines whose last point is oldest.
 func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], limit int) {
 	type change struct {
 		*line

@@ -25,8 +25,8 @@ var resolutions = [...]struct{ length, step time.Duration }{
 // Step returns the time between two samples.
 func (p Period) Step() time.Duration { return resolutions[p].step }
 
-// These limit the changes that are recorded per step, which keeps both periods together within
-// about 8 MB.
+// These constants limit the changes that are recorded per step. With these limits, the two periods
+// together use at most about 8 MB.
 const (
 	maxQueueChanges = 200
 	maxSpoolChanges = 50
@@ -53,8 +53,8 @@ func New() *Memory {
 	return m
 }
 
-// MaxQueues is the number of queues that a query may name. It keeps the response to a few
-// megabytes, which nodes can still send to each other.
+// MaxQueues is the number of queues that a query may name. It limits the response to a few megabytes, so
+// that one node can still send it to another.
 const MaxQueues = 100
 
 // Query asks for the history of a spool and of some of its queues.
@@ -64,7 +64,8 @@ type Query struct {
 	Queues []string `json:",omitempty"`
 }
 
-// Answer has a level for each of its times. A time at which no sample was taken is missing.
+// Answer is the response to a [Query]. Each list of levels has one level for each time in TimesMs. TimesMs
+// omits the steps in which no sample was taken.
 type Answer struct {
 	TimesMs []int64
 	Spool   []Level
@@ -72,7 +73,7 @@ type Answer struct {
 	Whole   bool        // whether the history is complete, so that no other node can have an older sample
 }
 
-// Beyond reports whether a reaches further back than b.
+// Beyond reports whether the receiver's samples start earlier than the samples of b.
 func (a *Answer) Beyond(b *Answer) bool {
 	return len(a.TimesMs) > 0 && (len(b.TimesMs) == 0 || a.TimesMs[0] < b.TimesMs[0])
 }

@@ -118,8 +118,8 @@ func TestLength(t *testing.T) {
 	}
 }
 
-// If more queues change than a step can record, each is recorded late but none is left out. The
-// spool's sum is always right.
+// If more queues change than one step can record, their changes are recorded late, but no queue is left
+// out. The spool's sum is always correct.
 func TestManyQueues(t *testing.T) {
 	m := New()
 	const busy, steps = 10 * maxQueueChanges, 60

@@ -26,13 +26,14 @@ func (c *request) audited() bool {
 	}
 }
 
-// maxRejectedAudits limits the audit lines per logWindow for one API key's requests that were
-// rejected with the same operation and outcome. They changed nothing, and a client may retry them
-// in a loop.
+// maxRejectedAudits limits the audit lines for rejected requests in one logWindow. It applies separately
+// to each combination of API key, operation and outcome. The limit exists because a client may retry a
+// rejected request in a loop, and such requests change nothing.
 const maxRejectedAudits = 60
 
-// logAudit records who requested an audited operation, from where, and with what outcome. It
-// omits malformed requests, and those without a known API key, which anyone could send in bulk.
+// logAudit records who requested an audited operation, from where, and with what outcome. It omits
+// malformed requests. It also omits requests without a known API key, because anyone could send those in
+// bulk.
 func (s *Server) logAudit(c *request) {
 	if !c.audited() || c.key == nil || c.result() == "bad_request" || c.status == http.StatusBadRequest && c.sqs == nil {
 		return

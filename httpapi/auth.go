@@ -26,15 +26,16 @@ func (c *request) authorize(need Scope) *problem {
 	if p != nil {
 		return p
 	}
-	// A request that is authorized for the second time has already reserved memory, so it keeps its
-	// owner.
+	// Charge the request's memory to this key only at the first authorization. By the second authorization,
+	// the request has already reserved memory, so the owner must not change.
 	if c.key == nil && !c.bodyRead {
 		c.chargeTo(ownerOf(digest))
 	}
 	return c.admit(k, digest, need)
 }
 
-// admit checks that an API key permits the request, and that the key may have the connection.
+// admit checks that an API key permits the request. It also assigns the connection to that key, and
+// rejects the request if the key cannot get another connection.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
 	p := c.permit(k, need)
 	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest)) {

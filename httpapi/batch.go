@@ -17,15 +17,15 @@ const (
 	maxDeliveredBytes = 8 << 20
 )
 
-// CheckSendItem validates the JSON of one send-batch item as the API does, apart from the
-// payload limit, which each node configures. The error states only what is wrong.
+// CheckSendItem validates the JSON of one send-batch item as the API does. It does not check the payload
+// limit, because each node configures its own. The error states only what is wrong with the item.
 func CheckSendItem(item []byte) error { return batch.CheckSend(item) }
 
 // batchPlan holds the commands for a batch's valid items, and collects the results of all items.
 type batchPlan struct {
 	commands []fsm.Command
 	items    []int         // for each command, the index of its item
-	ordered  map[int][]int // the items of each OpSendInOrder command, keyed by the first of them
+	ordered  map[int][]int // the item indexes of each OpSendInOrder command, keyed by the index of its first item
 	results  []batch.Result
 	counts   []itemCount
 }
@@ -36,7 +36,7 @@ type itemCount struct {
 	items   int
 }
 
-// sparePlans holds empty plans for reuse, because a plan is often larger than its request.
+// sparePlans holds empty plans for reuse, because a plan often needs more memory than its request.
 var sparePlans = sync.Pool{New: func() any { return new(batchPlan) }}
 
 func newBatchPlan(items int) *batchPlan {
@@ -46,7 +46,8 @@ func newBatchPlan(items int) *batchPlan {
 	return b
 }
 
-// recycle lets another request use the plan. Nothing may refer to its commands any more.
+// recycle lets another request use the plan. The caller must ensure that nothing still refers to the
+// plan's commands.
 func (b *batchPlan) recycle() {
 	clear(b.commands)
 	clear(b.results)
@@ -54,7 +55,7 @@ func (b *batchPlan) recycle() {
 	sparePlans.Put(b)
 }
 
-// add returns a new command for an item, which the caller fills in.
+// add returns a new command for the given item. The caller fills in the command.
 func (b *batchPlan) add(item int) *fsm.Command {
 	b.commands = append(b.commands, fsm.Command{})
 	b.items = append(b.items, item)
@@ -83,10 +84,10 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 	return c.s.broker.DoAll(c.commandContext(), commands)
 }
 
-// runBatch proposes the plan's commands and writes the response. The function succeeded builds the
-// result of each command that was not rejected.
+// runBatch proposes the plan's commands and writes the response. It calls the succeeded callback to build
+// the result of each command that was not rejected.
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
-	settled := true // A command without a result may still be queued in the broker.
+	settled := true // Recycle the plan only if every command has a result, because the broker may still hold the others.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := c.problemOfOutcome(o); p != nil {

@@ -143,7 +143,7 @@ type outcomesBroker struct {
 	fakeBroker
 	outs  []fsm.Outcome
 	calls int
-	last  []fsm.Command // the slice of the last call
+	last  []fsm.Command // the commands of the last DoAll call
 }
 
 func (b *outcomesBroker) DoAll(_ context.Context, cs []fsm.Command) []fsm.Outcome {
@@ -195,7 +195,8 @@ func TestBatchOutcomes(t *testing.T) {
 	})
 }
 
-// The broker may still propose a command whose outcome is unknown, so no other request may reuse it.
+// The broker may still propose a command whose outcome is unknown, so no other request may reuse that
+// command's memory.
 func TestBatchLeavesUnsettledCommandsToTheBroker(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		b := &outcomesBroker{outs: []fsm.Outcome{{}, {Err: fsm.ErrUnknown}, {}}}

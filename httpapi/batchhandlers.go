@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 )
 
-// sendBatch stores messages in the queue of the path, or publishes them to the topic of the path.
+// sendBatch stores messages in the queue that the URL path names, or publishes them to the topic that it
+// names.
 func sendBatch(c *request) *problem {
 	if c.query.handle && !c.loadSealer() {
 		return problemNoState
@@ -76,8 +77,8 @@ func (c *request) planSends(items []batch.Send) *batchPlan {
 	return b
 }
 
-// groupItems returns the indexes of each group's items, up to the group's first invalid item. It marks
-// the later items of that group as rejected.
+// groupItems returns the item indexes of each group. If a group has an invalid item, the list ends before
+// that item, and the group's later items are marked as rejected.
 func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
 	for i := range items {
@@ -127,7 +128,7 @@ func settleBatch(c *request) *problem {
 		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
 	}
-	// Only a renewal has a time in its result.
+	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.
 	c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}
 	})
@@ -155,15 +156,16 @@ func receiveBatch(c *request) *problem {
 			deliveries[i] = batch.Delivery{Delivery: d, Lease: c.sealer.Seal(leaseOf(d))}
 			c.linkTo(d.Trace)
 		}
-		// Base64 and ordinary escapes add less than half, and are not worth a wait.
+		// Base64 and ordinary JSON escapes enlarge the payloads by less than half. The response therefore waits
+		// for more memory only if it exceeds 1.5 times maxBytes.
 		body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
 		if body == nil {
 			return c.rejectGranted()
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			// The leases of a batch have the same deadline, unless the response repeats an earlier
-			// grant for a receive key.
+			// One deadline is enough for the header, because the leases of a batch have the same deadline. They can
+			// differ only if the response repeats an earlier grant for a receive key.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)

@@ -19,7 +19,7 @@ import (
 const (
 	// maxJSONBytes is the length limit of a JSON body. Ordinary bodies are much shorter.
 	maxJSONBytes = 64 << 10
-	// pieceBytes is how much memory a body reserves ahead of the bytes that have arrived.
+	// pieceBytes is how much memory a request reserves in advance for body bytes that have not arrived yet.
 	pieceBytes = 32 << 10
 	// maxReusedPieces is the largest number of buffers that one request returns to bodyPieces.
 	maxReusedPieces = 64
@@ -29,8 +29,8 @@ var bodyPieces = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
 
 var problemShortBody = badRequest("The request body is incomplete")
 
-// bodyLimit returns the length limit of the request's body, and the word for that body in error
-// messages.
+// bodyLimit returns the length limit of the request's body, and the noun that error messages use for that
+// body.
 func (c *request) bodyLimit() (limit int64, what string) {
 	switch c.op.body {
 	case bodyJSON:
@@ -72,7 +72,7 @@ func (c *request) readBody() *problem {
 	}
 	buf, err := c.readUpTo(maxBytes)
 	if err != nil || c.bytesIn > limit {
-		c.bodyMemory.Set(0) // Discarding the rest of the body takes as long as the client likes.
+		c.bodyMemory.Set(0) // Release the memory now, because a slow client can make discarding the rest of the body take arbitrarily long.
 	}
 	switch {
 	case c.bytesIn > limit:
@@ -99,11 +99,11 @@ func problemLongBody(limit int64, what string) *problem {
 
 var errNoBodyMemory = errors.New("no memory is available for the body")
 
-// readUpTo reads the body until it ends or has maxBytes. It reserves memory piece by piece, so
-// that a client that stalls holds little more than it has sent.
+// readUpTo reads the body until it ends or maxBytes have been read. It reserves memory piece by piece, so
+// that a stalled client holds little more memory than the bytes that it has sent.
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
-	// The first bytes of a body, up to the size of the connection's own buffer, need no memory
-	// reservation. Most bodies are no longer than that.
+	// The first plain.MaxBytes of a body need no memory reservation, because the connection's own buffer is
+	// already that large. Most bodies are no longer than that.
 	headBytes := min(maxBytes, plain.MaxBytes)
 	if maxBytes > headBytes && plain.HasArrived(c.r) {
 		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {

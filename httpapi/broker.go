@@ -15,15 +15,16 @@ type Broker interface {
 	// DoAll proposes commands together and waits for all of them. They are applied in order,
 	// and each has its own outcome. If no outcome is an error, the caller may reuse the slice.
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	// Receive leases the oldest visible message of the queue. The code is fsm.CodeEmpty if
-	// there is none. If ctx has ended by the time of the grant, Receive releases the lease.
+	// Receive leases the oldest visible message of the queue. The code is fsm.CodeEmpty if there is none. If
+	// ctx has ended by the time the lease is granted, Receive releases the lease.
 	Receive(ctx context.Context, spool, queue string) (fsm.Result, error)
 	// ReceiveMany is like Receive for up to count messages. Their payloads total at most
 	// maxBytes, but the first message is delivered whatever its size.
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
-	// Await registers a long poll. It calls wake, possibly more than once, when a Receive on the queue
-	// may find a message. Waiters are woken in the order in which they registered. The caller must
-	// call leave when it stops waiting, or after the Receive that follows a call of wake.
+	// Await registers a long poll. It calls wake, possibly more than once, when a Receive on the queue may
+	// find a message. Waiters are woken in the order in which they registered. The caller must call the
+	// returned function when it stops waiting. After a wake-up, it must first try its Receive and then call
+	// that function.
 	Await(spool, queue string, wake func()) (leave func())
 	// Read runs a linearizable query.
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
@@ -31,14 +32,14 @@ type Broker interface {
 	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	// History returns past statistics of a spool and its queues.
 	History(ctx context.Context, q history.Query) (history.Answer, error)
-	// Documents returns the documents of a kind from this node's own state, which may be out of
-	// date. The channel is closed as soon as one of them may have changed.
+	// Documents returns the documents of a kind from this node's own state, which may be out of date. The
+	// returned Go channel is closed as soon as one of the documents may have changed.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 	// Sealer returns the sealer of lease and handle tokens. It reports false until this node
 	// has the cluster's secret.
 	Sealer() (fsm.Sealer, bool)
-	// NowMs returns this node's estimate of the log time, by which leases expire. It can differ
-	// from the node's own clock.
+	// NowMs returns this node's estimate of log time, which is the clock that lease deadlines refer to. It can
+	// differ from the node's own clock.
 	NowMs() int64
 	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. A rejection is
 	// always up to date, but fsm.CodeOK may be stale.
@@ -51,10 +52,10 @@ type Broker interface {
 // DeliveryBroker is an optional extension of [Broker]. Without it, a receive with options is
 // proposed through Do, and the server announces no features.
 type DeliveryBroker interface {
-	// ReceiveWith is Receive for any [fsm.OpReceive] or [fsm.OpReceiveMany]. It never undoes a
-	// grant that has a receive key.
+	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
+	// command has a receive key, ReceiveWith never releases the leases, even if ctx has ended.
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// AwaitKey is Await, but also calls wake when the receive key is granted messages.
+	// AwaitKey is like Await, but also calls wake when messages are leased under the receive key.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
 	// Rules returns the version that the cluster has adopted, as far as this node knows.
 	Rules() fsm.Version

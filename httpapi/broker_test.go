@@ -93,7 +93,7 @@ func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.machine.Receivable(spool, queue, b.nowMs).Code != fsm.CodeEmpty {
-		wake() // A message arrived after the caller's receive.
+		wake() // A message arrived between the caller's receive and this call.
 	}
 	left, changed := make(chan struct{}), b.changed
 	go func() {
@@ -183,7 +183,7 @@ func (b *fakeBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome 
 	return outs
 }
 
-// plausible fills in the fields that a real state machine's result always has.
+// plausible fills in the fields that the real state machine always sets in a result.
 func plausible(r fsm.Result) fsm.Result {
 	if r.Code == fsm.CodeOK && r.ID == (fsm.MessageID{}) {
 		r.ID = fsm.MessageID{Queue: 1, Message: 1}

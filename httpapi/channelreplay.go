@@ -25,7 +25,8 @@ func replayChannel(c *request) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), replayTime)
 	defer cancel()
 	control := http.NewResponseController(c.w)
-	// The last delivery can run past replayTime, up to its channel's timeout.
+	// Clear the write deadline, because the last delivery can run past replayTime, up to its channel's
+	// timeout.
 	_ = control.SetWriteDeadline(time.Time{})
 	r, err := c.s.channels.Replay(ctx, c.document)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))

@@ -22,32 +22,32 @@ import (
 
 // Channels is the part of a node that runs channels.
 type Channels interface {
-	// Deliver passes a delivery to a channel. The error is a *channel.Refusal, or an error from
-	// one of the delivery's functions.
+	// Deliver passes a delivery to a channel. The error is a *channel.Refusal, or an error from one of the
+	// callbacks in d.
 	Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error)
-	// Replay delivers the dead letters of a channel's topics to that channel again. The error
-	// is a *channel.Refusal, or host.ErrNoTopic.
+	// Replay delivers the dead letters from a channel's Kafka topics to that channel again. The error is a
+	// *channel.Refusal, or host.ErrNoTopic.
 	Replay(ctx context.Context, name string) (channel.Replayed, error)
 	// Status returns the status of a channel on this node. It reports false if this node does
 	// not know the channel.
 	Status(name string) (host.Status, bool)
 	// Quarantined returns the channels that this node does not run, with the reasons.
 	Quarantined() map[string]string
-	// Degraded returns the channels whose key store is failing, with the consequences for their
-	// deliveries.
+	// Degraded returns the channels whose key store is failing, each with a description of how that affects
+	// its deliveries.
 	Degraded() map[string]string
-	// OwnCall reports whether a request was sent by a channel of this cluster that is not allowed to
-	// send it. The mark is the header value by which channels identify their requests.
+	// OwnCall reports whether a request comes from one of this cluster's own channels and must be rejected.
+	// The mark is the header value by which channels identify their requests.
 	OwnCall(mark string) bool
 	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError.
 	Check(name string, config *channel.Config) error
-	// Await waits briefly until this node has a version of a channel.
+	// Await waits briefly until this node has loaded the given version of a channel.
 	Await(name string, version uint64)
 }
 
-// documentJSON is a channel or a connector. A channel's state is its state on the responding
-// node.
+// documentJSON is the JSON form of a channel or a connector. For a channel, it reports the state on the
+// node that responds.
 type documentJSON struct {
 	Name      string          `json:"name"`
 	Version   uint64          `json:"version"`
@@ -94,8 +94,8 @@ func (c *request) readDocumentName() *problem {
 	return nil
 }
 
-// checkDocument validates a configuration and returns it as compact JSON, with the version that
-// nodes need for it.
+// checkDocument validates a configuration and returns it as compact JSON. It also returns the lowest
+// cluster version that supports the configuration.
 func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
@@ -138,8 +138,8 @@ func putDocument(c *request) *problem {
 		c.s.channels.Await(c.document, result.Version)
 	}
 	if getDocument(c) != nil {
-		// The change was applied, but the usual response to a failed read says that nothing was
-		// changed.
+		// The change was applied, but reading it back failed. Do not send the read's own error response, because
+		// that says that nothing was changed.
 		return problemUnconfirmed
 	}
 	return nil
@@ -205,9 +205,9 @@ const keyRulesLink = `<https://github.com/spoolraft/spoolraft/blob/main/docs/gui
 
 var origins = http.NewCrossOriginProtection()
 
-// deliver passes the request to a channel. Other operations are authenticated and validated before
-// they run, but here the channel decides which checks apply and calls back for them. The delivery
-// continues if the client disconnects, because its steps may already have had effects.
+// deliver passes the request to a channel. The server authenticates and validates other operations before
+// they run. For a delivery, the channel decides which checks apply, and runs them through callbacks. The
+// delivery continues if the client disconnects, because the channel's steps may already have had effects.
 func deliver(c *request) *problem {
 	authenticate := func() error {
 		if p := c.authorize(c.op.scope); p != nil {
@@ -226,7 +226,7 @@ func deliver(c *request) *problem {
 		if origins.Check(c.r) != nil {
 			return problemCrossOrigin
 		}
-		// A delivery with a signature skips authorize, which would otherwise make this check.
+		// [request.authorize] normally makes this check, but it is not called for a delivery with a signature.
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error {
@@ -241,8 +241,8 @@ func deliver(c *request) *problem {
 			c.chargeTo(c.unverified(channelOwner(c.document)))
 		}
 		p := c.readHeaders()
-		// A webhook's query is ignored, because providers and their users add parameters to the
-		// URL.
+		// Ignore a webhook's query string, because webhook providers and their users add their own parameters to
+		// the URL.
 		if p == nil && !d.Webhook {
 			p = c.readQuery()
 		}
@@ -256,7 +256,7 @@ func deliver(c *request) *problem {
 		return nil
 	}
 	control := http.NewResponseController(c.w)
-	_ = control.SetWriteDeadline(time.Time{}) // The channel's own timeout applies instead.
+	_ = control.SetWriteDeadline(time.Time{}) // Clear the write deadline, because the channel's own timeout applies instead.
 	body, err := c.s.channels.Deliver(c.traced(context.Background()), c.document, d)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))
 	var repeat *channel.Refusal

@@ -29,7 +29,7 @@ func (b *localBroker) Alone() bool       { return false }
 func (b *localBroker) ClusterID() string { return "c" }
 func (b *localBroker) Upgraded() bool    { return false }
 
-// fakeChannels runs the checks of a delivery and nothing else.
+// fakeChannels runs a delivery's checks, but no steps.
 type fakeChannels struct{}
 
 func (fakeChannels) Deliver(_ context.Context, _ string, d *channel.Delivery) ([]byte, error) {
@@ -177,7 +177,7 @@ func TestWebhooks(t *testing.T) {
 	wantProblem(t, do(c, "POST", testDelivery, body+"!", "Authorization", "", signature, good), 413, "payload_too_large")
 	wantProblem(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "Sec-Fetch-Site", "cross-site"), 403, "cross_origin")
 	wantStatus(t, do(c, "PUT", testChannel, strings.Replace(config, "{", `{"deduplication": {"header": "X-GitHub-Delivery"}, `, 1), "Authorization", "Bearer admin-key"), 200)
-	// A repeat must get 200, because a provider would retry a 409 for days.
+	// A repeated delivery must get 200, because a webhook provider would retry a 409 for days.
 	for range 2 {
 		wantStatus(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "X-GitHub-Delivery", "1"), 200)
 	}
@@ -324,8 +324,8 @@ func TestConfiguringChannels(t *testing.T) {
 	wantStatus(t, do(c, "DELETE", testChannel, ""), 204)
 }
 
-// TestPutThatCannotBeReadBack stores a channel and makes the read after that fail. The response must
-// not claim that nothing was changed.
+// TestPutThatCannotBeReadBack stores a channel, and makes the server's attempt to read it back fail. The
+// response must not claim that nothing was changed.
 func TestPutThatCannotBeReadBack(t *testing.T) {
 	stored := func(fsm.Command) (fsm.Result, error) { return fsm.Result{Version: 1}, nil }
 	for name, b := range map[string]*fakeBroker{

@@ -22,8 +22,8 @@ type Cluster interface {
 	// Transfer transfers leadership to a node, or to any suitable node if to is empty. It
 	// returns the new leader.
 	Transfer(ctx context.Context, to string) (leader string, err error)
-	// Backup returns the state of the whole cluster, including every change that was
-	// acknowledged earlier. The cluster keeps serving requests while the caller writes it.
+	// Backup returns the state of the whole cluster, including every change that was acknowledged earlier. The
+	// cluster keeps serving requests while the caller writes the backup.
 	Backup(ctx context.Context) (io.WriterTo, error)
 	// Missing returns the members that this node has not heard from recently.
 	Missing() []string
@@ -163,7 +163,7 @@ func backup(c *request) *problem {
 	w := &backupWriter{c, http.NewResponseController(c.w)}
 	if c.bytesOut, err = state.WriteTo(w); err != nil {
 		c.outcome = outcomeClientGone
-		// Break the connection, so that the response does not end like a complete backup.
+		// Break the connection, so that the client cannot mistake the truncated response for a complete backup.
 		_ = w.control.SetWriteDeadline(time.Unix(1, 0))
 	}
 	return nil
@@ -187,7 +187,7 @@ func (w *backupWriter) Write(b []byte) (int, error) {
 	if w.c.authorizeAgain() != nil {
 		return 0, errRevoked
 	}
-	_ = w.control.SetWriteDeadline(time.Now().Add(backupPieceTimeout)) // A test recorder does not support deadlines.
+	_ = w.control.SetWriteDeadline(time.Now().Add(backupPieceTimeout)) // Ignore the error, because a test recorder does not support deadlines.
 	return w.c.w.Write(b)
 }
 

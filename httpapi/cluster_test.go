@@ -152,7 +152,8 @@ func TestClusterRefusals(t *testing.T) {
 	}
 }
 
-// TestReadyNamesMissingNodes also checks that missing nodes do not make this node unready.
+// TestReadyNamesMissingNodes checks that the readiness response names the missing nodes, and that this
+// node is still reported as ready.
 func TestReadyNamesMissingNodes(t *testing.T) {
 	s := newClusterServer(t, &fakeCluster{missing: []string{"n3"}})
 	w := do(s, http.MethodGet, "/readyz", "")

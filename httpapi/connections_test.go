@@ -206,8 +206,9 @@ type closer func()
 
 func (c closer) Close() error { c(); return nil }
 
-// TestTooManyConnections checks that a key gets no connection above the limit, and that silent
-// connections keep out neither a health check nor the next owner of a freed slot.
+// TestTooManyConnections checks that a request with an API key is rejected once the connection limit is
+// reached. It also checks that connections which send nothing block neither a health check nor a new
+// client after another client has disconnected.
 func TestTooManyConnections(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	addr, _ := listen(t, s)

@@ -9,8 +9,8 @@ import (
 // deadlineStep is the period during which commands share one context.
 const deadlineStep = time.Second
 
-// deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later.
-// Requests within one step share a context, because a timer for each would be a large part of a
+// deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later. Requests that
+// start within one deadlineStep share a context, because a separate timer would be a large part of a
 // request's cost.
 type deadlines struct{ latest atomic.Pointer[deadline] }
 
@@ -31,6 +31,6 @@ func (d *deadlines) next() context.Context {
 	return made
 }
 
-// commandContext returns the context for a command. It does not end if the client disconnects,
-// so that a change that has begun reaches a known outcome.
+// commandContext returns the context for a command. The context does not end if the client disconnects, so
+// that a change that has begun reaches a known outcome.
 func (c *request) commandContext() context.Context { return c.traced(c.s.deadlines.next()) }

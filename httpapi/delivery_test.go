@@ -178,7 +178,7 @@ func (keyWaiter) Await(string, string, func()) (leave func()) {
 	panic("the wait ignores its receive key")
 }
 
-// TestLongPollsShareAReceiveKey checks that an abandoned attempt and its retry lease only one
+// TestLongPollsShareAReceiveKey checks that an abandoned long poll and its retry together lease only one
 // message.
 func TestLongPollsShareAReceiveKey(t *testing.T) {
 	b := newLocalBroker()
@@ -467,7 +467,7 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 		wantStatuses(t, c.send(t, s, "", sentItem{group: "g"}, sentItem{}, sentItem{group: "g"}), 503, 201, 503)
 		wantStatuses(t, c.settleAll(t, s, settledItem{lease: held, op: "nack", reason: "why"}, settledItem{lease: held, op: "renew"}), 503, 204)
 	}
-	// Plain requests work, and asOf has the form that older nodes parse.
+	// Requests without the new options still work, and asOf has the format that older nodes can parse.
 	wantStatus(t, do(s, "POST", spoolURL+"/nack?repeatable=false", "", lease...), 204)
 	asOf := queueStats(t, s, testQueue).AsOf
 	wantStatus(t, do(s, "PUT", testQueue+"/jobs/j", `{"action":"recover","asOf":"`+asOf+`"}`), 201)

@@ -14,7 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// problem is an error response. Problems without details are shared and must not be changed.
+// problem is an error response. A problem whose details field is nil may be shared between requests, so it
+// must not be changed.
 type problem struct {
 	status            int
 	kind              string // "" if the error has no documented kind
@@ -39,8 +40,8 @@ func (p *problem) label() string {
 	return cmp.Or(p.outcome, p.kind)
 }
 
-// These are the fixed error responses. Each message says what happened, what became of the
-// client's message, and what to do.
+// These are the fixed error responses. The text of each says what happened, what became of the message
+// that the client sent, and what the client should do.
 var (
 	problemUnauthorized = &problem{status: 401, kind: "unauthenticated",
 		message: "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
@@ -106,8 +107,8 @@ var (
 var problemClusterUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
 	message: "The outcome of this cluster change is unknown: it may have been applied, or may still be. Check GET /v1/cluster before you retry."}
 
-// clusterRefusals maps each kind of [ClusterRefusal] to its status. The refusal brings its own
-// message, which names the nodes.
+// clusterRefusals maps each kind of [ClusterRefusal] to its HTTP status. The response text comes from the
+// refusal itself, because that text names the affected nodes.
 var clusterRefusals = map[string]int{
 	"node_not_found":   404,
 	"not_a_voter":      409,
@@ -226,8 +227,8 @@ func problemQueueNotFound(queue string) *problem {
 		message: "The queue " + queue + " does not exist in this spool, so nothing was changed. Create it first, or check its name."}
 }
 
-// problemQueueReplaced returns a 412 with the uid of the current queue. The queue is nil if the
-// leader runs an earlier version that does not report it.
+// problemQueueReplaced returns a 412 with the uid of the current queue. The argument is nil if the leader
+// runs an earlier version that does not report the current queue.
 func problemQueueReplaced(current *fsm.QueueInfo) *problem {
 	p := &problem{status: 412, kind: "queue_replaced",
 		message: "The queue that the uid or asOf refers to was deleted, and a new queue now has its name. Nothing was changed."}
@@ -276,7 +277,7 @@ func problemRateLimited(retryAfterMs int64) *problem {
 // quotaNames are the names of a spool's quotas in responses.
 var quotaNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
 
-// quotaName returns "" for a quota that only a later version knows.
+// quotaName returns the name of a quota in responses, or "" for a quota that only a later version knows.
 func quotaName(quota fsm.CapKind) string {
 	if int(quota) < len(quotaNames) {
 		return quotaNames[quota]
@@ -311,7 +312,8 @@ func problemOfBehind(err error) *problem {
 	if len(behind.Nodes) == 0 {
 		return unavailable(err)
 	}
-	// Released versions count this response as unavailable, and alerts may rely on that.
+	// The outcome is outcomeUnavailable, because the metrics of earlier releases count this response that way
+	// and alerts may rely on it.
 	return &problem{status: 503, kind: "upgrade_pending", outcome: outcomeUnavailable, retryAfterSeconds: upgradeSeconds,
 		message: "This request uses a feature that not all nodes support yet. It was not applied and never will be. Upgrade " +
 			strings.Join(behind.Nodes, ", ") + ", or restart them if they are down, and then retry."}
@@ -372,7 +374,7 @@ func problemOfResult(r *fsm.Result, queue string) *problem {
 	}
 }
 
-// problemOfCode is [problemOfResult] for the codes whose response needs no other field of the
+// problemOfCode is like [problemOfResult], for the codes whose response needs no other field of the
 // result.
 func problemOfCode(code fsm.Code, queue string) *problem {
 	switch code {

@@ -25,7 +25,8 @@ func withMemory(limit int64) func(*Config) {
 	return func(c *Config) { c.Memory = budget.New(limit, func() int64 { return 0 }) }
 }
 
-// stall sends the first bytes of a body of 7 MiB, and nothing more until the test ends.
+// stall starts a request that declares a body of 7 MiB. It sends the given number of bytes, and then
+// nothing more until the test ends.
 func stall(t *testing.T, h http.Handler, r *http.Request, sent int) <-chan int {
 	body, status := upload(h, r, 7<<20)
 	go body.Write(make([]byte, sent))
@@ -37,7 +38,7 @@ func stall(t *testing.T, h http.Handler, r *http.Request, sent int) <-chan int {
 func TestStalledKeysGiveWay(t *testing.T) {
 	const share = 1 << 20
 	for name, test := range map[string]struct {
-		stalled []int // what each key has sent; the first is the largest
+		stalled []int // how many bytes each key sends before it stalls; the first value is the largest
 		payload int
 	}{
 		"a full pool":            {[]int{share, 400_000}, 400_000},
@@ -74,8 +75,9 @@ func (webhooks) Deliver(_ context.Context, _ string, d *channel.Delivery) ([]byt
 	return nil, d.Read(maxBatchBytes)
 }
 
-// A client without the secret names a key or a channel, and stalls. Clients at other addresses do
-// not notice, and those at the same address, as behind a proxy, only wait.
+// A client that lacks the secret starts an upload for an API key or a channel, and stalls. Clients at
+// other addresses must not be delayed. Clients at the same address, for example behind one proxy, must
+// wait but still succeed.
 func TestUnverifiedBodiesHaveTheirOwnShare(t *testing.T) {
 	const share = 1 << 20
 	members := toQueue + `,"MessageBody":"` + strings.Repeat("x", 200_000) + `"`
@@ -123,7 +125,8 @@ func (w blockedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// Escapes make each response larger than the whole pool, so only one may exist at a time.
+// Escaping makes each response larger than the whole memory pool for responses, so only one response may
+// be in memory at a time.
 func TestEscapedResponsesWaitForMemory(t *testing.T) {
 	const size, receives = 10_000, 4
 	synctest.Test(t, func(t *testing.T) {
@@ -170,7 +173,8 @@ func TestEscapedResponsesWaitForMemory(t *testing.T) {
 	})
 }
 
-// Over HTTP/2 a client can stall a body or a response without touching the connection.
+// Over HTTP/2, a client can stall one request body or response while its connection stays healthy. Such a
+// stream must still give up its memory to other requests.
 func TestStalledStreamsGiveWay(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
@@ -217,7 +221,7 @@ func TestStalledStreamsGiveWay(t *testing.T) {
 // blockedStream is an HTTP/2 response on which a deadline has no effect.
 type blockedStream struct{ http.ResponseWriter }
 
-// A connection that does not accept the reset of a stream is closed.
+// If the server cannot reset a stalled stream, it closes the whole connection.
 func TestBlockedConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	url, client := listenTLS(t, newTestServer(t, &fakeBroker{}), func(s *http.Server) {
@@ -232,8 +236,9 @@ func TestBlockedConnectionIsClosed(t *testing.T) {
 	}
 }
 
-// A JSON batch that escapes make much larger than its messages waits for memory. If it gets none, its
-// messages are released, or kept for a retry with the same receive key.
+// If JSON escaping makes a batch response much larger than its messages, the response waits for memory. If
+// the wait fails, the server releases the messages. If the request has a receive key, the server instead
+// keeps the leases for a retry with the same key.
 func TestEscapedBatchesWaitForMemory(t *testing.T) {
 	const size = 10_000
 	for query, want := range map[string]int{"": 503, "&receiveKey=0123456789abcdef": 500} {
@@ -256,7 +261,8 @@ func TestEscapedBatchesWaitForMemory(t *testing.T) {
 	}
 }
 
-// One key fills the node with long polls. Another key gets connections until both have as many.
+// One API key uses all of the node's connections for long polls. A second key takes over connections until
+// both keys have the same number.
 func TestKeysShareTheConnections(t *testing.T) {
 	p := newParkable(t, func(c *Config) { c.MaxConnections = 4 })
 	var polls []*rawConn
@@ -285,7 +291,8 @@ func TestKeysShareTheConnections(t *testing.T) {
 	}
 }
 
-// A long request that is still active, such as a backup, is not the least recently used.
+// The server must not treat the connection of a long, active request, such as a backup, as the least
+// recently used one and close it.
 func TestActiveRequestKeepsItsConnection(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	step := make(chan struct{})
@@ -319,7 +326,8 @@ func TestActiveRequestKeepsItsConnection(t *testing.T) {
 	idle.wantClosed()
 }
 
-// A verified webhook owns its connection as an API key does, so newer connections cannot close it.
+// A verified webhook owns its connection just as an API key does, so the server does not close it in favor
+// of newer connections.
 func TestVerifiedWebhookKeepsItsConnection(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t, func(c *Config) { c.MaxConnections = 1 })

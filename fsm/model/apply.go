@@ -112,8 +112,9 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// resume restarts the windows of the last batch's dedup keys, receive keys and receipts. From
-// version 27 on, the entries of the last 250 ms may have been in flight together.
+// resume advances log time after an outage. It restarts the windows of the deduplication keys, receive
+// keys and receipts that the last batch created. From version 27 on, it does so for all entries of the
+// last 250 ms, because they may have been in flight together.
 func (m *Model) resume(c *fsm.Command) fsm.Result {
 	if m.rules < 26 || c.AtMs < 0 {
 		return refuse(fsm.CodeInvalidCommand)
@@ -158,7 +159,8 @@ func (m *Model) keepFromVisible() {
 	}
 }
 
-// freezeIDs gives each stored message, as its stable id, the id that SQS clients already know it by.
+// freezeIDs sets the stable id of each stored message to the id that SQS clients already use for that
+// message.
 func (m *Model) freezeIDs() {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -264,7 +266,8 @@ func (m *Model) lacksDeadLetterQueue(p fsm.Patch) bool {
 	return p.Set&fsm.FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue != "" && m.queueNamed(p.To.DeadLetterQueue) == nil
 }
 
-// lacksExpiryTarget reports whether a patch asks to dead-letter expired messages without a queue for them.
+// lacksExpiryTarget reports whether a patch turns on DeadLetterExpired although the patched settings have
+// no dead-letter queue.
 func lacksExpiryTarget(s fsm.Settings, p fsm.Patch) bool {
 	change(&s, p)
 	return p.Set&fsm.FieldDeadLetterExpired != 0 && p.To.DeadLetterExpired && s.DeadLetterQueue == ""
@@ -318,7 +321,7 @@ func (m *Model) delete(c *fsm.Command) fsm.Result {
 		info := m.info(q)
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	}
-	q.draining = true // catchUp removes it with its last message
+	q.draining = true // catchUp deletes the queue once its last message is gone.
 	if !c.Drain {
 		q.messages = nil
 	}
@@ -373,8 +376,8 @@ func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 	return fsm.Result{Sent: sent, Targets: targets}
 }
 
-// target returns the queue or topic of a send, or the reason why that rejects it. It does not
-// check quotas.
+// target returns the queue or topic that a send goes to. If the send is rejected, target returns nil and
+// the rejection. It does not check quotas.
 func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	q, missing := m.destination(c)
 	switch {
@@ -395,8 +398,8 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	return q, fsm.Result{}
 }
 
-// full checks the quotas as they would stand after the send. If the same command also removes a message, the
-// parameter without is that message, and it is not counted.
+// full checks whether a send would exceed the spool's quotas. If the same command also removes a message,
+// the caller passes that message as the second argument, and the check does not count it.
 func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	copies := m.copies(c)
 	messages, dataBytes, keys := copies, copies*uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
@@ -491,7 +494,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		q.remove(msg, m.nowMs)
 	case fsm.OpRenew:
 		if msg.state == fsm.StateVisible {
-			// The renewal continues the last delivery, so the retry that was counted for it is taken back.
+			// The renewal continues the last delivery, so subtract the retry that was counted when that delivery's
+			// lease ended.
 			msg.retries -= min(msg.retries, 1)
 		}
 		if msg.state != fsm.StatePending {
@@ -530,9 +534,9 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// revive returns a failed message to its queue, at its old position in its group. From version
-// 28 on, a restart of retention also covers the later messages of the group. A job stops that
-// restart at the next message that it will recover itself.
+// revive returns a failed message to its queue, at its old position in its group. From version 28 on, if
+// the message's retention restarts, the retention of the later messages in its group restarts too. If j is
+// not nil, these restarts stop after the next message that the job will recover itself.
 func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""
@@ -552,8 +556,8 @@ func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartReten
 	}
 }
 
-// since27 returns its argument from version 27 on, and 0 before, because earlier versions do not report that
-// time.
+// since27 returns ms from version 27 on, and 0 before. It is for the times that earlier versions do not
+// report.
 func (m *Model) since27(ms int64) int64 {
 	if m.rules < 27 {
 		return 0

@@ -28,8 +28,8 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 		known.attempts = append(slices.Clip(known.attempts), c.Attempt)
 		return fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: known.message}}
 	}
-	// A repeated attempt number shows that two different calls use this key. The model records that even if the
-	// send is refused, so that a retry of the send is not mistaken for a duplicate.
+	// A repeated attempt number shows that two different requests use this key. The model records the
+	// collision even if the send is refused, so that a retry of the send is not mistaken for a duplicate.
 	known.collided = true
 	r := m.send(&unkeyed)
 	r.Collision = r.Code == fsm.CodeOK

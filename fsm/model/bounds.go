@@ -9,8 +9,8 @@ import (
 
 var name = regexp.MustCompile(`^[A-Za-z0-9_:-]{1,128}$`)
 
-// wellFormed reports whether a command of an existing spool is within the
-// bounds that the contract sets.
+// wellFormed reports whether the fields of a command are within the documented bounds. The spool that the
+// command addresses must exist.
 func (m *Model) wellFormed(c *fsm.Command) bool {
 	wide := m.rules >= 26
 	if c.DelaySeconds > 604_800 || len(c.Payload)+c.Envelope.Len() > 32<<20 {
@@ -115,7 +115,8 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 		(noRate || within(fsm.FieldRecvRateLimit, rate.Burst, 1, 1_000_000))
 }
 
-// wellFormedUnspooled is like wellFormed, for commands on documents, claims and marks.
+// wellFormedUnspooled is like [Model.wellFormed], but for the commands on documents, claims and marks,
+// which belong to no spool.
 func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 	if !name.MatchString(c.Name) {
 		return false

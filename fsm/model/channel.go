@@ -152,7 +152,7 @@ func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// take records the command's claim. The caller has checked it with admit.
+// take records the command's claim. The caller must first check the claim with [Model.admit].
 func (m *Model) take(d *document, c *fsm.Command, lapseMs int64) *channelClaim {
 	i := d.find(c.Key)
 	switch {
@@ -211,7 +211,8 @@ func (m *Model) claimAndSend(c *fsm.Command) fsm.Result {
 	return m.sendOnce(d, c)
 }
 
-// sendOnce adds a message. If the command has a window, it also claims and settles the key.
+// sendOnce adds a message. If the command has a deduplication window, sendOnce also claims and settles the
+// command's key.
 func (m *Model) sendOnce(d *document, c *fsm.Command) fsm.Result {
 	keyed := c.WindowSeconds > 0
 	if r := m.admit(d, c); keyed && r.Code != fsm.CodeOK {

@@ -144,14 +144,14 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 		j.Status, j.EndedAtMs = fsm.JobTargetGone, m.nowMs
 		return fsm.Result{}
 	}
-	// The bucket of a rate limit starts empty and holds one second of moves.
+	// The token bucket of a rate-limited job starts empty, and holds at most one second's worth of moves.
 	j.Credit = min(j.Credit+uint64(m.nowMs-max(j.CreditAtMs, j.OpenedAtMs))*uint64(j.PerSecond), uint64(j.PerSecond)*1000)
 	j.CreditAtMs = m.nowMs
 	if m.piece(j, q, to, int(c.Count)) {
 		j.Status, j.EndedAtMs = fsm.JobDone, m.nowMs
 	}
 	if j.ToOrigin {
-		return fsm.Result{} // A redrive has no single target.
+		return fsm.Result{} // The result names no queue, because a redrive has no single target.
 	}
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
@@ -177,7 +177,7 @@ func (m *Model) piece(j *fsm.Job, q, to *queue, count int) (all bool) {
 	return true
 }
 
-// handle applies a job to one message. It reports false if the rate limit forbids that.
+// handle applies a job to one message. It reports false if the job's rate limit makes the message wait.
 func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 	if j.ToOrigin {
 		to = m.originOf(q, msg)
@@ -232,13 +232,13 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	case msg.visibleAtMs <= j.AsOf.AtMs:
 		return j.State == fsm.StateVisible
 	}
-	// The message is delayed now. It was already delayed at the job's point, unless its delay is the backoff of a
-	// retry that began after that point.
+	// The message becomes visible after the job's point. It was already delayed at that point, unless its
+	// delay is the backoff of a retry that began later.
 	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed
 }
 
-// deadLetter moves the messages that failed first to the queue's dead-letter queue.
+// deadLetter moves failed messages to the queue's dead-letter queue, in the order in which they failed.
 func (m *Model) deadLetter(c *fsm.Command) fsm.Result {
 	q := m.queueNamed(c.Queue)
 	if q == nil {
@@ -262,8 +262,8 @@ func (m *Model) deadLetter(c *fsm.Command) fsm.Result {
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
 
-// nextDeadLetter returns the message that failed first, or nil. An expired message never
-// overtakes an earlier one of its group.
+// nextDeadLetter returns the message that failed first, or nil. It skips a message that failed by expiry
+// while an earlier message of its group exists, so that the group stays in order.
 func (q *queue) nextDeadLetter() (next *message) {
 	for _, msg := range q.messages {
 		if msg.state != fsm.StateFailed || msg.failure == fsm.FailedByExpiry && q.blocked(msg) {
@@ -276,7 +276,7 @@ func (q *queue) nextDeadLetter() (next *message) {
 	return next
 }
 
-// move appends a message to another queue as a new message. It keeps any remaining delay.
+// move appends a message to another queue as a new message. The message keeps any remaining delay.
 func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	from.totals.Discarded++
 	from.remove(msg, m.nowMs)
@@ -374,7 +374,8 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// findStable serves QueryFindStable. It reports a missing message as gone from its original queue.
+// findStable serves QueryFindStable. If the message no longer exists, the answer says that it is gone from
+// the queue to which it was first sent.
 func (m *Model) findStable(query fsm.Query) (a fsm.Answer) {
 	want := fsm.StableID(query.Message)
 	for _, q := range m.queues {

@@ -48,7 +48,7 @@ type queue struct {
 	grants        []grant
 	changes       uint64 // see [fsm.Point]
 	lastReceiveMs int64
-	lastGrantMs   map[string]int64 // by tenant
+	lastGrantMs   map[string]int64 // the time of each tenant's last grant
 	metadata      fsm.Metadata
 }
 
@@ -71,15 +71,15 @@ type message struct {
 	publication *fsm.Publication // set if the message is a copy from a topic
 
 	envelope          fsm.Envelope
-	group             string // the envelope's, or empty
+	group             string // the group from the envelope, or empty
 	reason            string
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
-	change            uint64 // the value of the queue's changes counter when this message last changed
+	change            uint64 // the value that queue.changes had when this message last changed
 	firstReceivedAtMs int64
-	retriedAtMs       int64 // when a nack or an expired lease made it wait; 0 if the message has changed since
+	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if it has changed since
 }
 
-// size is what the message counts toward limits.
+// size returns the number of bytes that the message counts toward limits.
 func (msg *message) size() int { return len(msg.payload) + msg.envelope.Len() }
 
 type claim struct {
@@ -88,7 +88,7 @@ type claim struct {
 	atMs    int64
 
 	attempts []uint8 // the attempt numbers that were applied; empty for an ordinary key
-	collided bool    // the same attempt number arrived twice, so two calls share the key
+	collided bool    // the same attempt number arrived twice, so two different requests share the key
 }
 
 // New returns a model that has applied nothing.
@@ -196,9 +196,9 @@ func (m *Model) catchUpQueues() {
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
 }
 
-// spare handles the end of a message's retention in a queue that dead-letters expired messages. The message
-// fails instead of being deleted, unless it has failed already. It then gets a new retention period each time
-// that one ends.
+// spare handles the end of a message's retention in a queue that dead-letters expired messages. Instead of
+// deleting the message, it marks the message as failed, if it has not failed already. Each time the
+// retention period ends, the message gets a new period.
 func (m *Model) spare(q *queue, msg *message) {
 	if msg.state != fsm.StateFailed {
 		m.fail(q, msg, m.expiresAtMs(q, msg), fsm.FailedByExpiry)
@@ -270,8 +270,8 @@ func (m *Model) stored(t fsm.Token) (*queue, *message) {
 	return nil, nil
 }
 
-// retry handles a delivery that ended without success at atMs. The message returns after
-// waitMs, unless it has no retry left or would expire first.
+// retry handles a delivery that ended without success at atMs. The message becomes visible again after
+// waitMs. It fails instead if it has no retry left, or if its retention would end during the wait.
 func (m *Model) retry(q *queue, msg *message, s fsm.Settings, waitMs, atMs int64, why fsm.Failure) {
 	if !s.UnlimitedRetries && msg.retries >= s.MaxRetries || atMs+waitMs >= m.expiresAtMs(q, msg) {
 		m.fail(q, msg, atMs, why)
@@ -281,8 +281,8 @@ func (m *Model) retry(q *queue, msg *message, s fsm.Settings, waitMs, atMs int64
 	msg.comeBack(atMs + waitMs)
 }
 
-// backoffMs is the wait before a leased message's next retry. The contract leaves the jitter
-// open, so the model takes it from the machine and enforces only its bounds.
+// backoffMs returns the wait before a leased message's next retry. The exact jitter is unspecified, so the
+// model takes the wait from [fsm.Backoff.WaitMs] and enforces only its bounds.
 func backoffMs(q *queue, msg *message, s fsm.Settings) int64 {
 	b := s.RetryBackoff
 	longestMs := int64(b.InitialSeconds) * 1000
@@ -319,7 +319,7 @@ func (m *Model) changed(q *queue, msg *message) {
 	msg.change, msg.retriedAtMs = q.changes, 0
 }
 
-// remove deletes a message. It stops blocking its group at atMs.
+// remove deletes a message. The message stops blocking its group at atMs.
 func (q *queue) remove(msg *message, atMs int64) {
 	for _, later := range q.successors(msg) {
 		later.unblockedAtMs = max(later.unblockedAtMs, atMs)

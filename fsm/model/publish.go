@@ -13,8 +13,9 @@ func routeOf(c *fsm.Command) fsm.Route {
 	return *c.Route
 }
 
-// wellFormedDestination reports whether a command that stores a message names either a queue, or
-// a topic with a route whose lists are in order.
+// wellFormedDestination reports whether a command that stores a message has a valid destination. The
+// command must name either a queue or a topic. For a topic, the lists in its route must be sorted and have
+// no duplicates.
 func wellFormedDestination(c *fsm.Command) bool {
 	if c.Topic == "" {
 		return name.MatchString(c.Queue)
@@ -31,8 +32,8 @@ func wellFormedDestination(c *fsm.Command) bool {
 		slices.IsSorted(delayed) && len(slices.Compact(delayed)) == len(route.Delays)
 }
 
-// stale reports whether the topic's filters have changed since the route of any of the command's messages was
-// computed.
+// stale reports whether the command has a route that was computed before the topic's filters last changed.
+// For an OpSendInOrder, it checks the route of each send.
 func (m *Model) stale(c *fsm.Command) bool {
 	t := m.topicNamed(c.Topic)
 	switch {
@@ -44,7 +45,8 @@ func (m *Model) stale(c *fsm.Command) bool {
 	return routeOf(c).Filters != t.filters()
 }
 
-// destination returns the queue or topic that holds a send's key, or the code for a missing one.
+// destination returns the queue or topic that a send addresses. If that does not exist, it returns nil and
+// the code for the rejection.
 func (m *Model) destination(c *fsm.Command) (*queue, fsm.Code) {
 	if c.Topic == "" {
 		return m.queueNamed(c.Queue), fsm.CodeQueueNotFound
@@ -68,7 +70,8 @@ func (m *Model) copies(c *fsm.Command) (n uint64) {
 	return n
 }
 
-// checkCopies returns the reason why a topic rejects a publish with a new key, if there is one.
+// checkCopies checks the copies that a publish would store. It rejects the publish if they are too large
+// together, or if the topic requires a match and no subscription matches.
 func (m *Model) checkCopies(c *fsm.Command) fsm.Result {
 	switch {
 	case c.Topic == "":
@@ -106,7 +109,8 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// addCopy stores one copy of a publish in a subscription's queue, and returns the number of that queue.
+// addCopy stores a copy of a published message in a subscription's queue, and returns the number of that
+// queue.
 func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.MessageID) uint64 {
 	send, q, offset := *c, m.queueNamed(s.Queue), m.secret.IDOffset()
 	send.Topic, send.Keyed = "", false

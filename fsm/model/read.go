@@ -66,8 +66,8 @@ func (m *Model) Queue(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// listing returns a queue's entry in a list of queues. The entry has the metadata only if the query names the
-// queue.
+// listing returns a queue's entry in a list of queues. The entry includes the queue's metadata only if the
+// query asks for the queue by name.
 func (m *Model) listing(q *queue, query fsm.Query) fsm.QueueStats {
 	item := fsm.QueueStats{QueueInfo: m.info(q), Stats: m.stats(q)}
 	if slices.Contains(query.Names, q.name) {

@@ -62,9 +62,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// clearFailed moves the failed messages to the dead-letter queue. If no such queue accepts them, it makes those
-// visible again that failed because a lease expired. The result has the number of the queue that has gained
-// visible messages.
+// clearFailed moves the failed messages to the dead-letter queue. If there is no dead-letter queue that
+// accepts messages, it instead retries the messages that failed because their lease expired. It returns an
+// id whose Queue field is the number of the queue in which messages became visible.
 func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
 	if m.canDeadLetter(q) {
 		return m.deadLetter(&fsm.Command{Queue: q.name, Count: 1_000}).ID
@@ -91,7 +91,7 @@ func (msg *message) exhausted() bool {
 	return msg.state == fsm.StateFailed && msg.failure == fsm.FailedByLease
 }
 
-// deliver returns the result of a receive that holds leases on these messages.
+// deliver builds the result of a receive that has leased the given messages.
 func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result {
 	r := fsm.Result{AtMs: m.since27(m.nowMs), Backoff: q.settings.RetryBackoff != fsm.Backoff{}}
 	for _, msg := range leased {
@@ -119,9 +119,9 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	}
 }
 
-// deliveryOrder yields the messages that a receive delivers. The caller must lease each message before it asks
-// for the next. The first message of a group is followed by as many consecutive visible messages of that group
-// as the command and the tenants' limit allow.
+// deliveryOrder yields the messages that a receive delivers. The caller must lease each message before it
+// asks for the next. After the head of a group, it yields the group's next visible messages, as far as
+// c.PerGroup and the tenant's lease limit allow.
 func (m *Model) deliveryOrder(q *queue, c *fsm.Command) iter.Seq[*message] {
 	return func(yield func(*message) bool) {
 		for head := m.selected(q); head != nil && yield(head); head = m.selected(q) {
@@ -191,8 +191,8 @@ func (m *Model) rateWaitMs(q *queue) int64 {
 		return 0
 	}
 	interval, nowMicros := int64(limit.IntervalMicros), m.nowMs*1000
-	// The bucket lacks one token for each interval until it is full. It has a token if it lacks
-	// at most Burst-1.
+	// The bucket gains one token per interval, so the time until it is full shows how many tokens are missing.
+	// A token is available if at most Burst-1 tokens are missing.
 	lackMicros := max(q.fullAtMicros, nowMicros) - nowMicros
 	waitMicros := lackMicros - interval*(int64(limit.Burst)-1)
 	if waitMicros <= 0 {

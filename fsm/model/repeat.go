@@ -12,7 +12,7 @@ const repeatWindowMs = 120_000
 type grant struct {
 	key    fsm.Fingerprint
 	atMs   int64
-	leases []fsm.Token // only Message and Moves
+	leases []fsm.Token // only the fields Message and Moves are set
 }
 
 // receipt records a repeatable settlement that took effect.
@@ -46,9 +46,9 @@ func (m *Model) forgetRepeats() {
 	}
 }
 
-// request returns the fields of a settlement that a repeat must match. It leaves out the trace context, the
-// route and the reason. The first two can differ between attempts, and a leader that is short of memory omits
-// the reason.
+// request returns the fields of a settlement that a repeat must match. It leaves out the trace context and
+// the route, because they can differ between attempts. It also leaves out the reason, because a leader
+// that is short of memory omits it.
 func request(c *fsm.Command) fsm.Command {
 	r := *c
 	r.Trace, r.Route, r.Reason = fsm.TraceContext{}, nil, ""
@@ -72,8 +72,8 @@ func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result)
 	return result
 }
 
-// RepeatTimes returns the times at which the window of a receipt, a receive key or the key of an
-// attempt ends.
+// RepeatTimes returns the times at which the model forgets its receipts, its receive keys, and the
+// deduplication keys that were sent with an attempt number.
 func (m *Model) RepeatTimes() (times []int64) {
 	for _, r := range m.receipts {
 		times = append(times, r.atMs+repeatWindowMs)

@@ -13,7 +13,7 @@ var tenantName = regexp.MustCompile(`^[!-~]{1,128}$`)
 // tenant returns the name of the message's tenant, which is empty for the unnamed one.
 func (msg *message) tenant() string { return msg.envelope.Tenant() }
 
-// load counts a tenant's leases.
+// load returns the number of leases that a tenant holds.
 func (q *queue) load(tenant string) (n int) {
 	for _, msg := range q.messages {
 		if msg.state == fsm.StatePending && msg.tenant() == tenant {
@@ -27,7 +27,8 @@ func (q *queue) limited(tenant string) bool {
 	return q.settings.TenantConcurrency > 0 && q.load(tenant) >= int(q.settings.TenantConcurrency)
 }
 
-// noteGrant remembers a tenant's last grant. Unlike the machine, the model never forgets one.
+// noteGrant records the time of a tenant's last grant. Unlike the machine, the model never forgets that
+// time.
 func (m *Model) noteGrant(q *queue, msg *message) {
 	if m.rules >= 28 {
 		q.lastGrantMs[msg.tenant()] = m.nowMs
@@ -49,7 +50,7 @@ func (m *Model) candidates(q *queue) (first []*message) {
 	return first
 }
 
-// selected returns the message that the next grant goes to, or nil if no tenant is eligible.
+// selected returns the message that the next receive leases, or nil if no tenant is eligible.
 func (m *Model) selected(q *queue) *message {
 	eligible := slices.DeleteFunc(m.candidates(q), func(msg *message) bool { return q.limited(msg.tenant()) })
 	if len(eligible) == 0 {

@@ -12,12 +12,12 @@ import (
 var topicName = regexp.MustCompile(`^[A-Za-z0-9_:-]{1,256}$`)
 
 type topic struct {
-	queue // its identity, keys, window, metadata and count of publishes
+	queue // holds the topic's identity, deduplication keys and window, metadata, and number of publishes
 
 	requireMatch   bool
 	unrouted       uint64
 	revisions      uint64 // counts the changes of subscriptions
-	filterRevision uint64 // the latest change of a filter
+	filterRevision uint64 // the revision at which a filter last changed
 	subscriptions  []fsm.SubscriptionRecord
 }
 
@@ -27,7 +27,7 @@ func (t *topic) copy() *topic {
 	return &c
 }
 
-// keyHolders returns everything in the spool that has deduplication keys.
+// keyHolders returns the spool's queues and topics, which both hold deduplication keys.
 func (s *spool) keyHolders() []*queue {
 	all := slices.Clone(s.queues)
 	for _, t := range s.topics {

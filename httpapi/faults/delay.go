@@ -16,15 +16,15 @@ const (
 	maxBodyBytes = 64 << 20
 )
 
-// readAhead reads a request's body before any rule applies. Otherwise a client that is still
-// sending could lose an injected response when the connection closes, or could disconnect
-// unnoticed.
+// readAhead reads a request's body before any rule applies. Otherwise a client that is still sending could
+// lose an injected response when the connection closes. The server could also fail to notice that the
+// client has disconnected.
 func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	if r.ContentLength == 0 {
 		return nil
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	body, _ := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes)) // The API gets the same error when it reads the body.
+	body, _ := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes)) // Ignore the error, because the API gets the same error when it reads the body.
 	r.Body = struct {
 		io.Reader
 		io.Closer
@@ -32,8 +32,9 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay holds a request for d. If the client of a send waits that long without disconnecting or
-// retrying, its timeout must be longer than d. The rule's statistics then record this wait.
+// delay holds a request for d. If the request is a send and its client neither disconnects nor retries
+// meanwhile, the client's timeout must be longer than d. In that case, d is recorded in the longestWait of
+// each delay rule that fired.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return
@@ -68,8 +69,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// hasLeft reports whether the client may have disconnected. On Windows a [plain.Conn] cannot
-// detect that, so hasLeft assumes it.
+// hasLeft reports whether the client may have disconnected. On Windows a [plain.Conn] cannot detect a
+// disconnect, so hasLeft always returns true for such a connection.
 func hasLeft(r *http.Request) bool {
 	conn := plain.Of(r)
 	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())

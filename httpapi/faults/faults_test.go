@@ -67,7 +67,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Each key gets the fault the configured number of times, regardless of other requests.
+// Each deduplication key gets the fault the configured number of times, regardless of other requests.
 func TestFirstOfKey(t *testing.T) {
 	busy := newServer(t)
 	busy.broker.code = fsm.CodeDedupInFlight
@@ -243,8 +243,8 @@ func TestRulesByKeysNeedKeys(t *testing.T) {
 	}
 }
 
-// A rule with a seed fires for the same requests in every run. Adding the spool to the rule, as the
-// CLI does, must not change that. A rule stops firing when it reaches its count.
+// A rule with a seed fires for the same requests in every run. The CLI adds the spool to a rule, and the
+// rule must then still fire for the same requests. A rule stops firing when it reaches its count.
 func TestCountAndProbability(t *testing.T) {
 	fates := func(seed int, more string) string {
 		s := newServer(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// broker counts commands. It lets each succeed, or fails it with err.
+// broker is a fake that counts commands. Each command fails with err, or succeeds if err is nil.
 type broker struct {
 	err   error
 	code  fsm.Code

@@ -36,9 +36,9 @@ func New(logger *slog.Logger) *Injector {
 	return &Injector{logger: logger, requestPrefix: hex.EncodeToString(id[:]) + "-", latest: make(map[string]*plan)}
 }
 
-// Wrap returns a handler that applies the rules to requests under /v1, manages the rules under
-// /faults, and passes all other requests to api. The ports are the node's listeners, which the fault
-// "refuse" closes.
+// Wrap returns a handler that applies the rules to requests under /v1, manages the rules under /faults,
+// and passes all other requests to api. The ports are the node's listeners. The fault "refuse" closes them
+// temporarily.
 func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.Path; {
@@ -58,12 +58,13 @@ type plan struct {
 	delayAfter  time.Duration
 	end         *rule // the rule whose fault replaces the response, or nil
 	rules       []*rule
-	late        []*rule // rules that decide once the response is known
+	late        []*rule // rules that can be evaluated only once the response is known
 	send        string  // identifies a send and its retries; empty for other requests
 	retried     bool    // whether a retry arrived before the response; guarded by the injector's lock
 }
 
-// decide tries the rules in order. It continues after a delay, and stops at any other fault.
+// decide tries the rules in order and returns the faults for a request. It continues after a rule that
+// injects a delay, and stops at the first rule that injects any other fault.
 func (i *Injector) decide(t target, send string) *plan {
 	p := &plan{send: send}
 	i.mu.Lock()
@@ -95,7 +96,8 @@ func (i *Injector) decide(t target, send string) *plan {
 	return p
 }
 
-// decideLate returns the first rule that fires for a receive that returned a message, or nil.
+// decideLate evaluates the rules in p.late after a receive has returned a message. It returns the first
+// rule that fires, or nil.
 func (i *Injector) decideLate(p *plan, t target) *rule {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -174,8 +176,8 @@ func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseW
 	}
 }
 
-// nextRequestID returns an id for a request that never reaches the API, which normally assigns
-// the id.
+// nextRequestID returns an id for a request that never reaches the API. For other requests, the API
+// assigns the id.
 func (i *Injector) nextRequestID() string {
 	return i.requestPrefix + strconv.FormatUint(i.requestCount.Add(1), 10)
 }

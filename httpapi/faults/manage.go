@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// rulesPath is the path of the rule collection. Each rule is below it, under its id.
+// rulesPath is the URL path of the list of rules. The path of a single rule is rulesPath, a slash and the
+// rule's id.
 const rulesPath = "/faults"
 
 const maxRuleBytes = 64 << 10
@@ -26,8 +27,9 @@ type ruleJSON struct {
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"`
 }
 
-// stateJSON is the response to a list request. A test program waits until PendingSends is 0 before it
-// inspects the queue. Nodes that share their rules report the same Injector.
+// stateJSON is the response to a list request. PendingSends lets a test program wait until no send is in
+// progress before it inspects a queue. Injector identifies the injector, so nodes that share their rules
+// report the same value.
 type stateJSON struct {
 	Items        []ruleJSON `json:"items"`
 	PendingSends int64      `json:"pendingSends"`
@@ -74,10 +76,10 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 	}
 }
 
-// authorized checks that the request's key has the admin scope, and otherwise passes the API's
-// rejection on to the client. To find out, it sends the API a request with the same key that needs the
-// admin scope and has an invalid queue name. An admin key gets 400, and the request reads and changes
-// nothing.
+// authorized reports whether the request's key has the admin scope. If it does not, the client gets the
+// API's rejection. To find out, authorized sends the API a probe request with the same key. The probe
+// needs the admin scope and has an invalid queue name, so an admin key gets 400, and nothing is read or
+// changed.
 func authorized(api http.Handler, w http.ResponseWriter, r *http.Request) bool {
 	probe := r.Clone(r.Context())
 	probe.Method, probe.Body, probe.ContentLength = http.MethodPut, http.NoBody, 0

@@ -144,7 +144,8 @@ const (
 	headerTopic = "Spooler-Topic"
 )
 
-// operationNamed returns the operation with this name, or the first member of a set.
+// operationNamed returns the operation with this name. If the name stands for a set of operations, it
+// returns the first operation of that set.
 func operationNamed(name string) *operation {
 	for i := range operations {
 		if name != "" && (operations[i].name == name || operations[i].set() == name) {
@@ -190,7 +191,7 @@ func targetOf(r *http.Request) target {
 		if !ok {
 			continue
 		}
-		// A valid request has at most one of the two headers.
+		// Concatenating the two headers gives the key, because a valid request has at most one of them.
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
 		t.spool, t.queue, t.topic = names[":spool"], names[":queue"], names[":topic"]
 		if op.name == "ack_and_send" {
@@ -201,25 +202,25 @@ func targetOf(r *http.Request) target {
 	return target{}
 }
 
-// attempt is a receive or an operation on a lease. A worker decides by itself whether it is a single request
-// or part of a batch, so rules treat both alike.
+// attempt is one receive, or one operation on a lease. A worker decides by itself whether to send an
+// attempt as a single request or in a batch, so rules treat both forms alike.
 type attempt struct {
-	operation string // the name of the single request
-	key       string // the receive key or the lease, which retries repeat; may be empty
+	operation string // the name that the operation has when it is not part of a batch
+	key       string // the receive key or the lease, which is the same in every retry; may be empty
 }
 
-// itemOperations names the single request for each operation of a settle-batch.
+// itemOperations maps each operation of a settle-batch to the name of the equivalent single request.
 var itemOperations = map[fsm.Op]string{
 	fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release", fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew",
 }
 
-// attemptsOf returns the receive or the operations on leases that a request consists of.
+// attemptsOf returns the attempts that a request contains. A settle-batch contains one attempt per item.
 func attemptsOf(op *operation, r *http.Request, body []byte) (attempts []attempt) {
 	switch {
 	case op.set() == setReceives:
 		return []attempt{{"receive", r.URL.Query().Get("receiveKey")}}
 	case op.name == "settle_batch":
-		items, _ := batch.ForContentType(r.Header["Content-Type"]).DecodeSettlements(string(body)) // The API reports the error.
+		items, _ := batch.ForContentType(r.Header["Content-Type"]).DecodeSettlements(string(body)) // Ignore the error, because the API reports it to the client.
 		for _, item := range items {
 			attempts = append(attempts, attempt{itemOperations[item.Op], item.Lease})
 		}

@@ -44,8 +44,8 @@ func (p *Port) Accept() (net.Conn, error) {
 	}
 }
 
-// track records a connection that l has accepted, so that shut can close it later. If a rule shut the
-// port during the Accept, track closes the connection and returns false.
+// track records a connection that l has accepted, so that [Port.shut] can close it later. If a rule closed
+// the port while Accept was running, track closes the connection and returns false.
 func (p *Port) track(l net.Listener, conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

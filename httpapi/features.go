@@ -10,7 +10,8 @@ type featuresJSON struct {
 	Features []string `json:"features"`
 }
 
-// listFeatures reports what every node supports, according to this node's own state.
+// listFeatures responds with the features that all nodes of the cluster support. It reads the cluster's
+// version from this node's local state.
 func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p

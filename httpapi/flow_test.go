@@ -39,7 +39,8 @@ func TestSendFlow(t *testing.T) {
 	want(201, "1-1")(send("", "plain"))
 	want(201, "1-2")(send("", "one", headerDedupString, "order-4711"))
 	want(200, "1-2")(send("", "another body", headerDedupString, "order-4711"))
-	// A string and its hash are the same key. A duplicate gets no handle.
+	// Sending the hash of a deduplication string is the same as sending the string. A duplicate gets no
+	// handle.
 	want(200, "1-2")(send("?handle=true", "", headerDedupHash, fmt.Sprintf("%X", fsm.FingerprintOf("order-4711"))))
 	want(201, "1-3")(send("", "", headerDedupString, "ORDER-4711"))
 	b.advance(time.Minute - time.Millisecond)
@@ -148,7 +149,7 @@ func TestLeaseFlow(t *testing.T) {
 	if m.expires != "" || post("/renew", 204, headerLease, m.lease) != "" {
 		t.Fatalf("an endless lease ends: %+v", m)
 	}
-	// A lost lease can be taken back with the handle from the message listing.
+	// If a client has lost its lease token, the handle from the message listing can take the message back.
 	named := func() string {
 		var page struct{ Items []struct{ Handle string } }
 		if err := json.Unmarshal(do(s, "GET", testQueue+"/messages?handle=true", "").Body.Bytes(), &page); err != nil || len(page.Items) != 1 {

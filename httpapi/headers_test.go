@@ -145,8 +145,8 @@ func TestHeaderCombinations(t *testing.T) {
 	}
 }
 
-// TestUnknownHeaders sends every operation each Spooler header that it does not accept,
-// including misspellings and response headers.
+// TestUnknownHeaders checks that each operation rejects every Spooler header that it does not accept,
+// including misspelled headers and response headers.
 func TestUnknownHeaders(t *testing.T) {
 	names := []string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerTenant, headerCopies, headerPublishID,
 		headerMessageID, headerLeaseExpiresAt, headerRetries, headerState, "Spooler-", "Spooler-Dedup", "Spooler-Dedup-Strings",

@@ -19,10 +19,10 @@ type readyJSON struct {
 	Ready   bool     `json:"ready"`
 	Reason  string   `json:"reason,omitempty"`
 	Missing []string `json:"missing,omitempty"` // members that this node has not heard from recently
-	// Quarantined lists the channels that this node does not run, with the reasons. They do not
+	// Quarantined maps each channel that this node does not run to the reason. A quarantined channel does not
 	// make the node unready.
 	Quarantined map[string]string `json:"quarantined,omitempty"`
-	// Degraded lists the channels whose key store is failing, with the consequences for their
+	// Degraded maps each channel whose key store is failing to a description of how the failure affects its
 	// deliveries.
 	Degraded map[string]string `json:"degraded,omitempty"`
 }

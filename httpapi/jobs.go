@@ -122,11 +122,13 @@ func parseAction(s string) (fsm.Action, bool) {
 
 // formatPoint encodes a point as an opaque token.
 //
-// Clients generated from a released OpenAPI document accept only three numbers, of at most 19,
-// 19 and 14 digits. A point with Changes has four numbers, so it is packed into that form. The
-// first two parts hold the lengths of the queue and message numbers, followed by those numbers
-// and Changes. A zero before the time marks a packed token. Changes is set only once every node
-// can parse it.
+// Clients generated from a released OpenAPI document accept only a token of three numbers, with at most
+// 19, 19 and 14 digits. A point whose Changes field is set has four numbers, so formatPoint packs it into
+// that form. It concatenates the lengths of the queue number and the message number, the two numbers
+// themselves, and Changes. These digits are split across the first two parts of the token. The third part
+// is the time, with a leading zero that marks the token as packed.
+//
+// The Changes field is set only after every node can parse a packed token.
 func formatPoint(p fsm.Point) string {
 	switch {
 	case p == fsm.Point{}:
@@ -141,10 +143,10 @@ func formatPoint(p fsm.Point) string {
 }
 
 // shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a
-// restore, queue and message numbers have 13 or more digits each, which would leave too few for
-// Changes. The token only has to distinguish a queue from earlier queues of the same name, so a
-// remainder is enough. A restore advances the numbers by a multiple of one billion. The divisor is a
-// prime just below that, so a restore changes the remainder.
+// restore, queue and message numbers have 13 or more digits each, which would leave too few digits for
+// Changes. The token only has to distinguish a queue from earlier queues of the same name, so the
+// remainder of a division is enough. A restore advances the numbers by a multiple of one billion. The
+// divisor is a prime just below one billion, so that a restore changes the remainder.
 func shortQueue(number uint64) uint64 { return 1 + (number-1)%999_999_937 }
 
 // lengthBias is added to each length in a packed token, so that the length always has two digits and

@@ -136,7 +136,7 @@ func showSQSCredential(c *request) *problem {
 	}
 	text, _ := bearer(c.r.Header["Authorization"])
 	id, secret, ok := c.s.keys.IssueCredential(apikey.DigestOf(text))
-	if !ok && !c.s.anyKey { // With AnyKey, every pair is valid.
+	if !ok && !c.s.anyKey { // With Config.AnyKey, the server accepts any id and secret, so it needs no master key.
 		return problemNoSQSKeys
 	}
 	c.respondJSON(http.StatusOK, sqsCredentialJSON{id, secret})

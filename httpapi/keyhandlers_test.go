@@ -62,8 +62,8 @@ func TestManagedKeys(t *testing.T) {
 	wantProblem(t, do(one, "DELETE", path, "", asAdmin...), 404, "key_not_found")
 }
 
-// TestKeyChangesDuringLongPoll checks that a long poll gets no message after its key has lost
-// the permission.
+// TestKeyChangesDuringLongPoll checks that a long poll gets no message after its API key has lost the
+// permission to receive.
 func TestKeyChangesDuringLongPoll(t *testing.T) {
 	for name, test := range map[string]struct {
 		method, body string
@@ -212,8 +212,8 @@ func (b undeletableSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, 
 	return b.localBroker.Do(ctx, c)
 }
 
-// TestFailedSpoolDeletionAfterKeyChange checks that the response does not claim that nothing
-// was changed.
+// TestFailedSpoolDeletionAfterKeyChange makes a spool deletion fail after it has already changed an API
+// key. The response must not claim that nothing was changed.
 func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
 	s := newTestServer(t, undeletableSpools{newLocalBroker()}, withKeys(t))
 	wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
@@ -222,7 +222,8 @@ func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
 	wantProblem(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 500, "operation_unconfirmed")
 }
 
-// revokingBackup revokes the API key of its reader after the first piece.
+// revokingBackup is a fake cluster that revokes the client's API key after it has written the first piece
+// of a backup.
 type revokingBackup struct {
 	fakeCluster
 	revoke func()

@@ -20,12 +20,12 @@ const (
 	AllScopes = apikey.AllScopes
 )
 
-// Keys are the API keys of a key file. They are safe for concurrent use, and their method
+// Keys holds the API keys of a key file. It is safe for concurrent use. This method replaces the keys:
 //
 //	Reload(text io.Reader, lenient bool) (warning string, err error)
 //
-// replaces them. After an error, the keys are unchanged. If lenient is set, Reload accepts the
-// doubtful lines that the first release accepted, and returns a warning about them.
+// After an error, the keys are unchanged. If lenient is set, Reload accepts the doubtful lines that the
+// first release accepted, and returns a warning about them.
 type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:
@@ -39,10 +39,11 @@ func ParseKeys(text io.Reader) (*Keys, error) {
 	return k, nil
 }
 
-// SQSKeys are the master keys from which the AWS credentials of API keys are derived. The zero
-// value has none. They are safe for concurrent use, and their method
+// SQSKeys holds the master keys from which the AWS credentials of API keys are derived. The zero value has
+// none. It is safe for concurrent use. This method sets the master keys:
 //
 //	Replace(masters [][]byte)
 //
-// sets them. The first master key issues credentials, and all are accepted.
+// New credentials are derived from the first master key. Credentials that were derived from any of the
+// master keys are accepted.
 type SQSKeys = apikey.Masters

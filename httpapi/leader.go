@@ -1,7 +1,8 @@
 package httpapi
 
-// headerLeader tells clients whether the responding node leads the cluster. It names no address,
-// because a node does not know by which addresses and proxies a client reaches the others.
+// headerLeader tells clients whether the responding node is the leader. It does not give the leader's
+// address, because a node does not know which addresses and proxies a client uses to reach the other
+// nodes.
 const headerLeader = "Spooler-Leader"
 
 // LeaderBroker is an optional extension of [Broker]. Without it, responses do not say whether

@@ -9,8 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestSendSurvivesHalfClose checks that a client may close its side of the connection while its
-// send is in progress. The listener starts no background read for a request that does not wait.
+// TestSendSurvivesHalfClose checks that a client may close its side of the connection while its send is in
+// progress. This works because the listener prevents net/http's background read, which would treat the
+// half-close as a disconnect.
 func TestSendSurvivesHalfClose(t *testing.T) {
 	proposed, left := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {

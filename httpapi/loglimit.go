@@ -32,14 +32,16 @@ func (l *logCounter) count(kind string) int {
 	return l.events[kind]
 }
 
-// connectionLog receives the log lines of net/http, most of which are about one connection. It
-// passes on one warning of each kind per logWindow, and logs the others at debug level.
+// connectionLog receives the log lines of net/http, most of which are about a single connection. In each
+// logWindow, it logs the first line of each kind as a warning, and further lines of that kind at debug
+// level.
 type connectionLog struct {
 	logger *slog.Logger
 	seen   logCounter
 }
 
-// lineKind matches the words that begin a line, which precede the client's address and input.
+// lineKind matches the fixed words at the start of a log line, which identify the kind of line. It stops
+// before the variable parts, such as the client's address and input.
 var lineKind = regexp.MustCompile(`^(http2?: )?[A-Za-z ]*`)
 
 // disconnects are the suffixes of log lines that report only a closed connection, such as that of a

@@ -56,8 +56,8 @@ func TestProbesDoNotFloodTheLog(t *testing.T) {
 	}
 }
 
-// TestRejectedRequestsDoNotFloodTheAuditLog checks that only the repeats of a rejected request
-// are omitted.
+// TestRejectedRequestsDoNotFloodTheAuditLog checks that the audit log omits excess repeats of a rejected
+// request, but still records all other requests.
 func TestRejectedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log syncBuffer

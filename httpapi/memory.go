@@ -18,8 +18,8 @@ const (
 	// nodes must fit in the leader's queue.
 	bodiesDivisor    = 32
 	responsesDivisor = 16
-	// deliveredDivisor limits the size of one response, so that several fit in the memory for
-	// responses.
+	// The size of one response is limited to the memory limit divided by deliveredDivisor, so that several
+	// responses fit in the share for responses.
 	deliveredDivisor = 8 * responsesDivisor
 	// memoryTimeout is how long a request waits for other requests to release memory.
 	memoryTimeout = 5 * time.Second
@@ -27,23 +27,25 @@ const (
 	resetTimeout = 2 * time.Second
 )
 
-// ownerOf returns the number under which an API key holds memory and connections.
+// ownerOf returns the owner id of an API key. Memory and connections are accounted to this id.
 func ownerOf(key apikey.Digest) uint64 { return binary.BigEndian.Uint64(key[:]) }
 
 var channelSeed = maphash.MakeSeed()
 
 func channelOwner(name string) uint64 { return maphash.String(channelSeed, name) }
 
-// unverified returns the owner for a request that has only named a key or a channel. Each address
-// is a separate owner, so that a client without the secret cannot use up the share of one that
-// has it.
+// unverified returns the owner id for a request that claims an API key or a channel but has not yet proved
+// that it knows the secret. The parameter named is the owner id of that key or channel. Each client
+// address gets a separate owner id, so that a client without the secret cannot use up the share of a
+// client that has the secret.
 func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
 
 // chargeTo sets the owner of the request's memory.
 func (c *request) chargeTo(owner uint64) { c.bodyMemory.Owner, c.responseMemory.Owner = owner, owner }
 
-// bodySender and responseReader are the client of a request, in the two roles in which a pool may
-// interrupt it.
+// bodySender and responseReader adapt a request to [budget.Client], so that a memory pool can interrupt a
+// slow client. A bodySender interrupts the upload of the body, and a responseReader interrupts the
+// download of the response.
 type (
 	bodySender     request
 	responseReader request
@@ -54,9 +56,10 @@ var longAgo = time.Unix(1, 0)
 // Interrupt implements [budget.Client].
 func (c *bodySender) Interrupt() { _ = http.NewResponseController(c.w).SetReadDeadline(longAgo) }
 
-// Interrupt implements [budget.Client]. Over HTTP/2 it resets only the stream, because the connection
-// may be a proxy's and carry the requests of other clients. The reset takes effect once it has been
-// written, so a connection that is itself blocked is closed after all.
+// Interrupt implements [budget.Client]. Over HTTP/1 it closes the connection. Over HTTP/2 it resets only
+// the stream, because the connection may belong to a proxy and carry the requests of other clients. The
+// reset takes effect only after it has been written to the connection. If the request has not ended within
+// resetTimeout, the connection itself is blocked, and Interrupt closes it.
 func (c *responseReader) Interrupt() {
 	r := c.r
 	if r.ProtoMajor == 1 {
@@ -71,9 +74,10 @@ func (c *responseReader) Interrupt() {
 	})
 }
 
-// holdWhileWriting adjusts the request's reservations for a response of the given length, and lets
-// the pools take them back if the client reads too slowly. Like a short body, a short response
-// needs no reservation. Nor does a public one, such as the metrics page, because requests share it.
+// holdWhileWriting adjusts the request's memory reservations for a response of the given length. It also
+// allows the pools to reclaim that memory if the client reads too slowly. A short response needs no
+// reservation, just as a short body needs none. The response of a public operation, such as the metrics
+// page, needs none either, because requests share one copy of it.
 func (c *request) holdWhileWriting(length int) {
 	if c.op.public || length <= plain.MaxBytes {
 		c.responseMemory.Set(0)
@@ -81,13 +85,14 @@ func (c *request) holdWhileWriting(length int) {
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
-	if c.bodyMemory.Bytes() > pieceBytes { // This spares the fast path a lock.
+	if c.bodyMemory.Bytes() > pieceBytes { // Skipping small bodies saves the fast path from taking the pool's lock.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 }
 
-// reserveEncoded raises the reservation of a receive to the size of its encoded messages. It waits
-// only if that is more than allowed.
+// reserveEncoded raises the response reservation of a receive to the given number of bytes, which is the
+// size of the encoded messages. The parameter allowed is the size up to which the reservation may grow
+// without waiting. Above that size, reserveEncoded waits for memory, and reports false if it gets none.
 func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	held := c.responseMemory.Bytes()
 	if bytes > max(held, allowed) {
@@ -97,8 +102,9 @@ func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	return true
 }
 
-// rejectGranted responds to a receive that was granted messages but has no memory to encode them.
-// A grant with a receive key is not released, so the response must not say that nothing changed.
+// rejectGranted responds to a receive that was granted messages but has no memory to encode them. If the
+// receive has a receive key, its leases are not released. The response then reports an unknown outcome,
+// because it must not claim that nothing was changed.
 func (c *request) rejectGranted() error {
 	if c.hasReceiveKey() {
 		c.reject(problemUnconfirmed)

@@ -41,7 +41,9 @@ func (b *slowBroker) ReceiveMany(ctx context.Context, spool, queue string, count
 	return b.fakeBroker.ReceiveMany(ctx, spool, queue, count, maxBytes)
 }
 
-// Workers with one slot receive batches too, and many of them can share an API key.
+// TestSmallBatchReceivesReserveLittleMemory checks that many batch receives with max=1 can run at once
+// under one API key. This matters because even a worker that handles one message at a time uses batch
+// receives, and many such workers can share a key.
 func TestSmallBatchReceivesReserveLittleMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, fit = 10_000, 40
@@ -60,8 +62,8 @@ func TestSmallBatchReceivesReserveLittleMemory(t *testing.T) {
 	})
 }
 
-// TestRequestsShareTheMemory checks that bodies and responses wait for memory, and are rejected
-// if that takes too long. Their pools are independent.
+// TestRequestsShareTheMemory checks that request bodies and responses wait for memory, and that a request
+// is rejected if the wait takes too long. Bodies and responses have independent pools.
 func TestRequestsShareTheMemory(t *testing.T) {
 	const size, fit, requests = 10_000, 3, 5
 	for _, test := range []struct {
@@ -106,7 +108,8 @@ func TestRequestsShareTheMemory(t *testing.T) {
 	}
 }
 
-// interruptible ends the reading of a body if its deadline is set to the past.
+// interruptible is a response writer that aborts reads of the request body when the read deadline is set
+// to the past.
 type interruptible struct {
 	http.ResponseWriter
 	body *io.PipeReader
@@ -145,7 +148,7 @@ func TestStalledUploads(t *testing.T) {
 	for name, test := range map[string]struct {
 		request      func(*Server) (http.Handler, *http.Request)
 		length, sent int64
-		sameKeyWaits bool // whether a send with the key of the uploads waits until one gives way
+		sameKeyWaits bool // whether a send with the same API key must wait until a stalled upload is interrupted
 	}{
 		"chunked":            {native, -1, 11, false},
 		"declared":           {native, maxBatchBytes, 10_000, false},

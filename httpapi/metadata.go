@@ -19,8 +19,8 @@ const (
 	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send. It is higher, because a
 	// client can send large attributes in a batch, but there is no batch form of ack-and-send.
 	maxPassedAttributes = maxHeaderBytes / 2
-	// maxMetadataHeaders limits the values of all metadata headers together. The rest of a
-	// response's head then still fits into 4 KiB, which is all that nginx buffers by default.
+	// maxMetadataHeaders limits the total size of the values of all metadata headers. It leaves enough space
+	// for the status line and the other headers to fit into 4 KiB, which is all that nginx buffers by default.
 	maxMetadataHeaders = 4<<10 - 768
 )
 
@@ -89,7 +89,8 @@ func decodeReason(text string) string {
 	}
 }
 
-// encodeReason also escapes plus signs, so that every URL decoder reads the same text.
+// encodeReason percent-encodes a failure reason. The result never contains a literal plus sign, because
+// URL decoders disagree on whether a plus sign means a space.
 func encodeReason(reason string) string {
 	return strings.ReplaceAll(url.QueryEscape(reason), "+", "%20")
 }
@@ -116,7 +117,8 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 	if publication != nil {
 		set(headerTopic, publication.Topic)
 		set(headerPublishID, format.ID(publication.ID))
-		// maxMetadataHeaders does not allow for the names of these two headers, so they count too.
+		// The margin that maxMetadataHeaders leaves for header names does not cover these two headers, so their
+		// names are subtracted here.
 		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n")
 	}
 	attributes := e.Attributes()

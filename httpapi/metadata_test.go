@@ -212,8 +212,8 @@ func TestBatchMetadata(t *testing.T) {
 	})
 }
 
-// TestOlderBinaryClients checks that a client gets the item kind that it asks for, whatever the
-// message carries.
+// TestOlderBinaryClients checks that a binary batch has the item kind that the client's Accept header asks
+// for, even if the message has metadata that this kind cannot carry.
 func TestOlderBinaryClients(t *testing.T) {
 	for accept, kind := range map[string]byte{"": 4, ";traceparent=1": 5, ";traceparent=1;metadata=1": 7} {
 		s, _ := newDeliveryServer(t, "")

@@ -77,8 +77,9 @@ func TestUnknownOutcomesBeginAtZero(t *testing.T) {
 	}
 }
 
-// TestMetricsPageIsShared checks that many requests cost little more than one, because the page
-// needs no API key. No request may get a page that is older than itself.
+// TestMetricsPageIsShared checks that many requests for the metrics page cost little more than one
+// request. This matters because the page needs no API key. The test also checks that no request gets a
+// page that was rendered before the request arrived.
 func TestMetricsPageIsShared(t *testing.T) {
 	made := 0
 	registry := prometheus.NewRegistry()

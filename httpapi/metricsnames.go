@@ -10,13 +10,15 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// hiddenName replaces a name in a label. It is not a valid name itself.
+// hiddenName replaces a user-chosen name in a metric label. It is not a valid name, so it cannot be
+// confused with a real one.
 const hiddenName = "(hidden)"
 
 var (
 	nameLabels = []string{"spool", "channel", "queue", "topic"}
-	// Only some queues and topics have series of their own, so a sum over them would mislead.
-	// Such series are omitted, unless they belong to one of the alertMetrics.
+	// A series with one of the partialLabels is omitted instead of merged, unless it belongs to one of the
+	// alertMetrics. Only some queues and topics have series of their own, so a sum over those series would be
+	// misleading.
 	partialLabels = []string{"queue", "topic"}
 	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
 )
@@ -60,8 +62,8 @@ func hasLabel(f *dto.MetricFamily, names []string) bool {
 	return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), func(l *dto.LabelPair) bool { return slices.Contains(names, l.GetName()) })
 }
 
-// merge hides the names in a family of gauges or counters, and combines the series that become
-// equal. The map before holds the previous values of the counters.
+// merge hides the names in a family of gauges or counters, and combines the series whose labels become
+// equal. The parameter named before holds the values that the counters had in the previous Gather.
 func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
 	parts, merged := f.Metric, make(map[string]*dto.Metric)
 	f.Metric = nil

@@ -14,8 +14,8 @@ const (
 	// metricsInterval is the minimum time between two renderings of the page. The endpoint
 	// needs no API key, and a page with many queues costs memory and time.
 	metricsInterval = time.Second
-	// metricsTimeout limits how long a client may take to read a page, and so how many pages
-	// stay in memory.
+	// metricsTimeout limits how long a client may take to read a page. It thereby also limits how many old
+	// pages slow clients can keep in memory.
 	metricsTimeout = 20 * time.Second
 )
 

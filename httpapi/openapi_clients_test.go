@@ -89,7 +89,7 @@ func member(of object, name string) object {
 	return m
 }
 
-// resolved follows a reference.
+// resolved returns the object that the $ref of o points to, or o itself if it has no $ref.
 func resolved(document, o object) object {
 	for o["$ref"] != nil {
 		path := strings.Split(o["$ref"].(string), "/")[1:]
@@ -171,7 +171,8 @@ func (c *comparison) schema(at string, was, now object, response bool) {
 	}
 	if values, closed := narrow["enum"].([]any); closed {
 		all, listed := wide["enum"].([]any)
-		// Signature forms are the one exception. A response holds a new form only after a user has configured it.
+		// The enum of signature formats is the one exception. It may be opened up, because a response contains a
+		// new format only after a user has configured that format.
 		if !listed && fmt.Sprint(values) != "[github shopify stripe]" {
 			c.breaks("%s: only one of both limits it to %v", at, values)
 		}

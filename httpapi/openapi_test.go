@@ -1,7 +1,7 @@
 //go:build !race
 
-// The validator is large, and compiling it for the race detector takes longer
-// than everything else; `make test` runs these tests without it.
+// This file is excluded from race builds, because compiling the large validator with the race detector
+// takes longer than everything else. `make test` runs these tests without the race detector.
 
 package httpapi
 
@@ -236,7 +236,7 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 func TestSettingTableMatchesDocument(t *testing.T) {
 	schemas := loadContract().model.Components.Schemas
 	request, response := schemas.GetOrZero("SettingsPatch").Schema(), schemas.GetOrZero("Settings").Schema()
-	// Responses add effectiveRetentionSeconds.
+	// The response schema has one additional property, effectiveRetentionSeconds.
 	if request.Properties.Len() != len(settings) || response.Properties.Len() != len(settings)+1 {
 		t.Errorf("the document has %d settings in requests and %d in responses, but the table has %d", request.Properties.Len(), response.Properties.Len(), len(settings))
 	}

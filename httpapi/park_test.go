@@ -135,8 +135,8 @@ func TestParkedRequestClosesIfAsked(t *testing.T) {
 	}
 }
 
-// TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests, and closes
-// connections that are idle after one.
+// TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests. It also checks that a
+// shutdown closes a connection that is idle after an earlier parked request.
 func TestShutdownEndsParkedRequests(t *testing.T) {
 	p := newParkable(t)
 	idle, waiting := dial(t, p.addr), dial(t, p.addr)
@@ -194,7 +194,8 @@ func TestParkedRequestsLeakNothing(t *testing.T) {
 	})
 }
 
-// TestDisconnectAfterPipelinedRequest checks that the client gets no lease.
+// TestDisconnectAfterPipelinedRequest checks that a long poll keeps no lease if its client pipelines
+// another request and then disconnects.
 func TestDisconnectAfterPipelinedRequest(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -222,8 +223,8 @@ func TestDisconnectAfterStrayBytes(t *testing.T) {
 	}
 }
 
-// TestSlowReaders checks that a slow reader of a parked response gets the usual write timeout,
-// and only a short one at shutdown.
+// TestSlowReaders checks the write timeout for a client that is slow to read the response to a parked
+// request. The client normally gets the usual timeout, but only a short timeout during a shutdown.
 func TestSlowReaders(t *testing.T) {
 	p := newParkable(t, func(c *Config) { c.MaxPayloadBytes = fsm.MaxPayloadBytes })
 	p.clients.Closing = time.Nanosecond

@@ -149,8 +149,8 @@ func TestBodiesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// holding returns a broker that blocks any send with a payload. The broker closes the channel proposed
-// when such a send arrives, and continues once the test closes the channel decided.
+// holding returns a broker that blocks any send with a payload, and two channels. The broker closes the
+// first channel when such a send arrives. The send continues when the test closes the second channel.
 func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	proposed, decided = make(chan struct{}), make(chan struct{})
 	return &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {

@@ -99,7 +99,7 @@ type queryValues struct {
 	instance    string // the instance id of a node
 	stale       bool   // whether a read of this node's own state is enough
 	id          fsm.MessageID
-	stableID    bool // id is an [fsm.StableID]
+	stableID    bool // whether the id field holds an [fsm.StableID]
 	period      history.Period
 
 	leaseSeconds     int // 0 for the queue's lease timeout

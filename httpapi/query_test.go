@@ -70,7 +70,7 @@ func TestQueryRules(t *testing.T) {
 		{"GET", spool + "/queues?match=" + strings.Repeat("a", 1025), false},
 		{"GET", spool + "/queues?match=" + strings.Repeat("a%3F", 512), true},
 		{"GET", spool + "/queues?match=%5E%5Ba-z%5D%7B1,128%7D$", true},
-		{"GET", spool + "/queues?match=" + strings.Repeat("(a%3F)%7B1000%7D", 100), false}, // This would take over a second for each name.
+		{"GET", spool + "/queues?match=" + strings.Repeat("(a%3F)%7B1000%7D", 100), false}, // Matching this pattern would take over a second for each name.
 		{"GET", spool + "/stats?match=(a%7Ca%3F)%7B1000%7D", false},
 		{"GET", spool + "/queues?match=%FF", false},
 		{"GET", spool + "/queues?match=a&match=b", false},

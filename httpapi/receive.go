@@ -83,7 +83,8 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	conn := plain.Of(c.r)
 	closed := c.clientGone()
 	switch {
-	// With a receive key, a 204 would wrongly say that the key is still unused.
+	// An empty response is skipped for a receive with a receive key, because a 204 would wrongly say that the
+	// key is still unused.
 	case closed && conn == nil && !c.hasReceiveKey():
 		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
@@ -137,7 +138,8 @@ func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
 }
 
-// setRetryBackoff tells a consumer that the queue delays retries, so it need not do so itself.
+// setRetryBackoff sets the header that tells a consumer that the queue delays retries. The consumer then
+// does not need its own backoff.
 func (c *request) setRetryBackoff(r *fsm.Result) {
 	if r.Backoff {
 		c.set(headerRetryBackoff, "true")
@@ -153,8 +155,9 @@ func (c *request) flush() error {
 	return err
 }
 
-// releaseLeases releases leases that could not be delivered. If that fails, they expire
-// normally. A grant with a receive key is kept, because the client's retry may already hold it.
+// releaseLeases releases the leases that could not be delivered to the client. If the release fails, the
+// leases expire normally. Leases that were granted under a receive key are not released, because a retry
+// of the receive may already have returned them to the client.
 func (c *request) releaseLeases(r *fsm.Result) {
 	if c.hasReceiveKey() {
 		return

@@ -36,8 +36,8 @@ func tableRows(t *testing.T, page string, columns int) (rows [][]string) {
 	return rows
 }
 
-// kindsInCode returns each error kind with its status. A channel's kinds have status 0,
-// because the channel package chooses it.
+// kindsInCode returns each error kind with its HTTP status. The error kinds of channels have status 0,
+// because the channel package chooses their statuses.
 func kindsInCode(t *testing.T) map[string]int {
 	t.Helper()
 	kinds := map[string]int{}

@@ -56,7 +56,7 @@ type request struct {
 	job          *fsm.JobOrder   // for the audit log
 	query        queryValues
 	payload      string // the body, whether it is a payload or JSON
-	maxBodyBytes int64  // the body limit of a channel, or 0 outside a delivery
+	maxBodyBytes int64  // the channel's body limit if the request is a delivery to a channel, and otherwise 0
 	bodyRead     bool   // whether the whole body has been read
 
 	bodyMemory, responseMemory budget.Reservation
@@ -76,7 +76,7 @@ type request struct {
 	valueCount int
 }
 
-// serve runs one operation from the first check to the log line.
+// serve handles one request, from its validation to its entry in the access log.
 func (s *Server) serve(op *operation, ec echo.Context) error {
 	c := s.begin(op, ec.Response().Writer, ec.Request())
 	c.ec = ec
@@ -98,8 +98,8 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *r
 	return c
 }
 
-// runAndEnd calls run and writes the error response if run returns a problem. It then ends the
-// request, unless run has parked it.
+// runAndEnd calls the given function, and writes an error response if the function returns a problem. It
+// then ends the request, unless the function has parked the request.
 func (c *request) runAndEnd(run func() *problem) {
 	defer c.end()
 	if p := run(); p != nil {
@@ -111,7 +111,7 @@ func (c *request) runAndEnd(run func() *problem) {
 // another client.
 var noStore = []string{"no-store"}
 
-// run makes the checks in their documented order, and then runs the operation.
+// run validates the request, with the checks in their documented order, and then runs the operation.
 func (c *request) run() *problem {
 	op := c.op
 	if op.public && plain.IsSpare(c.r) {
@@ -132,8 +132,8 @@ func (c *request) run() *problem {
 	return op.run(c)
 }
 
-// checkUnscoped makes the checks of a request that any valid API key may send, even one that
-// is restricted to some spools.
+// checkUnscoped authenticates and validates a request that needs no scope. Any valid API key may send such
+// a request, even a key that is restricted to some spools.
 func (c *request) checkUnscoped() *problem {
 	if p := c.authorize(0); p != nil {
 		return p
@@ -181,7 +181,7 @@ func (c *request) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
 		if !c.wrote {
-			// The change may have been applied before the panic.
+			// The outcome is unknown, because the request may have been applied before the panic.
 			c.reject(problemUnconfirmed)
 		}
 	} else if resume := c.resume; resume != nil {
@@ -285,8 +285,8 @@ func (c *request) do(command *fsm.Command) (fsm.Result, *problem) {
 	return result, c.problemOf(&result)
 }
 
-// problemOf returns the response to a command that the request's queue or topic rejected, or nil
-// if the command succeeded.
+// problemOf converts the result of a command for the request's queue or topic to an error response. It
+// returns nil if the command succeeded.
 func (c *request) problemOf(r *fsm.Result) *problem {
 	if c.topic != "" {
 		if p := problemOfTopic(r, c.topic); p != nil {
@@ -304,13 +304,14 @@ func targetOf(command *fsm.Command) string {
 	return command.Patch.To.DeadLetterQueue
 }
 
-// read runs a query, on this node's own state if the request allows a stale read. A failed read
-// has changed nothing, so it always gets 503. As with a command, a disconnect normally does not
-// cancel it.
+// read runs a query. If the request allows a stale read, the query uses this node's local state. A read
+// that the Broker cannot serve always gets 503, because it has changed nothing. A client's disconnect
+// normally does not cancel a read, just as it does not cancel a command.
 func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	parent := context.Background()
 	if q.Match != "" {
-		// Matching can take seconds, so it stops if the client disconnects.
+		// Matching names against a regular expression can take seconds, so this query is canceled if the client
+		// disconnects.
 		parent = c.r.Context()
 	}
 	ctx, cancel := context.WithTimeout(parent, brokerTimeout)

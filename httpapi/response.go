@@ -92,7 +92,8 @@ const unreadBodyTimeout = 250 * time.Millisecond
 // reject writes the error response for a problem.
 func (c *request) reject(p *problem) {
 	c.problem = p
-	// A broken body closes only an HTTP/1 connection, because an HTTP/2 one has other requests.
+	// After a slow or truncated body, only an HTTP/1 connection is closed. An HTTP/2 connection stays open,
+	// because it carries other requests.
 	if p == problemNoConnection || c.r.ProtoMajor == 1 && (p == problemSlowBody || p == problemShortBody) {
 		c.set(echo.HeaderConnection, "close")
 	}
@@ -120,10 +121,10 @@ func (c *request) dropBody() {
 	control := http.NewResponseController(c.w)
 	switch {
 	case c.r.ProtoMajor == 1:
-		// net/http reads the rest of the body before or after it writes the response. The
-		// deadline keeps a stalled client from blocking that.
+		// net/http itself reads the rest of the body, before or after it writes the response. The deadline keeps a
+		// stalled client from blocking that read.
 		_ = control.SetReadDeadline(time.Now().Add(unreadBodyTimeout))
-	case c.r.Header["Expect"] == nil: // With Expect, the client has not sent the body.
+	case c.r.Header["Expect"] == nil: // A client that sent an Expect header has not sent the body, so there is nothing to discard.
 		// Some HTTP/2 clients report an error if the response ends before they have sent the
 		// whole body.
 		plain.Drop(control.SetReadDeadline, c.r.Body.Read)

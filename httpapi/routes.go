@@ -25,17 +25,17 @@ type operation struct {
 	name         string
 	method       string // "" for the operations that handle unrouted requests
 	path         string
-	public       bool             // needs no API key and skips the checks of /v1
+	public       bool             // needs no API key, and skips the common checks for /v1 requests
 	cluster      bool             // concerns the cluster instead of a spool
 	spools       bool             // concerns spools themselves, even suspended ones
-	ownChecks    bool             // run makes the checks of /v1 itself
+	ownChecks    bool             // the handler performs the common checks for /v1 requests itself
 	documentKind fsm.DocumentKind // set if it concerns a channel, a connector or an API key
 	scope        Scope
 	orScope      Scope // another scope that is enough by itself
 	headers      headerSet
 	query        paramSet
 	body         bodyRule
-	command      fsm.Op // the command of a settlement, since all share one handler
+	command      fsm.Op // for a settlement, the command to propose; needed because all settlements share one handler
 	run          func(*request) *problem
 }
 
@@ -189,8 +189,8 @@ func (s *Server) register() {
 	s.echo = e
 }
 
-// options responds to an OPTIONS request. Like notFound and methodNotAllowed, it requires an API key
-// for a path under /v1.
+// options responds to an OPTIONS request. Like the handlers notFound and methodNotAllowed, it requires an
+// API key for a path under /v1.
 func options(c *request) *problem {
 	if p := c.authorizeUnderV1(); p != nil {
 		return p

@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// send stores a message in the queue of the path, or publishes it to the topic of the path.
+// send stores a message in the queue that the path names, or publishes it to the topic that the path
+// names.
 func send(c *request) *problem {
 	return c.store(&fsm.Command{Op: fsm.OpSend})
 }
@@ -35,8 +36,8 @@ func (c *request) store(command *fsm.Command) *problem {
 	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
-	// For an ack-and-send, CodeDuplicate means a repeated settlement and not a known
-	// deduplication key.
+	// Count the requests whose deduplication key was already known. CodeDuplicate means that only for a send.
+	// For an ack-and-send, it means that the settlement was repeated.
 	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
 		c.s.metrics.dedupHits.Inc()
 	}
@@ -73,8 +74,9 @@ func (c *request) checkSize(s *input.Send) *problem {
 	}
 }
 
-// noteIgnoredKey reports a send that seems to rely on Idempotency-Key. Honoring the header
-// could drop messages of existing programs, and rejecting it would break them.
+// noteIgnoredKey counts and logs a send that has an Idempotency-Key header but no deduplication key. The
+// server ignores that header. Honoring it could drop messages from existing programs, and rejecting it
+// would break those programs.
 func (c *request) noteIgnoredKey(keyed bool) {
 	if keyed || c.r.Header["Idempotency-Key"] == nil {
 		return

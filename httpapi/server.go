@@ -36,8 +36,8 @@ const (
 	readHeaderTimeout = 10 * time.Second
 	bodyTimeout       = 30 * time.Second
 	idleTimeout       = 2 * time.Minute
-	// writeTimeout runs from the end of the request headers. It must therefore cover the body,
-	// the longest wait, the Broker's time and the response.
+	// writeTimeout starts at the end of the request headers. It must therefore cover reading the body, the
+	// longest long poll, the call to the Broker and writing the response.
 	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + brokerTimeout + 30*time.Second
 	// closingTimeout is how long a shutdown waits for clients that are reading the responses of
 	// parked requests.
@@ -67,7 +67,8 @@ type Config struct {
 	Version   string               // reported by /healthz
 	Profiler  http.Handler         // serves /debug/pprof/ to admin keys; nil disables profiling
 
-	// HideLeader omits the leader header from responses, so that clients stay at their node.
+	// HideLeader omits the Spooler-Leader header from responses, so that clients do not switch from their
+	// current node to the leader.
 	HideLeader bool
 }
 
@@ -213,9 +214,9 @@ func (s *Server) Listener(l net.Listener, server *http.Server) net.Listener {
 	return s.clients.Listener(l, server)
 }
 
-// HTTPServer returns an [http.Server] that is configured for the API. It limits headers and
-// idle connections, but has no read timeout, which would end long polls. Its Shutdown ends the
-// waiting long polls.
+// HTTPServer returns an [http.Server] that is configured for the API. The server limits headers and idle
+// connections. It has no read timeout, because a read timeout would end long polls. Calling its Shutdown
+// method ends the long polls that are waiting.
 func (s *Server) HTTPServer() *http.Server {
 	h := &http.Server{
 		Handler:           s,

@@ -11,7 +11,8 @@ import (
 // renew.
 func settle(c *request) *problem {
 	if c.op.command == fsm.OpRelease {
-		// A take-back uses the handle of a leased message in place of its lease.
+		// A take-back is a release that identifies the leased message by its handle, so the handle is treated as a
+		// lease.
 		c.token.Sort = fsm.Lease
 	}
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {

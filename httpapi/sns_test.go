@@ -91,7 +91,8 @@ func (r *sqsRig) wantSNS(want, form string, h ...string) snsResponse {
 	return response
 }
 
-// snsRequests lists requests by their outcome. SUBSCRIPTION stands for the ARN of a subscription.
+// snsRequests maps each expected outcome to the requests that must produce it. In a request, SUBSCRIPTION
+// is a placeholder for the ARN of a subscription.
 var snsRequests = map[string][]string{
 	"": {
 		"CreateTopic&Name=" + strings.Repeat("n", 256) + "&Tags=&DataProtectionPolicy={}",
@@ -190,7 +191,8 @@ func TestSNSValidation(t *testing.T) {
 	}
 }
 
-// Released nodes ignore the parameter Version, so clients may send any value.
+// Released nodes ignore the Version parameter, so existing SQS clients may send any value. Their requests
+// must keep working even if the value is the version of SNS or STS.
 func TestSQSActionsAcceptTheVersionOfAnotherService(t *testing.T) {
 	r := newSQSRig(t)
 	for i, version := range []string{"2010-03-31", "2011-06-15"} {
@@ -299,8 +301,8 @@ func TestSNSListingsHavePagesOfAHundred(t *testing.T) {
 	}
 }
 
-// Released nodes accept a MessageGroupId in a standard queue, so it must work at every step of an
-// upgrade.
+// Released nodes accept a MessageGroupId for a standard queue, so a send with that parameter must succeed
+// at every step of an upgrade.
 func TestSQSGroupBecomesTheTenantOnceTheClusterIsUpgraded(t *testing.T) {
 	r := newSQSRigAt(t, fsm.Tenants-1)
 	r.wantSNS("503 ServiceUnavailable", "CreateTopic&Name=t")
@@ -328,8 +330,8 @@ func TestSQSGroupBecomesTheTenantOnceTheClusterIsUpgraded(t *testing.T) {
 	}
 }
 
-// FuzzSNS sends any parameters to any action. The response must be well-formed and no server
-// error, and so must that of a receive afterward.
+// FuzzSNS sends arbitrary parameters to an arbitrary action, and then receives from the subscribed queue.
+// Every response must be well-formed and must not be a server error.
 func FuzzSNS(f *testing.F) {
 	for _, action := range sqs.OtherActions {
 		f.Add(action.Name + " SUBSCRIPTION" + toTopic + "&Name=n&Message=%01&AttributeName=FilterPolicy&AttributeValue={}" + snsEntries(1, "x"))
@@ -342,7 +344,7 @@ func FuzzSNS(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, form string) {
-		if strings.Contains(form, "Receive") { // With another Version, it could start a long poll.
+		if strings.Contains(form, "Receive") { // A ReceiveMessage could be handled as an SQS action and start a long poll.
 			return
 		}
 		r, subscription := newSNSRig(t)

@@ -21,8 +21,9 @@ import (
 type SQSConfig struct {
 	URL          string // the scheme and host of queue URLs, or "" to use those of each request
 	NoRetryDedup bool   // stores every attempt of a send that an SDK retries
-	// LocalHost, if set, restricts the host names that a browser could use with AnyKey. It
-	// protects a development server from DNS rebinding.
+	// LocalHost, if set, reports whether a host name is local. With AnyKey, the server rejects a GET request
+	// for any other host name, because such a request may come from a browser. This protects a development
+	// server from DNS rebinding.
 	LocalHost func(host string) bool
 }
 
@@ -38,8 +39,8 @@ type sqsAPI struct {
 var opSQSUnknown = operation{name: "sqs_unknown", body: bodySQS}
 
 var (
-	// sqsScopes maps each kind of action to the scopes that permit it. An API key needs either every
-	// scope in the field all, or one of the scopes in orAny.
+	// sqsScopes maps each kind of action to the scopes that permit it. An API key needs either every scope in
+	// the "all" field, or at least one scope in the "orAny" field.
 	sqsScopes = [...]struct{ all, orAny Scope }{
 		sqs.Send: {all: ScopeSend}, sqs.Receive: {all: ScopeReceive}, sqs.Move: {all: ScopeSend | ScopeReceive}, sqs.Admin: {all: ScopeAdmin},
 		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // Producers and workers look up their queues before they start.
@@ -108,14 +109,15 @@ func (c *request) runSQS() *problem {
 		return problemMethod
 	}
 	signature, p := c.identifySQSCaller()
-	// Until the body is decoded, only the signature shows which service's errors the client expects.
+	// The body has not been decoded yet, so the service is taken from the signature. An early error then has
+	// the format that the client expects.
 	protocol := sqsCall.Protocol
 	sqsCall.Protocol = protocol.For(wire.ServiceNamed(signature.Service))
 	if p != nil {
 		return p
 	}
 	c.chargeTo(ownerOf(sqsCall.Caller.Digest))
-	if signature.secret != nil { // Anyone can name a key, and only the whole body proves the signature.
+	if signature.secret != nil { // The signature can be verified only after the whole body is read, so the claimed key is not trusted yet.
 		c.bodyMemory.Owner = c.unverified(c.bodyMemory.Owner)
 	}
 	if p := c.readBody(); p != nil {
@@ -184,7 +186,7 @@ func (c *request) performSQS() *problem {
 	return nil
 }
 
-// recordSQS passes what the adapter did on to the logs and metrics.
+// recordSQS copies the adapter's report into the request's logs and metrics.
 func (c *request) recordSQS(r *sqs.Report) {
 	c.spool, c.queue, c.messageID, c.document, c.job, c.items = r.Spool, r.Queue, r.MessageID, r.JobID, r.Job, len(r.Items)
 	c.topic = r.Topic
@@ -202,8 +204,8 @@ func (c *request) recordSQS(r *sqs.Report) {
 	}
 }
 
-// receiveSQS performs a ReceiveMessage as /v1 performs a receive. SQS has no error for a rate
-// limit, so the receive waits instead.
+// receiveSQS performs a ReceiveMessage in the same way as a /v1 receive. SQS has no error for a receive
+// rate limit, so a rate-limited receive waits as if the queue were empty.
 func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	command := &planned.Command
 	command.MaxBytes = uint32(c.s.maxDeliveredBytes)

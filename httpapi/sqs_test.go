@@ -157,8 +157,8 @@ func TestSQSReadsAttributesBackAsAWSDoes(t *testing.T) {
 	r.want("InvalidAttributeName", r.request("SetQueueAttributes", toQueue+`,"Attributes":{"KmsMasterKeyId":"alias/a","SqsManagedSseEnabled":"true"}`))
 }
 
-// Consuming messages does not free deduplication keys, so the error for a full key quota must not
-// advise that.
+// Consuming messages does not free deduplication keys. The error for a full key quota must therefore not
+// advise the client to consume messages.
 func TestSQSExplainsAFullKeyQuota(t *testing.T) {
 	r := newSQSRig(t)
 	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDedupKeys: 1}})
@@ -245,7 +245,7 @@ func TestSQSIsUnavailableUntilTheClusterIsUpgraded(t *testing.T) {
 
 func TestSQSSizeLimits(t *testing.T) {
 	r := newSQSRig(t, func(c *Config) { c.MaxPayloadBytes = 2000 })
-	message := func(size int) string { // The attribute counts as 1+6+3 bytes.
+	message := func(size int) string { // The attribute counts as 10 bytes: 1 for its name, 6 for its type and 3 for its value.
 		return toQueue + `,"MessageAttributes":{"b":{"DataType":"Binary","BinaryValue":"AAAA"}},"MessageBody":"` + strings.Repeat(`\u0041`, size-10) + `"`
 	}
 	r.ok("SendMessage", message(2000))
@@ -453,8 +453,8 @@ func TestSQSSpansDoNotKeepRequestBodies(t *testing.T) {
 	}
 }
 
-// FuzzSQS sends any body to any action. The response must be well-formed in the request's
-// protocol, and no server error.
+// FuzzSQS sends an arbitrary body to an arbitrary action. The response must be well-formed in the
+// request's protocol, and must not be a server error.
 func FuzzSQS(f *testing.F) {
 	for i, action := range sqs.Actions {
 		f.Add(uint8(i), `{`+twoMessages+`,"MessageBody":"x","QueueName":"n","SourceArn":"arn:aws:sqs:r:000000000000:q","AttributeNames":["All"],"Tags":{"a":"b"},"TagKeys":["a"],`+

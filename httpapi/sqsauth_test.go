@@ -102,7 +102,8 @@ func TestSQSReadsNoBodyWithoutCredentials(t *testing.T) {
 func TestSQSCredentialsNeedMasterKeys(t *testing.T) {
 	r := newSQSRig(t, withKeys(t))
 	wantProblem(t, do(r.Server, "GET", "/v1/key/sqs", "", asAdmin...), 404, "sqs_keys_disabled")
-	// A server that accepts any key issues credentials without a master key.
+	// A server that accepts any API key issues credentials without a master key. The server under test must
+	// reject those credentials.
 	r.want("InvalidClientTokenId", r.serve(signedSend(newSQSRig(t).credentials("all-key"), time.Now())))
 }
 

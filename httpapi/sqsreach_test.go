@@ -168,8 +168,8 @@ func (w *sqsWalk) act(step int) {
 	}
 }
 
-// receiveElsewhere receives from every queue except a deleted one, which may be their dead-letter
-// queue.
+// receiveElsewhere receives from every queue except the deleted queue whose name is given. The deleted
+// queue may be the dead-letter queue of the others.
 func (w *sqsWalk) receiveElsewhere(missing string) {
 	for _, name := range w.queues {
 		if name != missing {
@@ -182,7 +182,7 @@ func (w *sqsWalk) receiveElsewhere(missing string) {
 func (w *sqsWalk) drain() {
 	w.ok("DeleteQueue", urlOf(w.queues[2]))
 	w.broker.advance(2 * time.Second)
-	for idle := 0; idle < 2; idle++ { // a receive may move a message to the other queue
+	for idle := 0; idle < 2; idle++ { // Repeat until two rounds are empty, because a receive may move a message to the other queue.
 		for _, name := range w.queues[:2] {
 			for _, m := range w.receive(name, 10) {
 				w.see(m.Body, m.MessageID)
@@ -212,7 +212,8 @@ func TestSQSReceivesWhatAnEarlierVersionStranded(t *testing.T) {
 	if got := r.receive("q.fifo", 5); len(got) != 2 || got[0].Body != "first" || got[0].Attributes["ApproximateReceiveCount"] != "2" {
 		t.Errorf("received %v", got)
 	}
-	// A long poll is woken only for a message that becomes visible.
+	// After their leases expire, the messages must become visible again, because a long poll is woken only for
+	// a visible message.
 	r.broker.advance(5 * time.Second)
 	if r.lead(); r.broker.machine.Receivable(fsm.DefaultSpool, "q:fifo", 0).Code != fsm.CodeOK {
 		t.Error("the messages failed again")

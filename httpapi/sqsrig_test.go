@@ -17,7 +17,7 @@ import (
 type sqsBroker struct {
 	currentBroker
 	intercept func(*fsm.Command) *fsm.Outcome // if it returns an outcome, the command is not applied
-	lagging   *fsm.Image                      // if set, this node's own state
+	lagging   *fsm.Image                      // if set, the stale state that local reads see
 	rules     fsm.Version                     // if set, the version that the cluster has adopted
 }
 

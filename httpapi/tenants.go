@@ -38,8 +38,9 @@ func listTenants(c *request) *problem {
 	return nil
 }
 
-// tenantStats narrows the message counts of a queue to one tenant. A tenant's visible and delayed
-// messages are counted together, so each of those two counts is an upper bound.
+// tenantStats narrows the message counts of a queue to one tenant. The state machine keeps only one
+// combined count of a tenant's visible and delayed messages, so Visible and Delayed in the result are
+// upper bounds.
 func (c *request) tenantStats(queue *fsm.Stats, tenant string) (*fsm.Stats, *problem) {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: tenant, Limit: 1})
 	if p != nil || len(answer.Tenants) == 0 {

@@ -129,8 +129,8 @@ func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
 	case p == nil && answer.Topics[0].Number == number:
 		return answer.Topics[0], nil
 	case p != nil && p.status != http.StatusNotFound:
-		// The change was applied, but the usual response to a failed read says that nothing was
-		// changed.
+		// The change was applied, so the usual response to a failed read would be wrong. That response says that
+		// nothing was changed.
 		return fsm.TopicStats{}, problemUnconfirmed
 	default:
 		return fsm.TopicStats{}, nil
@@ -177,8 +177,8 @@ func subscribe(c *request) *problem {
 		c.respondJSON(http.StatusCreated, subscriptionOf(&stored))
 		return nil
 	}
-	// A replaced subscription keeps its counters. The result's id holds the numbers of the topic
-	// and the subscription.
+	// A replaced subscription keeps its counters, so read them for the response. In this result, ID.Queue is
+	// the topic's number and ID.Message is the subscription's number.
 	topic, p := c.rereadTopic(result.ID.Queue)
 	if p != nil {
 		return p

@@ -28,7 +28,8 @@ func (c *request) senderTrace() fsm.TraceContext {
 	return fsm.TraceContext{}
 }
 
-// setTrace returns the sender's trace context with a received or inspected message.
+// setTrace sets the response header that carries the sender's trace context for a received or inspected
+// message.
 func (c *request) setTrace(t fsm.TraceContext) {
 	if t != (fsm.TraceContext{}) {
 		c.set(headerTraceparent, t.String())
@@ -46,11 +47,12 @@ func (c *request) linkTo(t fsm.TraceContext) {
 
 var w3c propagation.TraceContext
 
-// startSpan starts the request's span as a child of the span in its traceparent header. The
-// client decides whether the span is recorded. Without that header, the sampler decides.
+// startSpan starts the request's span. If the request has a traceparent header, the span is a child of the
+// client's span, and the client decides whether it is recorded. Without that header, the tracer's sampler
+// decides.
 func (c *request) startSpan() {
 	if c.s.tracer == nil || c.op.scope == 0 {
-		return // The operation needs no scope, or does not exist.
+		return // Unknown operations and operations that need no scope are not traced.
 	}
 	_, span := c.s.tracer.Start(w3c.Extract(context.Background(), propagation.HeaderCarrier(c.r.Header)), c.op.method+" "+c.op.path,
 		trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(c.start))

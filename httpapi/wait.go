@@ -31,12 +31,12 @@ type waiter struct {
 	conn       *plain.Conn
 	parkTimer  <-chan time.Time // fires when the request should be parked; nil for never
 
-	nextAt time.Time // when to try again even without a wake
+	nextAt time.Time // when to retry the receive even if wake is not called
 	leave  func()    // ends the registration with the Broker
 	woken  chan struct{}
 
 	mu        sync.Mutex
-	listening bool // whether listen is reading from conn, so that wake must interrupt it
+	listening bool // whether the listen method is reading from conn; if so, the wake method must interrupt the read
 }
 
 var (
@@ -49,7 +49,8 @@ var (
 // they would reject an unknown parameter or Spooler header.
 const preferWaiting = "wait-for-rate-limit"
 
-// waitsAfter reports whether a receive with time left keeps waiting after this result.
+// waitsAfter reports whether a long poll should keep waiting after it got the result r, provided that it
+// has time left.
 func (c *request) waitsAfter(r *fsm.Result) bool {
 	return r.Code == fsm.CodeEmpty || r.Code == fsm.CodeRateLimited && c.prefers(preferWaiting)
 }
@@ -71,7 +72,7 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
-	if c.bodyMemory.Bytes() > 0 { // The client has chosen how long its body stays in memory.
+	if c.bodyMemory.Bytes() > 0 { // The client chooses how long the poll lasts, so the pool must be able to reclaim the body's memory.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 	w.await(retryAfterMs)
@@ -122,9 +123,9 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await registers the waiter with the Broker. An older leader does not wake a rate-limited waiter. If
-// the leader may be that old, the waiter sets a timer for when the rate limit allows the next
-// delivery.
+// await registers the waiter with the Broker, so that it is woken when a message is available. A leader
+// from before [fsm.RateLimitedWaits] does not wake a rate-limited waiter. If the cluster has not adopted
+// that version, a rate-limited waiter instead sleeps until the rate limit allows the next delivery.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
@@ -171,9 +172,9 @@ func (w *waiter) sleep() error {
 	}
 }
 
-// listen replaces sleep for a parked request. It reads from the connection to detect a
-// disconnect, and buffers any pipelined bytes. Once that buffer is full, it falls back to
-// sleep.
+// listen is the variant of [waiter.sleep] for a parked request. It reads from the connection to detect a
+// disconnect, and buffers any pipelined bytes. Once that buffer is full, listen calls [waiter.sleep]
+// instead.
 func (w *waiter) listen() error {
 	if w.conn.IsFull() {
 		return w.sleep()

@@ -85,7 +85,7 @@ func (o *options) saturate(ctx context.Context, c deploy.Cluster, out io.Writer)
 		}
 		defer func() {
 			cancel()
-			_ = loop.Wait() // It was killed.
+			_ = loop.Wait() // The error is expected, because cancel has killed the process.
 		}()
 	}
 	var urls []string

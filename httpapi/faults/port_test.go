@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// The fault refuse closes the port for all clients, and the port reopens by itself.
+// TestRefuse checks that the "refuse" fault closes the port for all clients, and that the port reopens by
+// itself.
 func TestRefuse(t *testing.T) {
 	s := newServer(t)
 	other, err := net.Dial("tcp", s.port.Addr().String())
@@ -17,7 +18,7 @@ func TestRefuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	s.mustCall("GET", "/healthz", "", 200) // The server accepts this connection after the idle one.
+	s.mustCall("GET", "/healthz", "", 200) // Once this request succeeds, the server has also accepted the idle connection above.
 	s.add(`{"fault":"refuse","forMs":60000,"operation":"send"}`)
 	if got, err := s.call("POST", sendPath, "x"); err == nil {
 		t.Fatalf("answered %+v", got)
@@ -46,7 +47,8 @@ func TestRefuse(t *testing.T) {
 	}
 }
 
-// With HTTP/2, an open connection could otherwise carry further requests.
+// TestRefuseOverHTTP2 checks that the "refuse" fault also closes an open HTTP/2 connection, which could
+// otherwise carry further requests.
 func TestRefuseOverHTTP2(t *testing.T) {
 	s := unstarted(t)
 	s.EnableHTTP2 = true
@@ -68,7 +70,7 @@ func TestAClosedPortEnds(t *testing.T) {
 		t.Fatalf("answered %+v", got)
 	}
 	s.Close()
-	s.port.open() // The port's timer would make this call later.
+	s.port.open() // This simulates the timer that reopens the port.
 	if conn, err := net.Dial("tcp", s.port.Addr().String()); err == nil {
 		conn.Close()
 		t.Error("the port is open after its server ended")

@@ -13,8 +13,8 @@ import (
 
 const headerRequestID = "X-Request-Id"
 
-// These are the API's own responses to cluster failures. A test compares them with the real
-// ones.
+// These bodies are copies of the API's responses to cluster failures. A test checks that the copies match
+// the originals.
 const (
 	noLeader        = "no leader is known to this node"
 	bodyUnavailable = `{"message":"The cluster is unavailable because ` + noLeader + `. The request was not applied and never will be. Retry after the time in Retry-After."}` + "\n"

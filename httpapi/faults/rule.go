@@ -19,14 +19,14 @@ import (
 const (
 	faultDrop   = "drop"   // The request is applied, and its connection is reset before the response.
 	faultReset  = "reset"  // The connection is reset, and the request is not applied.
-	faultRefuse = "refuse" // As with reset, and the node then refuses connections for a while.
+	faultRefuse = "refuse" // Like faultReset, but the node then also refuses connections for a while.
 	faultCut    = "cut"    // The request is applied, and its connection ends in the middle of the response.
 	faultDelay  = "delay"  // The request or its response is delayed.
 	fault409    = "409"    // The response is dedup_in_flight, as if an earlier attempt were in progress.
 	fault500    = "500"    // The response is operation_unconfirmed, as if the outcome were unknown.
-	fault502    = "502"    // The response is that of a proxy that lost its connection to the server.
-	fault503    = "503"    // The response is that of a cluster without a leader.
-	fault504    = "504"    // The response is that of a proxy that timed out.
+	fault502    = "502"    // The response imitates a proxy that lost its connection to the server.
+	fault503    = "503"    // The response imitates a cluster without a leader.
+	fault504    = "504"    // The response imitates a proxy that timed out.
 )
 
 // A fault is injected either before or after the request is applied.
@@ -50,8 +50,8 @@ var timing = map[string][]string{
 }
 
 const (
-	// maxDelay exceeds a client timeout of one minute, and stays within the server's write
-	// timeout.
+	// maxDelay is the longest delay that a rule can inject. It is long enough to trigger a client timeout of
+	// one minute, but shorter than the server's write timeout.
 	maxDelay = 90 * time.Second
 	maxShut  = time.Minute
 	maxCount = 1_000_000
@@ -67,11 +67,11 @@ type spec struct {
 	Queue       string  `json:"queue,omitempty"`     // empty matches every queue, and requests that name none
 	Topic       string  `json:"topic,omitempty"`     // empty matches every topic, and requests that name none
 	DelayMs     int64   `json:"delayMs,omitempty"`
-	ForMs       int64   `json:"forMs,omitempty"` // how long the fault refuse lasts
+	ForMs       int64   `json:"forMs,omitempty"` // how long the "refuse" fault lasts
 	Probability float64 `json:"probability"`
 	Count       uint64  `json:"count,omitempty"` // 0 means no limit
-	// FirstOfKey limits the rule to that many attempts of each key. If it is 0, the rule
-	// matches all attempts, and also requests without a key.
+	// FirstOfKey, if it is N > 0, limits the rule to N faults for each deduplication key, receive key or
+	// lease. If it is 0, the rule matches every attempt, including requests that have no such key.
 	FirstOfKey uint64 `json:"firstOfKey,omitempty"`
 	Seed       uint32 `json:"seed"`
 }
@@ -82,16 +82,16 @@ type rule struct {
 	id          uint64
 	random      *rand.Rand
 	matched     uint64             // requests that matched the rule
-	injected    uint64             // requests into which it injected its fault
-	hidden      uint64             // of those, the requests that succeeded without the client learning it
+	injected    uint64             // requests into which the rule injected its fault
+	hidden      uint64             // faulted requests that succeeded without the client learning of the success
 	longestWait time.Duration      // the longest delay that the client of a send waited through
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }
 
-// newRule returns the rule for a spec. It seeds the random generator with the fault and the target as
-// well as the spec's seed. Otherwise two rules with the same seed would draw the same numbers, and
-// each fault of one would be followed by a fault of the other. The spool is left out, so that a rule
-// behaves the same when the CLI adds a spool to it.
+// newRule returns the rule for a spec. The seed of the rule's random generator combines s.Seed with the
+// fault, its timing, the operation and the queue or topic. Otherwise two rules with the same s.Seed would
+// draw the same numbers, so whenever one rule fired, the other would fire next. The seed does not include
+// the spool, so that a rule behaves the same when the CLI adds a spool to it.
 func newRule(id uint64, s spec) *rule {
 	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
 		s.Spool = "" // With a spool, the rule would never match this operation.
@@ -101,8 +101,9 @@ func newRule(id uint64, s spec) *rule {
 	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[attempt]uint64)}
 }
 
-// match reports whether the rule's operation covers a request or a part of it. It also returns what
-// FirstOfKey counts: the receives or settlements that the rule names, or else the deduplication key.
+// match reports whether the rule's operation covers the request t, or at least one item of it if t is a
+// batch. It also returns the attempts that count toward FirstOfKey. These are the receives or settlements
+// in t that the rule selects, or else a single attempt with t's deduplication key.
 func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	switch {
 	case r.Operation == "", r.Operation == t.operation.name && t.operation.keyed():
@@ -114,11 +115,11 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	return attempts, len(attempts) > 0
 }
 
-// isEarly reports whether FirstOfKey lets the rule affect an attempt.
+// isEarly reports whether a has a key for which the rule has injected fewer than FirstOfKey faults.
 func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
-// awaitsResponse reports whether the rule must see the response before it decides, because it applies
-// only to receives that return a message.
+// awaitsResponse reports whether the rule must see the response to t before it decides whether to fire.
+// This is the case for a rule that applies only to receives that return a message.
 func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }
@@ -131,7 +132,7 @@ func (r *rule) fires(t target) bool {
 		r.Spool != "" && !t.isIn(r.Spool) ||
 		r.Queue != "" && r.Queue != t.queue ||
 		r.Topic != "" && r.Topic != t.topic ||
-		r.Fault == fault409 && (t.key == "" || t.sqs) || // SQS has no such response
+		r.Fault == fault409 && (t.key == "" || t.sqs) || // The SQS API never responds with dedup_in_flight.
 		r.FirstOfKey > 0 && !slices.ContainsFunc(attempts, r.isEarly) ||
 		r.Count > 0 && r.injected == r.Count {
 		return false

@@ -32,7 +32,7 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 // receive attempt id, or else by the SDK's invocation id.
 func sqsTargetOf(r *http.Request, body []byte) target {
 	call := sqs.Call{HTTP: r, Protocol: wire.ProtocolOf(r)}
-	_ = call.Request.Decode(call.Protocol, r, body, sqs.OnlyInSQS) // The API reports the error.
+	_ = call.Request.Decode(call.Protocol, r, body, sqs.OnlyInSQS) // If decoding fails, the API handler reports the error later.
 	t := target{sqs: true, protocol: call.Protocol.For(call.Request.Service)}
 	action := sqs.ActionNamed(call.Request.Service, call.Request.Action)
 	if action == nil {
@@ -53,7 +53,8 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 	return t
 }
 
-// isIn reports whether the request is for a spool. An ARN has the spool's account, not its name.
+// isIn reports whether the request is for the named spool. In an SQS request, t.spool may hold the spool's
+// account instead of its name, because ARNs contain the account.
 func (t target) isIn(spool string) bool {
 	return t.spool == spool || t.sqs && sqs.IsAccountOf(spool, t.spool)
 }

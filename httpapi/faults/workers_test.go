@@ -71,7 +71,9 @@ func TestDroppedSettlements(t *testing.T) {
 	}
 }
 
-// A worker chooses between single requests and batches by itself, and retries a shared settlement alone.
+// TestRulesForSingleRequestsMatchBatches checks that a rule for a single-message operation also matches
+// the batch form. This matters because a worker chooses between the two forms by itself, and may retry one
+// item of a settle-batch as a single request.
 func TestRulesForSingleRequestsMatchBatches(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"drop","operation":"receive","count":1}`)

@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// SpareConnections is the number of connections that are accepted beyond the limit, for
-// clients that have not shown an API key. A node that is full of long polls is healthy, and must
-// still respond to health checks.
+// SpareConnections is the number of connections that are accepted beyond the limit, for clients that have
+// not presented an API key. They exist because a node whose connections are all taken by long polls is
+// healthy, and must still respond to health checks.
 const SpareConnections = 16
 
 // Config configures [Clients].
@@ -48,7 +48,7 @@ type Clients struct {
 	drain       func()
 
 	mu               sync.Mutex
-	byKey, byAddress owners // the connections that an API key has claimed, and the others
+	byKey, byAddress owners // the connections that an API key has claimed, and the unclaimed connections
 }
 
 // NewClients returns an empty connection tracker.
@@ -85,9 +85,9 @@ func (c *Clients) Connected() int64 {
 // CountRefused counts a connection that was rejected or closed because of the limit.
 func (c *Clients) CountRefused() { c.refused.Inc() }
 
-// enter registers a new connection under its address. If even the spare connections are taken,
-// it closes another one that has no API key, so a client without a key never displaces one that
-// has a key.
+// enter registers a new connection, with the client's address as its owner. If even the spare connections
+// are taken, enter first closes a connection that no API key has claimed. A client without a key therefore
+// never displaces a client that has a key.
 func (c *Clients) enter(conn *net.TCPConn) *socket {
 	s := &socket{TCPConn: conn, clients: c}
 	s.use()
@@ -102,10 +102,13 @@ func (c *Clients) enter(conn *net.TCPConn) *socket {
 	return s
 }
 
-// Claim records that an authenticated request is using its connection. The first such request
-// makes its API key, or a webhook's channel, the owner of the connection. If keys already own as
-// many connections as the limit allows, the key with the most gives one up. Claim returns false if
-// that would not make their shares more even.
+// Claim records that an authenticated request is using its connection. The parameter key identifies the
+// request's API key or, for a webhook, its channel. The first such request on a connection makes its key
+// the owner of the connection.
+//
+// If keys already own as many connections as the limit allows, Claim closes a connection of the key that
+// owns the most. If closing one would not make the shares of the keys more even, Claim returns false
+// instead.
 func (c *Clients) Claim(r *http.Request, key uint64) bool {
 	s := socketOf(r)
 	if s == nil {

@@ -35,8 +35,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return c.socket.Read(p)
 }
 
-// Listen blocks until the client sends something, and keeps up to len(p) bytes for the next
-// request. It returns an error if the client has disconnected or the read deadline has passed.
+// Listen blocks until the client sends something. It reads up to len(p) bytes and buffers them as the
+// start of the next request. It returns an error if the client has disconnected or the read deadline has
+// passed.
 func (c *Conn) Listen(p []byte) error {
 	n, err := c.socket.Read(p)
 	c.early = append(c.early, p[:n]...)
@@ -46,7 +47,7 @@ func (c *Conn) Listen(p []byte) error {
 // IsFull reports whether the buffer for the client's next request is full.
 func (c *Conn) IsFull() bool { return len(c.early) >= MaxBytes }
 
-// Interrupt ends a [Conn.Listen].
+// Interrupt unblocks a call of [Conn.Listen].
 func (c *Conn) Interrupt() { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 
 // hurry prepares the connection for a shutdown: it interrupts Listen and shortens the write deadline.

@@ -25,9 +25,9 @@ func (c *Conn) IsGone() bool {
 // resetTime is how long a TCP reset may take to arrive after a response is sent.
 const resetTime = time.Second
 
-// IsReset reports whether the client's machine has reset the connection after the last write,
-// which it does if the program has exited. A client that has only closed its sending side can
-// still read, and causes no reset.
+// IsReset reports whether the client's machine has reset the connection after the last write. The machine
+// sends a reset if the client program has exited. A client that has only closed its sending side can still
+// read, and causes no reset.
 func (c *Conn) IsReset() bool {
 	raw, err := c.SyscallConn()
 	reset := err != nil

@@ -33,7 +33,7 @@ type listener struct {
 
 	mu     sync.Mutex
 	closed chan struct{}
-	held   sync.WaitGroup // the connections that the listener holds; none is added after Close
+	held   sync.WaitGroup // counts the connections that the listener serves itself; never incremented after Close
 }
 
 type arrival struct {
@@ -96,8 +96,9 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitRequests waits for the requests that the listener holds. It has a timeout, because the
-// shutdown of an [http.Server] waits for Accept regardless of its context.
+// awaitRequests waits until the requests that the listener serves itself have finished. It needs its own
+// timeout, because [http.Server.Shutdown] waits for Accept to return even after the shutdown's context has
+// ended.
 func (l *listener) awaitRequests() {
 	responded := make(chan struct{})
 	go func() {

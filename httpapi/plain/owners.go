@@ -46,8 +46,9 @@ func (o *owners) remove(s *socket) {
 	o.total--
 }
 
-// leastNeeded returns the least recently used connection of the owners that have the most, and
-// how many connections its owner has. There must be at least one.
+// leastNeeded returns the best connection to close, and the number of connections that its owner has. It
+// considers only the owners with the most connections, and picks their least recently used connection. The
+// set must not be empty.
 func (o *owners) leastNeeded() (found *socket, count int) {
 	for _, all := range o.sockets {
 		if len(all) < count {

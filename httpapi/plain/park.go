@@ -11,9 +11,9 @@ import (
 // [http.ResponseWriter].
 type Parked struct{ response }
 
-// Park takes the connection from net/http, which holds 10 KB of buffers and a deep stack for
-// each request in progress. The caller completes the request with [Parked.Finish], in a new
-// goroutine with a small stack. Park returns nil if it cannot take the connection.
+// Park hijacks the connection from net/http to save memory, because net/http holds 10 KB of buffers and a
+// deep stack for each request in progress. The caller completes the request with [Parked.Finish], in a new
+// goroutine with a small stack. Park returns nil if it cannot hijack the connection.
 func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	hijacker, ok := w.(http.Hijacker) // This fails if a fault rule is holding the response.
 	if !ok || !c.from.hold() {
@@ -30,9 +30,9 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	return p
 }
 
-// Finish completes a parked request. It sets the write deadline to until and calls respond, which
-// writes the response. If the server shuts down in the meantime, it calls the function drained.
-// Afterward it serves the next requests on the connection.
+// Finish completes a parked request. The parameter until is the write deadline. Finish calls the function
+// respond, which writes the response. If the server shuts down in the meantime, Finish also calls the
+// function drained. After the response, the listener serves any further requests on the connection.
 func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	c := p.conn
 	_ = c.SetWriteDeadline(until)

@@ -26,7 +26,8 @@ type body struct{ bytes.Reader }
 
 func (*body) Close() error { return nil }
 
-// HasArrived reports whether r is on the fast path and has a body, which is then wholly in memory.
+// HasArrived reports whether r is a fast-path request with a body. Such a body is already completely in
+// memory.
 func HasArrived(r *http.Request) bool {
 	_, ok := r.Body.(*body)
 	return ok
@@ -155,7 +156,7 @@ func (p *request) canonicalName(name string) string {
 	return textproto.CanonicalMIMEHeaderKey(name)
 }
 
-// These bits give the parts of a plain request in which a character is allowed.
+// Each of these bits marks a character as allowed in one part of a plain request.
 const (
 	inTarget uint8 = 1 << iota
 	inHost

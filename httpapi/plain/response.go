@@ -72,7 +72,8 @@ func (a *response) Write(p []byte) (int, error) { return a.out.Write(p) }
 // WriteString implements [io.StringWriter].
 func (a *response) WriteString(s string) (int, error) { return a.out.WriteString(s) }
 
-// FlushError is called through an [http.ResponseController].
+// FlushError writes the buffered response to the connection. Handlers call it through an
+// [http.ResponseController].
 func (a *response) FlushError() error {
 	if a.out == nil {
 		return nil

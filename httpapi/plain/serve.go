@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// MaxBytes is how much of a request a connection's own buffer holds.
+// MaxBytes is the size of the request buffer that each connection has.
 const MaxBytes = 4 << 10
 
 const (
-	// maxWholeBytes is how long a plain request may be, with its body.
+	// maxWholeBytes is the maximum size of a plain request, including its body.
 	maxWholeBytes = MaxBytes + 16<<10
 	// bodyWait is how long the fast path waits for the rest of a body. If the body takes longer,
 	// net/http serves the request, so that the client is authenticated before the server waits
@@ -36,8 +36,8 @@ type plainConn struct {
 	in       [MaxBytes]byte
 	have     int       // the number of valid bytes in the buffer
 	size     int       // the number of those bytes that belong to the current request
-	limited  time.Time // when the deadlines were set
-	readBy   time.Time // the read deadline that was set then
+	limited  time.Time // when the deadlines were last renewed
+	readBy   time.Time // the read deadline that the last renewal set
 }
 
 // serve serves the requests on a connection that the listener holds.
@@ -51,8 +51,8 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	// If a request has already begun, the idle timeout applies instead of the timeout for a first
-	// request.
+	// If a request has already begun, the idle timeout should apply instead of the timeout for a first
+	// request. Setting p.limited to a past time makes nextWait choose the idle timeout.
 	if len(c.early) > 1 {
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
@@ -74,7 +74,7 @@ var (
 )
 
 func (p *plainConn) run() error {
-	if p.have == 1 && !p.receive() { // Only the byte that sendsMore read has arrived.
+	if p.have == 1 && !p.receive() { // The buffer holds only the one byte that sendsMore read, so wait for more.
 		return errOver
 	}
 	for {
@@ -113,24 +113,24 @@ func (p *plainConn) serveOne() error {
 	return nil
 }
 
-// receiveRest copies the incomplete request into the buffer whole, and waits briefly for the rest of
-// it. It returns the bytes that have arrived.
+// receiveRest copies the incomplete request into the larger buffer that the caller passes, and waits
+// briefly for the rest of the request. It returns the bytes that have arrived.
 func (p *plainConn) receiveRest(whole []byte) []byte {
 	have := copy(whole, p.in[:p.have])
 	_ = p.SetReadDeadline(time.Now().Add(bodyWait))
 	n, _ := io.ReadFull(p.socket, whole[have:]) // If an error persists, net/http gets it on its next read.
 	_ = p.SetReadDeadline(p.readBy)
 	if p.from.clients.draining.Err() != nil {
-		p.Interrupt() // The calls above may have overwritten the shutdown's deadline.
+		p.Interrupt() // The SetReadDeadline calls above may have undone the shutdown's interrupt.
 	}
 	return whole[:have+n]
 }
 
 // receive waits for more bytes from the client. It returns false if none will arrive.
 func (p *plainConn) receive() bool {
-	// Setting deadlines for each request is expensive, so they are set generously and renewed only now
-	// and then. The write deadline counts from the read deadline, which is the latest time at which a
-	// request can arrive.
+	// Setting deadlines for each request is expensive, so the deadlines include a margin and are renewed only
+	// occasionally. The write timeout is counted from the read deadline, because a request can arrive as late
+	// as that deadline.
 	now := time.Now()
 	if wait := p.nextWait(now); wait > 0 {
 		p.readBy = now.Add(wait)
@@ -138,7 +138,7 @@ func (p *plainConn) receive() bool {
 		_ = p.SetWriteDeadline(now.Add(wait + p.from.clients.Write))
 	}
 	if p.from.clients.draining.Err() != nil {
-		return false // The calls above may have overwritten the shutdown's deadline.
+		return false // Do not read, because the calls above may have overwritten the deadline that the shutdown set.
 	}
 	n, err := p.socket.Read(p.in[p.have:])
 	p.keep(p.in[:p.have+n])

@@ -10,7 +10,7 @@ import (
 // connection.
 const (
 	lingerTime  = 30 * time.Second
-	lingerPause = 2 * time.Second // the longest silence
+	lingerPause = 2 * time.Second // the longest wait for more bytes
 	lingerBytes = 32 << 20
 )
 
@@ -18,12 +18,13 @@ const (
 type socket struct {
 	*net.TCPConn
 	clients   *Clients
-	responded atomic.Bool // something was written after the last read
+	responded atomic.Bool // whether something was written after the last read
 	closing   atomic.Bool
 	claimed   atomic.Bool  // whether an API key owns the connection
-	usedAt    atomic.Int64 // when it was opened or last claimed, since epoch
+	usedAt    atomic.Int64 // when the connection was opened or last passed to Claim, relative to the variable epoch
 
-	// The lock of clients guards the connection's place among its owner's.
+	// These fields record where the connection is registered in an [owners] set. They are guarded by
+	// clients.mu.
 	in    *owners // nil once the connection is closed
 	owner uint64
 	index int

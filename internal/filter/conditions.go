@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// condition tests one value of a message, which is neither an array nor an object.
+// condition tests a single value from a message. The value is never an array or an object.
 type condition func(value) bool
 
 func matchAny(conditions []condition, v value) bool {
@@ -20,7 +20,8 @@ func matchAny(conditions []condition, v value) bool {
 	return false
 }
 
-// parseCondition returns nil for {"exists": false}, which is not a test of a value.
+// parseCondition converts the JSON form of a condition to a function. It returns nil for {"exists":
+// false}, because that condition tests for the absence of a value.
 func parseCondition(written any) (condition, error) {
 	switch written := written.(type) {
 	case []any:
@@ -114,7 +115,7 @@ func parseCIDR(operand string) (condition, error) {
 // parseWildcard parses a pattern in which * stands for any text. A backslash makes the following *
 // or backslash an ordinary character.
 func parseWildcard(pattern string) (condition, error) {
-	var parts []string // These are the texts around the asterisks.
+	var parts []string // the literal texts between the asterisks
 	var part []byte
 	for i := 0; i < len(pattern); i++ {
 		switch pattern[i] {
@@ -149,7 +150,7 @@ func between(low, high float64) condition {
 		if !v.is(aNumber) {
 			return false
 		}
-		number, _ := strconv.ParseFloat(v.text, 64) // The kind says that the text is a number.
+		number, _ := strconv.ParseFloat(v.text, 64) // This cannot fail, because v was checked to be a number.
 		return low <= number && number <= high
 	}
 }
@@ -188,7 +189,8 @@ func parseNumeric(operand any) (condition, error) {
 	return between(low, high), nil
 }
 
-// parseAnythingBut accepts a value, a list of values, or a string operator with either of those.
+// parseAnythingBut parses the operand of "anything-but". The operand is a value, a list of values, or a
+// string operator whose own operand is a value or a list.
 func parseAnythingBut(operand any) (condition, error) {
 	errForm := errors.New(`anything-but needs a string, a number, a list of them, or a string operator such as {"prefix": "a"}`)
 	parse := parseCondition

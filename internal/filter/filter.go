@@ -24,9 +24,9 @@ type object []member
 type member struct {
 	name         string
 	conditions   []condition
-	ifAbsent     bool // The conditions include {"exists": false}.
+	ifAbsent     bool // whether the conditions include {"exists": false}
 	nested       object
-	alternatives []object // These are the objects of "$or".
+	alternatives []object // the objects in an "$or" list
 }
 
 // Empty reports whether the filter has no names, and so matches every message.

@@ -20,7 +20,8 @@ func mustParse(t testing.TB, policy string, on Scope) *Filter {
 	return f
 }
 
-// conditionCases gives, for a list of conditions, JSON values that match it and values that do not.
+// conditionCases holds test cases. Each has a list of conditions, JSON values that match the list, and
+// JSON values that do not.
 var conditionCases = []struct{ conditions, matching, other string }{
 	{`["paid", "sent"]`, `["paid", "sent", ["lost", "paid"]]`, `["Paid", "paid ", ["lost"], [], 1, null]`},
 	{`[301.5]`, `[301.5, 3.015e2, [1, 301.5]]`, `[301, "301.5"]`},
@@ -228,7 +229,8 @@ func TestMessageIsParsedOnce(t *testing.T) {
 	}
 }
 
-// The memory budget counts a payload, but not what filters make of it.
+// Matching must not allocate memory for each value of a payload, because the memory budget counts only the
+// payload itself.
 func TestMatchingAllocatesNothingForEachValue(t *testing.T) {
 	const n = 50_000
 	f := mustParse(t, `{"$or": [{"numbers": [1]}, {"objects": {"a": [1]}}, {"objects.b": [1]}, {"wide": {"last": [1]}}]}`, OnPayload)

@@ -5,8 +5,8 @@ import "strings"
 // Attribute is one attribute of a message.
 type Attribute struct {
 	Name string
-	// Type is the attribute's data type in Amazon SNS. It is empty for a native attribute, which
-	// is a string, and also a number if its text is a JSON number.
+	// Type is the attribute's data type in Amazon SNS, or empty for a native attribute. A native attribute
+	// always matches as a string. If its text is a JSON number, it also matches as a number.
 	Type  string
 	Value string
 }
@@ -15,8 +15,8 @@ type Attribute struct {
 type Message struct {
 	attributes []Attribute
 	payload    string
-	parsed     [2]bool  // The index is a Scope.
-	objects    [2]value // The index is a Scope.
+	parsed     [2]bool  // indexed by Scope
+	objects    [2]value // indexed by Scope
 }
 
 // NewMessage returns a message for any number of filters. It parses nothing until a filter needs it.
@@ -24,8 +24,9 @@ func NewMessage(attributes []Attribute, payload string) *Message {
 	return &Message{attributes: attributes, payload: payload}
 }
 
-// object returns a part of the message. The result is not an object if that part can match no
-// filter: the payload is not a JSON object, or there are no attributes.
+// object returns the payload or the attributes of the message as a value, depending on the scope. If the
+// payload is not a JSON object, or if there are no attributes, the result is not an object and matches no
+// filter.
 func (m *Message) object(on Scope) value {
 	if !m.parsed[on] {
 		m.parsed[on] = true
@@ -38,8 +39,9 @@ func (m *Message) object(on Scope) value {
 	return m.objects[on]
 }
 
-// attributeValues returns no object if no attribute counts. As in Amazon SNS, such a message does
-// not even match {"exists": false}.
+// attributeValues converts attributes to an object that filters can match. It ignores binary attributes.
+// If no attribute remains, the result is not an object. As in Amazon SNS, such a message does not even
+// match {"exists": false}.
 func attributeValues(attributes []Attribute) value {
 	members := make(map[string]value, len(attributes))
 	for _, a := range attributes {

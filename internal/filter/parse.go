@@ -65,8 +65,8 @@ func decodePolicy(policy string) (map[string]any, error) {
 	return members, rejectRepeatedNames(json.NewDecoder(strings.NewReader(policy)))
 }
 
-// rejectRepeatedNames reads one value of valid JSON. It is needed because json.Unmarshal silently
-// keeps only the last of two equal names.
+// rejectRepeatedNames reads one valid JSON value, and returns an error if an object in it repeats a name.
+// This check is needed because json.Unmarshal silently keeps only the last of two equal names.
 func rejectRepeatedNames(d *json.Decoder) error {
 	opening, err := d.Token()
 	if _, ok := opening.(json.Delim); !ok {
@@ -94,7 +94,7 @@ func rejectRepeatedNames(d *json.Decoder) error {
 
 type parser struct {
 	on         Scope
-	conditions int // This counts the conditions so far.
+	conditions int // the number of conditions parsed so far
 }
 
 func (p *parser) object(members map[string]any, level int) (object, error) {
@@ -191,6 +191,6 @@ func show(value any) string {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // The value came from JSON.
+	_ = encoder.Encode(value) // This cannot fail, because the value was decoded from JSON.
 	return fmt.Sprintf("%.80s", strings.TrimSpace(text.String()))
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// kind is a set of types, because a native attribute can be both a string and a number. The value
-// of a name that a message does not have has no type.
+// kind is the set of types that a value has. It is a set because a native attribute can be both a string
+// and a number. The set is empty for a value that is missing from the message.
 type kind uint8
 
 const (
 	aString kind = 1 << iota
 	aNumber
-	aLiteral // This is true, false or null.
+	aLiteral // true, false or null
 	anArray
 	anObject
 )
@@ -26,15 +26,15 @@ const (
 // size in registers; one more field doubles the time of a match.
 type value struct {
 	kind kind
-	text string // This is the content of a string, and otherwise the JSON text.
-	// members remembers the names that filters have looked up in an object. It is nil inside
-	// arrays, so that its size depends on the filters and not on the message.
+	text string // the decoded content of a string, or the JSON text of any other value
+	// members caches the results of the lookups that filters have made in this object. It is nil for an object
+	// inside an array, so that the total size of the caches depends on the filters and not on the message.
 	members map[string]value
 }
 
 func (v value) is(k kind) bool { return v.kind&k != 0 }
 
-// parseValue returns a value without a type if the text is not JSON.
+// parseValue converts a text to a value. If the text is not valid JSON, the result has no type.
 func parseValue(text string) value {
 	if !json.Valid(unsafe.Slice(unsafe.StringData(text), len(text))) { // Valid does not write to the bytes.
 		return value{}
@@ -65,7 +65,8 @@ func isNumber(text string) bool {
 	return err == nil
 }
 
-// unquote replaces broken Unicode in the same way as the parser of filters does.
+// unquote decodes a JSON string. It replaces invalid Unicode in the same way as the filter parser, which
+// uses encoding/json.
 func unquote(quoted string) string {
 	if text, ok := jsonscan.Text(quoted); ok {
 		return text
@@ -75,7 +76,8 @@ func unquote(quoted string) string {
 	return text
 }
 
-// remembering returns a value that, if it is an object, scans its text only once for each name.
+// remembering returns v with a lookup cache if v is an object. The object's text is then scanned only once
+// for each name.
 func (v value) remembering() value {
 	if v.is(anObject) {
 		v.members = make(map[string]value)
@@ -105,8 +107,8 @@ func (v value) member(name string) value {
 	return m
 }
 
-// anyAt reports whether test accepts one of the values of a name. If there is no such name, it
-// treats periods in the name as a path into nested objects, as Amazon SNS does.
+// anyAt reports whether the function test accepts one of the values of the named member. If v has no such
+// member, anyAt treats the periods in the name as a path into nested objects, as Amazon SNS does.
 func (v value) anyAt(name string, test func(value) bool) bool {
 	if m := v.member(name); m.kind != 0 {
 		return m.anyElement(test)
@@ -117,7 +119,8 @@ func (v value) anyAt(name string, test func(value) bool) bool {
 	})
 }
 
-// anyElement reports whether test accepts the value or, for an array, an element at any depth.
+// anyElement reports whether the function test accepts v. If v is an array, it reports whether test
+// accepts any element, at any depth of nesting.
 func (v value) anyElement(test func(value) bool) bool {
 	if !v.is(anArray) {
 		return test(v)

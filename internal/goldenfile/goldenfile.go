@@ -1,9 +1,9 @@
-// Package goldenfile lets tests detect changes to stored and transmitted formats, by comparing
-// them with append-only golden files.
+// Package goldenfile lets tests detect changes to stored and transmitted formats, by comparing them with
+// append-only golden files.
 //
-// Each line of a golden file has a name and a text. The lines that a release wrote never
-// change. Later lines follow a marker, and go test -update rewrites them. A release removes the
-// marker.
+// Each line of a golden file has a name and a text. Lines that were part of a release never change. Lines
+// that were added since the last release follow a marker line, and go test -update rewrites only those
+// lines. Making a release removes the marker.
 package goldenfile
 
 import (

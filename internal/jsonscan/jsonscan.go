@@ -65,7 +65,7 @@ func (s *Scanner) Value() string {
 			depth--
 			s.at++
 		case ',', ':', ' ', '\t', '\n', '\r':
-			s.at++ // This can happen only inside an object or an array.
+			s.at++ // Separators and white space can occur here only inside an object or an array.
 		default:
 			s.skipWord()
 		}

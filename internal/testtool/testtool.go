@@ -1,13 +1,14 @@
-// Package testtool is how every test asks for a program that a machine may lack.
+// Package testtool provides tests with external programs that a machine may lack. Every test must request
+// such programs through this package.
 //
-// A test that asks for an unavailable tool is skipped, with a reason that says how to get the
-// tool. For root on Debian, this package first installs it. Tools that Debian lacks come from
-// conda-forge, if micromamba is available. Shell and Python tests ask through the command in
-// ./need.
+// A test that requests an unavailable tool is skipped, with a reason that says how to get the tool. If the
+// test runs as root on Debian, this package first tries to install the tool. Tools that Debian lacks come
+// from conda-forge, if micromamba is available. Shell and Python tests request tools through the command
+// in ./need.
 //
-// make test runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C
-// compiler and the standard utilities in PATH. A test that uses another program without asking
-// therefore fails on every machine, and not only on those that lack the program.
+// "make test" runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C compiler
+// and the standard utilities in PATH. A test that uses another program without requesting it therefore
+// fails on every machine, and not only on machines that lack the program.
 package testtool
 
 import (
@@ -25,7 +26,7 @@ import (
 // file tools.go lists all tools.
 type Tool struct {
 	Name   string // the program's usual name
-	Debian string // the package that root on Debian installs, if any
+	Debian string // the Debian package to install when the test runs as root, if any
 
 	conda     string                            // the conda-forge package that micromamba installs, if any
 	elsewhere []string                          // other names of the program, or glob patterns of absolute paths
@@ -33,7 +34,7 @@ type Tool struct {
 	check     func(path string) (string, error) // tries the program, and returns the path to use
 }
 
-// Need returns the path of a tool, or skips the test.
+// Need returns the path of a tool. It skips the test if the tool is unavailable.
 func Need(t testing.TB, tool Tool) string {
 	t.Helper()
 	path, err := Find(tool)
@@ -43,14 +44,14 @@ func Need(t testing.TB, tool Tool) string {
 	return path
 }
 
-// Command returns a command that runs a tool, or skips the test.
+// Command returns a command that runs a tool. It skips the test if the tool is unavailable.
 func Command(t testing.TB, tool Tool, args ...string) *exec.Cmd {
 	t.Helper()
 	return command(Need(t, tool), args...)
 }
 
-// Env returns the environment for a script that runs these tools, or skips the test. The
-// environment has the full PATH, because a tool may run other programs.
+// Env returns the environment for a script that runs these tools. It skips the test if a tool is
+// unavailable. The environment has the full PATH, because a tool may run other programs.
 func Env(t testing.TB, tools ...Tool) []string {
 	t.Helper()
 	for _, tool := range tools {
@@ -59,7 +60,8 @@ func Env(t testing.TB, tools ...Tool) []string {
 	return Unhidden()
 }
 
-// Dir returns a directory with only these tools, for a shell's PATH, or skips the test.
+// Dir returns a directory that contains links to only these tools, for use in a shell's PATH. It skips the
+// test if a tool is unavailable.
 func Dir(t testing.TB, tools ...Tool) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -71,7 +73,8 @@ func Dir(t testing.TB, tools ...Tool) string {
 	return dir
 }
 
-// Unhidden returns the environment in which to run a program from [Find].
+// Unhidden returns the current environment with the full PATH restored. Use it to run a program that
+// [Find] returned.
 func Unhidden() []string { return append(os.Environ(), "PATH="+wholePath()) }
 
 // wholePath returns PATH as it was before tools/hide-tools.sh changed it.
@@ -148,7 +151,7 @@ get "$1" || { apt-get -q update && get "$1"; }`
 
 func (tool Tool) locate() (string, error) {
 	if tool.Name == FUSE.Name && os.Geteuid() == 0 {
-		return tool.check("") // Root mounts without the program.
+		return tool.check("") // Root can mount a FUSE file system without fusermount3.
 	}
 	for _, name := range slices.Concat([]string{tool.Name}, tool.elsewhere) {
 		if path := lookPath(name); path != "" && tool.check != nil {
@@ -160,7 +163,8 @@ func (tool Tool) locate() (string, error) {
 	return "", fmt.Errorf("%s is missing", tool.Name)
 }
 
-// lookPath returns the path of a program, even if it is hidden, or "" if there is none.
+// lookPath returns the path of a program, or "" if there is none. It also finds programs that
+// tools/hide-tools.sh has removed from PATH.
 func lookPath(name string) string {
 	var candidates []string
 	if filepath.IsAbs(name) {

@@ -56,7 +56,8 @@ func TestDockerNeedsAnEngine(t *testing.T) {
 	}
 }
 
-// TestOnlyATestThatAsksFindsATool runs itself through the script that make test uses.
+// TestOnlyATestThatAsksFindsATool runs itself again through tools/hide-tools.sh, as "make test" does. It
+// checks that a tool is then available only to code that requests it from this package.
 func TestOnlyATestThatAsksFindsATool(t *testing.T) {
 	if os.Getenv("RUN_BY_ITSELF") == "" {
 		dir := machineWith(t, map[string]string{"docker": "", "unlisted": ""})

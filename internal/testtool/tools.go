@@ -80,7 +80,8 @@ func succeeds(args ...string) func(string) (string, error) {
 	}
 }
 
-// interpreter returns the real interpreter, because a version manager's shim depends on PATH.
+// interpreter returns the path of the real Python interpreter. The given path may be a version manager's
+// shim, which would depend on PATH.
 func interpreter(path string) (string, error) {
 	return output(path, "-c", "import ensurepip, sys; print(sys.executable)")
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PutCommand returns the command that creates or changes a key, and reports whether the key is new. It
-// sets the timestamps in d. The client chooses the key, so repeating the command cannot create a
-// second one.
+// PutCommand returns the command that creates or changes the key with the given id, and reports whether
+// the key is new. It sets the timestamps in d. Repeating the command cannot create a second key, because
+// the client chooses the key.
 func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
 	k, err := s.read(id)
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 // value has none. It is safe for concurrent use.
 type Masters struct{ current atomic.Pointer[[][]byte] }
 
-// Replace sets the master keys. The first one issues credentials, and all are accepted.
+// Replace sets the master keys. New credentials are derived from the first master key. Credentials that
+// were derived from any of the master keys are accepted.
 func (m *Masters) Replace(masters [][]byte) { m.current.Store(&masters) }
 
-// load returns nil if there are no master keys.
+// load returns the current master keys, or nil if there are none.
 func (m *Masters) load() *[][]byte {
 	if masters := m.current.Load(); masters != nil && len(*masters) > 0 {
 		return masters
@@ -30,8 +31,8 @@ type Credential struct {
 	Secret *sigv4.Secret
 }
 
-// IssueCredential returns the AWS credentials of an API key. If there is no master key, it
-// reports false and returns a pair that only a server without authentication accepts.
+// IssueCredential returns the AWS credentials of the API key with the given digest. If there is no master
+// key, ok is false, and only a server without authentication accepts the returned id and secret.
 func (s *Store) IssueCredential(digest Digest) (id, secret string, ok bool) {
 	var master []byte
 	masters := s.masters.load()
@@ -41,9 +42,10 @@ func (s *Store) IssueCredential(digest Digest) (id, secret string, ok bool) {
 	return sigv4.DeriveID(master, digest), sigv4.DeriveSecret(master, digest), masters != nil
 }
 
-// FindCredential returns the credential with an access key id. The caller must still [Store.Find]
-// its key. An id that this node does not know may belong to a key that was created a moment ago,
-// so FindCredential asks the leader before it rejects one.
+// FindCredential returns the credential that has the given access key id. The caller must still call
+// [Store.Find] to get the permissions of the credential's API key. If this node does not know the id,
+// FindCredential asks the leader before it rejects the id, because the API key may have been created a
+// moment ago.
 func (s *Store) FindCredential(id string) (Credential, error) {
 	masters := s.masters.load()
 	if masters == nil || !sigv4.ValidID(id) {

@@ -14,30 +14,30 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// minKeyBytes is the shortest key that does not cause a warning.
+// minKeyBytes is the recommended minimum length of a key. A shorter key causes a warning.
 const minKeyBytes = 16
 
-// hashPrefix marks a digest that stands in for a key.
+// hashPrefix marks a word in a key file as the digest of a key rather than the key itself.
 const hashPrefix = "sha256:"
 
 // File holds the keys of a key file. The zero value has none. It is safe for concurrent use.
 type File struct{ current atomic.Pointer[keySet] }
 
-// Reload replaces the keys with those in text, which has one on each line:
+// Reload replaces the keys with those in text, which has one key on each line:
 //
 //	KEY [blocked] [scopes=send,receive,read,admin,backup] [spools=NAME,...] [name=LABEL]
 //
-// KEY is the key itself, or sha256: and its digest in hexadecimal. A key without scopes has all
-// scopes, and a key without spools may use all spools. Stray text would therefore become a key
-// with full access, so a first word that does not look like a key is an error. Blank lines are
-// ignored, and a word that starts with # begins a comment. Errors name the line and never quote
-// it. After an error, the keys are unchanged.
+// KEY is the key itself, or "sha256:" followed by the key's digest in hexadecimal. A key without scopes
+// has all scopes, and a key without spools may use all spools. Stray text would therefore become a key
+// with full access, so a first word that does not look like a key is an error. Blank lines are ignored,
+// and a word that starts with # begins a comment. Errors give the line number and never quote the line.
+// After an error, the keys are unchanged.
 //
-// The first release accepted some lines that are now mistakes. Such a line stays a key if it
-// was one before this call, or if lenient is set. Lenient also skips the lines that cannot be a
-// key, such as separators.
+// The first release accepted some lines that now count as mistakes. Reload still accepts such a line if
+// its key was already loaded before this call, or if lenient is set. If lenient is set, Reload also skips
+// lines that cannot be a key, such as separators.
 //
-// The warning describes the first line that was accepted but may be a mistake, if there is one.
+// The returned warning describes the first line that was accepted but may be a mistake, if there is one.
 func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) {
 	keys, before := make(keySet), f.current.Load()
 	lines := bufio.NewScanner(text)
@@ -79,7 +79,7 @@ type keyLine struct {
 	text    string // the first word, which is the key or its digest
 	digest  Digest
 	key     *Key  // nil if the line defines no key
-	mistake error // an error that the first release did not report
+	mistake error // set if the line is invalid now, although the first release accepted it
 }
 
 // warning returns the reason why an accepted line may be a mistake, or "" if there is none.
@@ -101,8 +101,8 @@ var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|name)=)`)
 // separator matches a line of punctuation, such as a row of dashes.
 var separator = regexp.MustCompile(`^[-=*_|:,;]+$`)
 
-// notAKey matches text that editors, spreadsheets and other file formats leave in place of a
-// key. A real key that matches can still be written as its digest.
+// notAKey matches stray text that editors, spreadsheets and other file formats leave where a key is
+// expected. If a real key happens to match, the operator can write the key's digest instead.
 var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	separator.String(),
 	"^[][\"'`{}()<>]",                    // a quote, or the start of JSON, markup or a section
@@ -112,7 +112,7 @@ var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	`.sha256:[0-9a-f]{64}`, // two joined lines
 }, "|"))
 
-// option matches an option, which must follow a key.
+// option matches an option such as scopes=send, which is valid only after a key.
 var option = regexp.MustCompile(`(?i)^(blocked$|(scopes|spools|name)=)`)
 
 func parseKeyLine(line string) (l keyLine, err error) {

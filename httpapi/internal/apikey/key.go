@@ -20,16 +20,16 @@ const (
 	Read
 	Admin
 
-	// Backup permits backups, as Admin also does. Only a key in a file can have this scope. Stored
-	// keys appear in listings, and clients generated from a released OpenAPI document would reject a
-	// listing with an unknown scope.
+	// Backup permits backups, which Admin also permits. Only a key in a key file can have this scope. A stored
+	// key cannot, because stored keys appear in listings, and clients generated from a released OpenAPI
+	// document would reject a listing with an unknown scope.
 	Backup
 
-	// AllScopes permits everything. It does not need Backup, which Admin includes.
+	// AllScopes permits everything. It omits Backup, because Admin already permits backups.
 	AllScopes = Send | Receive | Read | Admin
 )
 
-// scopeNames is in the order of the bits.
+// scopeNames[i] is the name of the scope 1<<i.
 var scopeNames = []string{"send", "receive", "read", "admin", "backup"}
 
 // String returns the names of the scopes in s, joined by commas.
@@ -43,7 +43,8 @@ func (s Scope) String() string {
 	return strings.Join(names, ",")
 }
 
-// scopesOf reports false if names is empty or has an unknown scope.
+// scopesOf converts scope names to a set of scopes. It reports false if names is empty or contains an
+// unknown name.
 func scopesOf(names []string) (scopes Scope, ok bool) {
 	for _, name := range names {
 		i := slices.Index(scopeNames, name)
@@ -110,7 +111,7 @@ func ParseDigest(text string) (d Digest, ok bool) {
 
 type keySet map[Digest]*Key
 
-// find returns nil if the set is nil or lacks the key.
+// find returns the key with the given digest. It returns nil if the set is nil or lacks the key.
 func (s *keySet) find(digest Digest) *Key {
 	if s == nil {
 		return nil
@@ -121,7 +122,7 @@ func (s *keySet) find(digest Digest) *Key {
 const (
 	maxKeyBytes   = 256
 	maxLabelBytes = 64
-	maxSpools     = 100 // in the list of one key
+	maxSpools     = 100 // the maximum number of spools that one key can list
 )
 
 func validLabel(label string) bool {

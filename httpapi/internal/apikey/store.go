@@ -22,14 +22,16 @@ type Cluster interface {
 	Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 }
 
-// A method of [Store] returns one of these errors, a [WriteError], or the error of a failed read.
+// A failing method of [Store] returns one of these errors, a [WriteError], or the error of a failed
+// cluster read.
 var (
 	ErrUnknown   = errors.New("the API key is unknown or revoked")
 	ErrNotStored = errors.New("the cluster has no API key with this id")
 	ErrBusy      = errors.New("too many unknown API keys are being checked")
 )
 
-// WriteError wraps the error of a proposal, which may have been applied nevertheless.
+// WriteError wraps the error of a failed proposal. The proposed command may have been applied despite the
+// error.
 type WriteError struct{ Err error }
 
 func (e WriteError) Error() string { return e.Err.Error() }
@@ -39,7 +41,8 @@ const (
 	timeout = 10 * time.Second
 	// maxLookups limits the concurrent reads that clients without a valid key can cause at the leader.
 	maxLookups = 16
-	// useResolution is the precision of a key's last use. Each update costs a log entry.
+	// useResolution is the precision with which the time of a key's last use is recorded. It is coarse because
+	// each update costs a log entry.
 	useResolution = time.Hour
 )
 
@@ -151,8 +154,8 @@ func (s *Store) stored() *cache {
 	return c
 }
 
-// RecordUse updates the last use of a stored key in the background, at most once an hour. If the
-// update fails, the next one is an hour later.
+// RecordUse updates the last-use time of a stored key in the background, at most once an hour. A failed
+// update is not retried until the key is used an hour or more later.
 func (s *Store) RecordUse(k *Key, now time.Time) {
 	if k.stored == nil {
 		return
@@ -166,8 +169,9 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 	go s.update(k.stored, d, 0)
 }
 
-// update replaces a key's document unless it has changed since it was read, so it cannot undo a
-// revocation. The argument since is the log version that the cluster must have adopted.
+// update replaces the document of k with d. It does nothing if the document has changed since k was read,
+// so it cannot undo a revocation. The command takes effect only if the cluster has adopted the log version
+// given by the parameter since.
 func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -115,9 +115,9 @@ func TestLookupsAreLimited(t *testing.T) {
 	}
 }
 
-// TestDocumentFields guards against new fields. Nodes of the first release ignore an unknown
-// field, and drop it when they rewrite the document. A command that writes a new field must
-// therefore set [fsm.Command.Since].
+// TestDocumentFields fails when a field is added to Document. Nodes of the first release ignore an unknown
+// field, and drop it when they rewrite the document. A command that writes a new field must therefore set
+// [fsm.Command.Since].
 func TestDocumentFields(t *testing.T) {
 	var fields []string
 	for i := range reflect.TypeFor[Document]().NumField() {

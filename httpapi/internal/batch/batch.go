@@ -34,8 +34,8 @@ type Encoding interface {
 	DecodeSends(body string) ([]Send, error)
 	DecodeSettlements(body string) ([]Settlement, error)
 	EncodeResults(results []Result) []byte
-	// EncodeDeliveries first calls reserve if the result can be much larger than the messages. It
-	// returns nil if reserve returns false.
+	// EncodeDeliveries encodes the response to a batch receive. If the response can be much larger than the
+	// messages, it first calls reserve with the size that it needs, and returns nil if reserve returns false.
 	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
 }
 
@@ -61,9 +61,9 @@ type Settlement struct {
 // Result is the response to one item.
 type Result struct {
 	Status           int
-	ID               fsm.MessageID // of a stored message
+	ID               fsm.MessageID // the id of the message that a send stored
 	Handle           string
-	LeaseExpiresAtMs int64    // of a renewed lease
+	LeaseExpiresAtMs int64    // the new expiry time of a renewed lease
 	Failure          *Failure // nil if the item succeeded
 }
 
@@ -96,7 +96,8 @@ var (
 	errTwoKeys   = input.Errorf("The item has both dedupString and dedupHash, but only one is allowed")
 )
 
-// settleOps are the operations of a settlement. The index is the number in the binary encoding.
+// settleOps lists the operations that a settlement can perform. An operation's index is its code in the
+// binary encoding.
 var settleOps = [...]struct {
 	name string
 	op   fsm.Op
@@ -124,7 +125,7 @@ func (item *Settlement) check() error {
 	return nil
 }
 
-// detailsJSON returns nil if the failure has no details.
+// detailsJSON returns the failure's details as JSON, or nil if it has none.
 func (f *Failure) detailsJSON() []byte {
 	if f.Details == nil {
 		return nil

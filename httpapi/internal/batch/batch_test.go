@@ -77,7 +77,7 @@ func TestGoldenBatches(t *testing.T) {
 	}, nil)))
 }
 
-// TestDocumentedBatch reads the batch that docs/reference/http-batches.md writes out.
+// TestDocumentedBatch decodes the example batch in docs/reference/http-batches.md.
 func TestDocumentedBatch(t *testing.T) {
 	const documented = "01 01 03   02 00 78   04 02 01 6b 79   03 01 ac 02"
 	page, err := os.ReadFile("../../../docs/reference/http-batches.md")
@@ -107,7 +107,8 @@ func oneItem(kind byte, item string) string {
 	return string(appendBatchText(appendBatchHead(nil, kind, 1), item))
 }
 
-// TestDecodingAllocatesInProportionToBody tries false counts and lengths, and deep nesting.
+// TestDecodingAllocatesInProportionToBody decodes bodies that claim false counts and lengths, and bodies
+// that are deeply nested.
 func TestDecodingAllocatesInProportionToBody(t *testing.T) {
 	bodies := map[string]string{
 		"1,000 items, none there": "\x01\x01\xe8\x07",

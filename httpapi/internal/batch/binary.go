@@ -94,8 +94,8 @@ func (s *scanner) byte() byte {
 	return c
 }
 
-// uvarint accepts only the shortest encoding of a number, so that equal batches have equal
-// bytes.
+// uvarint reads an unsigned varint. It accepts only the shortest encoding of a number, so that equal
+// batches have equal bytes.
 func (s *scanner) uvarint() (v uint64) {
 	for i := range min(len(s.text), binary.MaxVarintLen64) {
 		c := s.text[i]
@@ -129,7 +129,8 @@ var (
 	errItemFlags     = input.Errorf("The item has a flag that this server does not support")
 )
 
-// scanItems calls start with the number of items in a batch, and then yield for each item.
+// scanItems splits a binary batch into its items. It calls the function start once with the number of
+// items, and then calls the function yield for each item.
 func scanItems(body string, kind byte, start func(items int), yield func(i int, item scanner)) error {
 	s := scanner{text: body}
 	if version := s.byte(); !s.failed && version != batchVersion {
@@ -169,8 +170,8 @@ func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
 	return items, err
 }
 
-// readBinary returns the item's first error. It continues after an error, because the caller
-// needs the group of an invalid item.
+// readBinary decodes the item from s and returns the first error. It continues to decode after an error,
+// because the caller needs the group even of an invalid item.
 func (item *Send) readBinary(s scanner) (err error) {
 	flags := s.byte()
 	if flags&^allSendFlags != 0 {

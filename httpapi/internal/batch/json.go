@@ -160,7 +160,7 @@ func jsonBase64(value string) (string, bool) {
 	}
 	payload := make([]byte, payloadEncoding.DecodedLen(len(text)))
 	n, err := payloadEncoding.Decode(payload, []byte(text))
-	// The decoder skips line breaks, so the length is checked to reject them.
+	// The base64 decoder silently skips line breaks. Comparing the lengths rejects a text that contains them.
 	if err != nil || payloadEncoding.EncodedLen(n) != len(text) {
 		return "", false
 	}
@@ -185,7 +185,7 @@ func (item *Settlement) readJSON(text string) error {
 	err := input.Object("item", text, settleFields, func(field int, value string) error {
 		switch settleFields[field] {
 		case "lease":
-			item.Lease, _ = jsonscan.Text(value) // Any other type becomes an invalid lease.
+			item.Lease, _ = jsonscan.Text(value) // A value that is not a string yields "", which is an invalid lease.
 		case "op":
 			name, _ := jsonscan.Text(value)
 			for _, o := range settleOps {
@@ -194,7 +194,7 @@ func (item *Settlement) readJSON(text string) error {
 				}
 			}
 		case "reason":
-			var reason string // encoding/json repairs malformed text.
+			var reason string // Unlike jsonscan, encoding/json repairs malformed Unicode instead of rejecting it.
 			if value[0] != '"' || json.Unmarshal([]byte(value), &reason) != nil {
 				return input.Errorf("The field reason of the item must be a string")
 			}
@@ -277,8 +277,8 @@ func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes i
 	return append(b, "]}\n"...)
 }
 
-// estimateJSON returns about how many bytes appendJSON appends. Escapes can make that six times the
-// size of the message.
+// estimateJSON returns approximately how many bytes appendJSON appends. Because of escapes, the JSON can
+// be six times as large as the message.
 func (d *Delivery) estimateJSON() int {
 	size := 232 + jsonscan.TextLen(d.Envelope.Group()) + jsonscan.TextLen(d.Envelope.Tenant()) + jsonscan.TextLen(d.Reason)
 	for name, value := range d.Envelope.Attributes() {

@@ -73,7 +73,7 @@ type Origin struct {
 	CreatedAt string `json:"createdAt,omitempty"`
 }
 
-// OriginOf returns nil for nil.
+// OriginOf converts o to the form that responses use. It returns nil if o is nil.
 func OriginOf(o *fsm.Origin) *Origin {
 	if o == nil {
 		return nil

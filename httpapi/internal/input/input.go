@@ -1,8 +1,9 @@
 // Package input parses the values that requests carry: numbers, booleans and JSON objects.
 //
-// Parsing is strict, because a value that was ignored or rounded would mean something other than
-// what the client asked for. An error is a sentence for the client, without its full stop. It
-// names the value by the caller's description, such as "header Spooler-Group", and never quotes it.
+// Parsing is strict, because a value that was ignored or rounded would mean something other than what the
+// client asked for. The text of an error is a sentence for the client, without the final period. An error
+// never quotes the invalid value. It refers to the value by the description that the caller passes in the
+// parameter named what, such as "header Spooler-Group".
 package input
 
 import (
@@ -19,11 +20,12 @@ func (m mistake) Error() string { return string(m) }
 // Errorf returns an error that states a mistake in a request.
 func Errorf(format string, args ...any) error { return mistake(fmt.Sprintf(format, args...)) }
 
-// maxDigits is more than any number in the API has, and too few to overflow.
+// maxDigits limits the length of a number. Every valid number in the API has fewer digits, and a number of
+// this length cannot overflow a uint64.
 const maxDigits = 16
 
-// ParseNumber parses plain decimal digits, without a sign, spaces or a point. It reports whether
-// they are a number from low to high.
+// ParseNumber parses plain decimal digits, without a sign, spaces or a decimal point. It reports whether s
+// is such a number in the range from low to high.
 func ParseNumber(s string, low, high uint64) (uint64, bool) {
 	if s == "" || len(s) > maxDigits {
 		return 0, false
@@ -39,7 +41,7 @@ func ParseNumber(s string, low, high uint64) (uint64, bool) {
 	return n, n >= low && n <= high
 }
 
-// Number parses a whole number from low to high.
+// Number parses value as a whole number in the range from low to high, and stores it in *to.
 func Number[T uint32 | uint64](what, value string, low, high T, to *T) error {
 	n, ok := ParseNumber(value, uint64(low), uint64(high))
 	if !ok {
@@ -54,7 +56,7 @@ func RangeError(what string, low, high uint64) error {
 	return Errorf("The %s must be a whole number from %d to %d", what, low, high)
 }
 
-// Bool parses true or false.
+// Bool parses value as "true" or "false", and stores the result in *to.
 func Bool(what, value string, to *bool) error {
 	if value != "true" && value != "false" {
 		return Errorf("The %s must be true or false", what)
@@ -73,8 +75,8 @@ func Printable(s string) bool {
 	return true
 }
 
-// Trim removes the spaces and tabs around a value. HTTP/1 removes them from a header and HTTP/2
-// does not, but a deduplication key must be the same however it arrives.
+// Trim removes the spaces and tabs around a value. HTTP/1 strips them from header values and HTTP/2 does
+// not, so without Trim a deduplication key would depend on the protocol.
 func Trim(value string) string { return strings.Trim(value, " \t") }
 
 // AsString converts b to a string without copying it. The caller must never change b again.

@@ -22,8 +22,8 @@ func CheckJSON(body string) error {
 	return NotJSON(body)
 }
 
-// NotJSON is the error for a body that is not valid JSON. It points out UTF-16, which editors
-// do not show.
+// NotJSON returns the error for a body that is not valid JSON. If the body is in UTF-16, the error says
+// so, because editors do not show the encoding.
 func NotJSON(body string) error {
 	if strings.HasPrefix(body, "\xff\xfe") || strings.HasPrefix(body, "\xfe\xff") {
 		return Errorf("The body begins with a UTF-16 byte-order mark, but JSON must be encoded as UTF-8")
@@ -31,7 +31,8 @@ func NotJSON(body string) error {
 	return Errorf("The body is not valid JSON")
 }
 
-// Body is [Object] for a request body, which may be malformed. An empty body has no fields.
+// Body is like [Object], but it parses a request body, which need not be valid JSON. An empty body counts
+// as an object without fields.
 func Body(body string, names []string, read func(field int, value string) error) error {
 	body = TrimByteOrderMark(body)
 	if body == "" || strings.TrimSpace(body) == "null" { // Generated clients send null for an omitted body.

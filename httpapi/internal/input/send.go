@@ -10,8 +10,8 @@ import (
 // MaxKeyBytes is the length limit of a deduplication key or a receive key.
 const MaxKeyBytes = 256
 
-// Send is a message to store, with its options. The headers of a single send and both encodings
-// of a batch item fill it in, so that all accept the same values.
+// Send is a message to store, with its options. The parsers of a single send's headers, of a JSON batch
+// item and of a binary batch item all fill in a Send, so that they accept the same values.
 type Send struct {
 	Payload      string
 	DelaySeconds uint32
@@ -112,8 +112,8 @@ func AttributesError(what string) error {
 	return Errorf("The %s must be a JSON object whose values are strings of valid Unicode", what)
 }
 
-// AddAttribute adds one attribute. It checks the count each time, so that a large body cannot
-// fill the map.
+// AddAttribute adds one attribute to the map. It checks the limit on the number of attributes at every
+// call, so that a large body cannot make the map grow beyond that limit.
 func AddAttribute(what string, attributes map[string]string, name, value string) error {
 	if _, repeated := attributes[name]; repeated {
 		return Errorf("The %s has the same attribute name more than once", what)

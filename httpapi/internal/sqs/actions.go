@@ -9,17 +9,17 @@ import (
 // Access is the permission that an action requires.
 type Access uint8
 
-// The permissions.
+// These are the permissions that an action can require.
 const (
-	Anyone  Access = iota // Every API key has it.
-	Send                  // It needs the scope send.
-	Receive               // It needs the scope receive.
-	Move                  // It needs the scopes send and receive.
-	Look                  // It needs one of the scopes read, send and receive.
-	Admin                 // It needs the scope admin.
-	// EnsureTopic and EnsureSubscription need the scope admin to create something. Frameworks
-	// repeat these actions at every start, so if nothing is missing, send or receive is enough
-	// for a topic, and receive is enough for a subscription.
+	Anyone  Access = iota // allows every API key
+	Send                  // requires the send scope
+	Receive               // requires the receive scope
+	Move                  // requires both the send scope and the receive scope
+	Look                  // requires the read, send or receive scope
+	Admin                 // requires the admin scope
+	// EnsureTopic and EnsureSubscription require the admin scope only if the action has to create something,
+	// because frameworks repeat these actions at every start. If the topic already exists, the send or receive
+	// scope is enough. If the subscription already exists, the receive scope is enough.
 	EnsureTopic
 	EnsureSubscription
 )
@@ -28,10 +28,10 @@ const (
 type Action struct {
 	Service wire.Service
 	Name    string
-	Native  string // Fault rules select the action by the name of this operation of /v1.
+	Native  string // the name of the corresponding /v1 operation, by which fault rules select the action
 	Access  Access
 	subject subject
-	result  bool // The response has a result element.
+	result  bool // whether the XML response has a result element
 	run     func(*Call) *wire.Error
 }
 
@@ -107,8 +107,8 @@ var OtherActions = []Action{
 	{Service: wire.STS, Name: "GetCallerIdentity", Native: "key_get", subject: noTopic, result: true, run: getCallerIdentity},
 }
 
-// OnlyInSQS reports whether SQS has an action that Amazon SNS lacks. The two share only
-// AddPermission and RemovePermission.
+// OnlyInSQS reports whether name is an action that SQS has and Amazon SNS lacks. The two services share
+// only AddPermission and RemovePermission.
 func OnlyInSQS(name string) bool {
 	return ActionNamed(wire.SQS, name) != nil && !strings.HasSuffix(name, "Permission")
 }

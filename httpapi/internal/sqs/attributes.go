@@ -44,11 +44,12 @@ const (
 // setting describes an attribute that can be written.
 type setting struct {
 	syntax
-	fallback string // This is the default value, or "" if there is none.
+	fallback string // the default value, or "" if there is none
 	fifoOnly bool
 }
 
-// syntax checks a value and returns its normal form.
+// syntax describes the valid values of an attribute. Its normalize function validates a value and returns
+// the normalized form.
 type syntax struct {
 	normalize func(value string) (string, bool)
 	expected  string
@@ -60,7 +61,7 @@ var settings = map[string]setting{
 	attrDelay:        {syntax: between(0, maxDelaySeconds), fallback: "0"},
 	attrMaxSize:      {syntax: between(1024, maxMessageBytes), fallback: strconv.Itoa(maxMessageBytes)},
 	attrWait:         {syntax: between(0, maxWaitSeconds), fallback: "0"},
-	attrRedrive:      {syntax: anyText}, // setRedrive checks it.
+	attrRedrive:      {syntax: anyText}, // setRedrive validates the policy.
 	attrRedriveAllow: {syntax: allowPolicySyntax},
 	"Policy":         {syntax: policySyntax},
 	attrKMSKey:       {syntax: anyText},
@@ -97,7 +98,8 @@ func oneOf(values ...string) syntax {
 	return syntax{func(value string) (string, bool) { return value, slices.Contains(values, value) }, strings.Join(values, " or ")}
 }
 
-// text returns an attribute that is kept in the metadata.
+// text returns the value of an attribute that is stored in the metadata, or the attribute's default if it
+// is not set.
 func (m *metadata) text(name string) string {
 	if value, ok := m.Attributes[name]; ok {
 		return value
@@ -169,7 +171,7 @@ func (c *Call) applyAttributes(given map[string]string, next *metadata, patch *f
 			next.Attributes[name] = value
 		}
 	}
-	// Each kind of encryption replaces the other.
+	// KMS encryption and SQS-managed encryption exclude each other, so enabling one disables the other.
 	if given[attrKMSKey] != "" {
 		next.Attributes[attrManagedSSE] = "false"
 	} else if given[attrManagedSSE] == "true" {
@@ -201,7 +203,9 @@ func (c *Call) attributesOf(q queue) map[string]string {
 	all["QueueArn"] = c.arn(q.Name)
 	all["CreatedTimestamp"] = strconv.FormatInt(q.CreatedAtMs/1000, 10)
 	all["LastModifiedTimestamp"] = strconv.FormatInt(max(q.CreatedAtMs, q.meta.ModifiedAtMs)/1000, 10)
-	// The next receive moves or delivers an exhausted message. Other failed ones wait for an operator.
+	// An exhausted message is a failed message whose last lease expired. It counts as visible, because the
+	// next receive dead-letters or delivers it. Other failed messages count as not visible, because they wait
+	// for an operator.
 	s := &q.Stats
 	for i, n := range [...]uint64{s.Visible + s.Exhausted, s.Pending + s.Failed - s.Exhausted, s.Delayed} {
 		all[counters[i]] = strconv.FormatUint(n, 10)

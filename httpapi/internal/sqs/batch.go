@@ -15,7 +15,7 @@ type item struct {
 	proposed  bool
 	duplicate bool
 	id        fsm.MessageID
-	stableID  fsm.StableID // Only sends and publishes set it.
+	stableID  fsm.StableID // set only by sends and publishes
 }
 
 // batchItems checks that a batch has entries with valid, distinct ids, and returns an item for each.
@@ -42,8 +42,9 @@ func allValid(items []item) bool {
 	return !slices.ContainsFunc(items, func(it item) bool { return it.err != nil })
 }
 
-// propose proposes commands together. A send whose key is in flight has entered no log, so it
-// is proposed again until the earlier attempt is resolved.
+// propose proposes the commands together and returns their outcomes. If a send is rejected because an
+// earlier send with the same key is still in flight, propose retries it until the earlier send is resolved
+// or time runs out. That retry is safe, because the rejected send never entered the log.
 func (c *Call) propose(commands []fsm.Command) []fsm.Outcome {
 	var outcomes []fsm.Outcome
 	if len(commands) > 1 {
@@ -64,10 +65,13 @@ func (c *Call) propose(commands []fsm.Command) []fsm.Outcome {
 
 const maxInFlightPause = 50 * time.Millisecond
 
-// batchError returns the error that fails a whole batch, or nil. SDKs retry whole requests
-// but not single entries. If the batch is safe to repeat, one entry's server error therefore fails
-// all of it. The batch also fails if the cluster rejected every proposed entry for a reason other
-// than its content, such as a full spool.
+// batchError returns the error that fails a whole batch, or nil if each entry should report its own
+// outcome. A whole batch fails in two cases:
+//
+//   - One entry has a server error, and repeatable says that the batch is safe to repeat. SDKs retry only
+//     whole requests, so they would not retry the single entry.
+//   - The cluster rejected every proposed entry for a reason other than the entry's content, such as a
+//     full spool.
 func batchError(items []item, repeatable bool) *wire.Error {
 	var worst, shared *wire.Error
 	untouched := true
@@ -93,7 +97,8 @@ func batchError(items []item, repeatable bool) *wire.Error {
 	return nil
 }
 
-// writeBatch writes the response to a batch. details writes the members of a successful entry.
+// writeBatch writes the response to a batch. For each successful entry, it calls the function details to
+// write the members other than Id.
 func (c *Call) writeBatch(items []item, details func(*item)) {
 	var successful, failed []*item
 	c.Items = make([]string, len(items))

@@ -23,20 +23,20 @@ type Broker interface {
 // Adapter runs actions. It is safe for concurrent use.
 type Adapter struct {
 	Broker          Broker
-	BaseURL         string // Queue URLs start with it. If it is empty, they use the scheme and host of the request.
-	MaxMessageBytes int    // This is the node's limit, which applies in addition to a queue's.
-	RetryDedup      bool   // If it is set, a send that an SDK retries is stored only once.
+	BaseURL         string // the prefix of queue URLs, or "" to use the scheme and host of each request
+	MaxMessageBytes int    // the node's limit on message size, which applies in addition to each queue's limit
+	RetryDedup      bool   // whether a send that an SDK retries is stored only once
 
 	metadata metadataCache
-	spools   sync.Map // It maps accounts to spool names. An account is a hash of the name, so no entry goes stale.
+	spools   sync.Map // maps accounts to spool names; entries never go stale, because an account is a hash of the name
 }
 
 // Caller is the API key of a request.
 type Caller struct {
 	Digest [sha256.Size]byte
 	Name   string
-	Spools []string // If it is nil, the key may use all spools.
-	Admin  bool     // The key has the scope admin.
+	Spools []string // the spools that the key may use, or nil for all spools
+	Admin  bool     // whether the key has the admin scope
 }
 
 // Call is one authenticated request.
@@ -46,13 +46,13 @@ type Call struct {
 	Request  wire.Request
 	HTTP     *http.Request
 	Caller   Caller
-	Region   string // This is the region in the signature, or "" if the request has none.
+	Region   string // the region in the signature, or "" if the request has none
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
-	Rules    fsm.Version // This is the cluster's version, as far as this node knows.
+	Rules    fsm.Version // the version that the cluster has adopted, as far as this node knows
 
 	Response wire.Response
-	Receive  *PlannedReceive // ReceiveMessage only sets this field. The server then performs the receive.
+	Receive  *PlannedReceive // set by ReceiveMessage, which only plans the receive and leaves it to the server to perform
 	Report
 
 	adapter *Adapter
@@ -67,9 +67,9 @@ type Report struct {
 	MessageID  fsm.MessageID
 	JobID      string
 	Job        *fsm.JobOrder
-	Items      []string // It has the outcome of each batch entry.
-	Duplicates int      // It counts the sends that repeated an earlier one.
-	Collisions int      // It counts the sends that reused another call's invocation id.
+	Items      []string // the outcome of each batch entry
+	Duplicates int      // the number of sends that repeated an earlier send
+	Collisions int      // the number of sends that reused another call's invocation id
 }
 
 // The outcomes of entries that succeeded.
@@ -82,7 +82,8 @@ const (
 func (a *Adapter) Run(ctx context.Context, c *Call) *wire.Error {
 	c.adapter, c.ctx = a, ctx
 	err := c.locate()
-	// The names outlive the request in spans and among waiters, and must not keep its body alive.
+	// The names are substrings of the request body, and trace spans and long-poll registrations can outlive
+	// the request. Cloning the names lets the garbage collector free the body.
 	c.Spool, c.Queue, c.Topic = strings.Clone(c.Spool), strings.Clone(c.Queue), strings.Clone(c.Topic)
 	if err == nil {
 		c.Response.Begin(c.Protocol, c.Action.Name, c.Action.result)
@@ -97,7 +98,8 @@ func (a *Adapter) Run(ctx context.Context, c *Call) *wire.Error {
 // fifo reports whether the call is for a FIFO topic or, if it has no topic, a FIFO queue.
 func (c *Call) fifo() bool { return isFIFO(cmp.Or(c.Topic, c.Queue)) }
 
-// errorOf is [ErrorOf], except that SNS cannot report a missing spool as a missing queue.
+// errorOf is like [ErrorOf], but returns errNoSpool if the spool of an SNS action is missing. ErrorOf
+// would report a missing queue, which does not fit an SNS action.
 func (c *Call) errorOf(r *fsm.Result, err error) *wire.Error {
 	if err == nil && r.Code == fsm.CodeSpoolNotFound && c.Action.Service == wire.SNS {
 		return errNoSpool
@@ -105,7 +107,8 @@ func (c *Call) errorOf(r *fsm.Result, err error) *wire.Error {
 	return ErrorOf(r, err)
 }
 
-// do proposes a command for the call's queue or topic. The result is also valid after a rejection.
+// do proposes a command for the call's queue or topic. If the state machine rejects the command, do
+// returns the result as well as the error.
 func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
 	command.Spool, command.Queue, command.Topic = c.Spool, c.Queue, c.Topic
 	result, err := c.adapter.Broker.Do(c.ctx, command)

@@ -17,18 +17,18 @@ type protocolData struct {
 	traceHeader string
 	dedupID     string
 	subject     string
-	group       string            // This is the MessageGroupId of a standard queue's message from before tenants.
-	types       map[string]string // The key is an attribute's name. An attribute that is not listed is a String.
+	group       string            // the MessageGroupId of a standard-queue message that was sent before the cluster adopted tenants
+	types       map[string]string // data types by attribute name; an attribute that is not listed is a String
 }
 
-// The tags are part of the stored format. Readers skip those that they do not know.
+// These tags are part of the stored format. A reader skips a field whose tag it does not know.
 const (
 	tagSender      = 's'
 	tagTraceHeader = 't'
 	tagDedupID     = 'd'
 	tagGroup       = 'g'
 	tagSubject     = 'j'
-	tagType        = 'a' // The value is an attribute's name, a space and its data type. Filters read it too.
+	tagType        = 'a' // The value is "NAME TYPE" for one attribute. Subscription filters also read this field.
 )
 
 func appendTagged(b []byte, tag byte, value string) []byte {
@@ -40,8 +40,9 @@ func appendTagged(b []byte, tag byte, value string) []byte {
 
 // envelopeOf returns the envelope of a valid message.
 //
-// Outside FIFO queues and topics, the MessageGroupId is the tenant. Until the cluster has adopted
-// tenants it would reject such a message, so the id is only stored and returned.
+// For a standard queue or topic, the MessageGroupId becomes the message's tenant. A cluster that has not
+// adopted [fsm.Tenants] would reject a message with a tenant. In such a cluster, the id goes into the
+// protocol data instead, so that receivers still get it.
 func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Error) {
 	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, c.Caller.Name), tagDedupID, dedupID)
 	var group, tenant string
@@ -61,7 +62,8 @@ func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Er
 	for i := range e.MessageAttributes {
 		a := &e.MessageAttributes[i]
 		native[a.Name] = cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString([]byte(a.BinaryValue)))
-		// Without its type, a topic's filters would also treat the String "5" as a number.
+		// The type String is normally not stored. It is stored for a published value that looks like a number,
+		// because filters would treat an untyped "5" as both a string and a number.
 		if a.DataType != typeString || c.Topic != "" && strings.IndexAny(a.StringValue, "-0123456789") == 0 {
 			data = appendTagged(data, tagType, a.Name+" "+a.DataType)
 		}

@@ -25,7 +25,8 @@ func errNeedsAdmin(missing string) *wire.Error {
 	return wire.AccessDenied.Errorf("The %s does not exist, and this API key lacks the scope admin to create it. Nothing was changed. Create it beforehand with another API key.", missing)
 }
 
-// invalid returns an InvalidParameterValue. Its argument fact is a sentence without the final period.
+// invalid returns an InvalidParameterValue error. The parameter fact is the format string of a sentence
+// without its final period.
 func invalid(fact string, args ...any) *wire.Error {
 	return wire.InvalidParameterValue.Errorf(fact+". Nothing was changed.", args...)
 }
@@ -96,7 +97,7 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	}
 }
 
-// nodeFull is RequestThrottled with an outcome of its own in metrics.
+// nodeFull looks like RequestThrottled to clients, but has its own outcome label in metrics.
 var nodeFull = &wire.Kind{Shape: wire.RequestThrottled.Shape, Code: wire.RequestThrottled.Code, Status: wire.RequestThrottled.Status, Outcome: "node_full"}
 
 func errorOfFull(r *fsm.Result) *wire.Error {

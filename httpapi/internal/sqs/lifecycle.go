@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// initialSettings are the defaults of SQS. The native defaults differ, also between clusters.
+// initialSettings are the settings of a new queue, which follow the defaults of SQS. They are given
+// explicitly because the native defaults differ from those of SQS, and also vary between clusters.
 var initialSettings = fsm.Settings{LeaseTimeoutSeconds: 30, MaxRetries: 5, UnlimitedRetries: true, DedupWindowSeconds: 300, RetentionSeconds: 345_600}
 
 func createQueue(c *Call) *wire.Error {
@@ -40,8 +41,8 @@ func createQueue(c *Call) *wire.Error {
 	return nil
 }
 
-// create succeeds if the command creates the queue, or if the queue exists with the given
-// attributes and tags. It reads the queue first, because a full cluster would reject the
+// create proposes the command that creates a queue. It also succeeds if the queue already exists with the
+// given attributes and tags. It tries to read the queue first, because a full cluster would reject the
 // command even if the queue exists.
 func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) *wire.Error {
 	for c.hasTime() {

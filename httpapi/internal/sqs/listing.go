@@ -11,7 +11,8 @@ import (
 
 const (
 	maxPage = 1000
-	// tokenMark starts each NextToken, so that made-up tokens are noticed.
+	// tokenMark is the prefix of the text in each NextToken. It lets the adapter detect a token that the
+	// adapter did not issue.
 	tokenMark = "after/"
 )
 
@@ -78,8 +79,9 @@ func (c *Call) pageStart(valid func(name string) bool) (after string, err *wire.
 	return after, nil
 }
 
-// findQueues returns the native names of the spool's matching queues. It stops reading once it
-// has enough, and may return more.
+// findQueues returns the native names of the queues in the call's spool that the function match accepts.
+// The parameter enough is the number of names after which it stops reading further pages, so the result
+// can be longer than that.
 func (c *Call) findQueues(query fsm.Query, enough int, match func(*fsm.QueueStats) bool) (names []string, err *wire.Error) {
 	query.Kind, query.Limit = fsm.QueryQueues, maxPage
 	for {

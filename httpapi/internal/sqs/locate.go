@@ -113,9 +113,10 @@ func (c *Call) locateARN(arn string) (err *wire.Error) {
 	return err
 }
 
-// ownerOf returns the spool of a queue, given the account in an ARN or a request. Programs often
-// use a made-up account, so an unknown one selects the call's spool. The most common made-up
-// account is also that of the default spool, so it selects that spool only if the queue is there.
+// ownerOf returns the spool that holds a queue, given the account from an ARN or a request. Programs often
+// use a made-up account, so an unknown account selects the call's spool. The account of the default spool,
+// defaultAccount, is also the most common made-up account. It therefore selects the default spool only if
+// the queue exists there.
 func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	switch {
 	case IsAccountOf(c.Spool, account):
@@ -132,7 +133,8 @@ func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	return spool, err
 }
 
-// queueOfARN returns the native name of an ARN's queue, or "" unless that is in the call's spool.
+// queueOfARN returns the native name of the queue that an ARN refers to. It returns "" if the ARN is
+// invalid or refers to a spool other than the call's.
 func (c *Call) queueOfARN(arn string) (string, *wire.Error) {
 	account, native := parseARN(arn)
 	if native == "" {
@@ -144,7 +146,8 @@ func (c *Call) queueOfARN(arn string) (string, *wire.Error) {
 	return native, nil
 }
 
-// enterAccount selects the spool that a queue URL names by its account or its name.
+// enterAccount sets c.Spool to the spool that account identifies. A queue URL may contain either the
+// spool's account or the spool's name, so account may be either.
 func (c *Call) enterAccount(account string) (err *wire.Error) {
 	switch {
 	case !fsm.ValidName(account):

@@ -25,7 +25,7 @@ type taskHandle struct {
 }
 
 func (c *Call) taskHandle(id string) string {
-	text, _ := json.Marshal(taskHandle{id, c.arn(c.Queue)}) // Strings always encode.
+	text, _ := json.Marshal(taskHandle{id, c.arn(c.Queue)}) // Encoding strings cannot fail.
 	return base64.StdEncoding.EncodeToString(text)
 }
 
@@ -42,7 +42,8 @@ func (c *Call) locateTask() *wire.Error {
 	return c.locateARN(handle.SourceArn)
 }
 
-// asResource gives a missing queue the error code that the move actions have for it.
+// asResource converts a missing-queue error to ResourceNotFound, which is the code that the message move
+// actions use for a missing queue.
 func asResource(parameter string, err *wire.Error) *wire.Error {
 	if err == errNoQueue {
 		return wire.ResourceNotFound.Errorf("The queue of the %s does not exist. Nothing was changed.", parameter)
@@ -108,8 +109,9 @@ func (c *Call) checkMoveSource(source queue) *wire.Error {
 
 var errTaskRunning = invalid("There is already a task running for the source queue; wait for it to finish, or cancel it")
 
-// nextTaskID checks that no task runs, and derives an id from the latest one. Simultaneous requests
-// therefore choose the same id, and the state machine opens only one job.
+// nextTaskID returns the id for a new move task, or an error if a task is already running. It derives the
+// id from the queue and its latest task. Simultaneous requests therefore choose the same id, and the state
+// machine opens only one job.
 func (c *Call) nextTaskID(source queue) (string, *wire.Error) {
 	jobs, err := c.moveJobs()
 	if slices.ContainsFunc(jobs, func(j fsm.Job) bool { return j.Status == fsm.JobRunning }) {
@@ -179,7 +181,7 @@ func statusOf(j *fsm.Job) (status, failureReason string) {
 		return "CANCELLED", ""
 	case j.Status == fsm.JobTargetGone:
 		return "FAILED", wire.QueueDoesNotExist.Code
-	case j.Skipped == 0 || j.Done >= j.Expected: // The job also skips messages in flight, but Expected does not count them.
+	case j.Skipped == 0 || j.Done >= j.Expected: // Skipped includes in-flight messages and Expected does not, so a complete job can have skipped some.
 		return "COMPLETED", ""
 	case j.Skipped > j.Blocked && j.ToOrigin:
 		return "FAILED", "CouldNotDetermineMessageSource"
@@ -199,7 +201,7 @@ func cancelMoveTask(c *Call) *wire.Error {
 	if _, err := c.do(&fsm.Command{Op: fsm.OpStopJob, Name: c.JobID}); err != nil {
 		return asResource("SourceArn", err)
 	}
-	moved := jobs[i].Done // This earlier count is reported if the final one cannot be read.
+	moved := jobs[i].Done // This count from before the stop is the fallback if the read below fails.
 	if answer, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue, Name: c.JobID}); err == nil {
 		moved = answer.Jobs[0].Done
 	}

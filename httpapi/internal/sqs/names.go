@@ -108,7 +108,8 @@ func parseARN(arn string) (account, native string) {
 	return account, nativeName(name)
 }
 
-// splitARN returns empty strings unless the text is an ARN of the service.
+// splitARN returns the account and the resource of an ARN. Both are empty if arn is not an ARN of the
+// given service.
 func splitARN(service wire.Service, arn string) (account, resource string) {
 	parts := strings.SplitN(arn, ":", 6)
 	if len(parts) != 6 || parts[0] != "arn" || parts[2] != service.String() {
@@ -117,20 +118,22 @@ func splitARN(service wire.Service, arn string) (account, resource string) {
 	return parts[4], parts[5]
 }
 
-// IsAccountOf reports whether a part of an ARN or a URL stands for a spool. URLs have the spool's
-// name and ARNs its account, but both are accepted, because some clients build one from the other.
+// IsAccountOf reports whether account, which comes from an ARN or a queue URL, identifies the given spool.
+// Normally a URL contains the spool's name and an ARN contains the spool's account. IsAccountOf accepts
+// either form, because some clients build a URL from an ARN or the reverse.
 func IsAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
-// Subject returns the spool and the native queue name that a request seems to be about, without
-// knowing its API key. The queue is "" if the request names none.
+// Subject returns the spool and the native queue name that a request appears to refer to. It does not
+// consider the request's API key, so the result is only a guess. The queue is "" if the request names
+// none.
 func (c *Call) Subject() (spool, queue string) {
 	spool, name, _ := parseQueueURL(cmp.Or(c.Request.QueueURL, c.Request.QueueName, c.HTTP.URL.EscapedPath()))
 	_, source := parseARN(c.Request.SourceArn)
 	return cmp.Or(spool, fsm.DefaultSpool), cmp.Or(source, nativeName(name))
 }
 
-// MessageID formats an id as a UUID of version 8. Its first part fills the first 60 free bits,
-// and its second part the last 62.
+// MessageID formats an id as a version 8 UUID. Of the 122 bits that the UUID format leaves free, id.Queue
+// fills the first 60 and id.Message the last 62.
 func MessageID(id fsm.StableID) string {
 	return formatUUID(id.Queue>>12<<16|8<<12|id.Queue&0xFFF, id.Message)
 }
@@ -146,7 +149,8 @@ func ParseMessageID(text string) (fsm.StableID, bool) {
 	return id, id != fsm.StableID{} && strings.EqualFold(MessageID(id), text)
 }
 
-// formatUUID sets the variant bits and formats the rest unchanged.
+// formatUUID formats 128 bits as a UUID. It overwrites the two variant bits and leaves the other bits
+// unchanged.
 func formatUUID(high, low uint64) string {
 	var raw [16]byte
 	binary.BigEndian.PutUint64(raw[:], high)

@@ -22,8 +22,8 @@ func escapeNoncharacters(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\uFFFE", `\ufffe`), "\uFFFF", `\uffff`)
 }
 
-// notificationLen estimates the size of a notification, erring on the high side, and the number of
-// its quotation marks and backslashes.
+// notificationLen returns a generous estimate of the size of d's notification. It also estimates how many
+// quotation marks and backslashes the notification contains.
 func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	for i := range len(d.Payload) {
 		switch c := d.Payload[i]; {
@@ -41,9 +41,10 @@ func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	return 512 + len(d.Payload) + size + len(`\u0000`)*d.Envelope.Len(), 64 + escapes + 2*d.Envelope.Len()
 }
 
-// notificationOf builds the body from the stored message, so the queue holds the payload only once
-// and native consumers get it unchanged. The body has no signature fields, because clients accept
-// only a certificate from Amazon.
+// notificationOf returns the SNS notification that an SQS consumer gets as the body of d. The notification
+// is built at receive time, so that the queue stores the payload only once and native consumers get the
+// payload unchanged. The notification has no signature fields, because clients accept only a certificate
+// from Amazon.
 func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
 	p, message, attributes := d.Publication, d.Payload, make(map[string]string)
 	maps.Copy(attributes, d.Envelope.Attributes()) // Binary values are stored in base64.

@@ -12,7 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// maxSubjectLength is what Amazon SNS accepts, although its documentation says "less than 100".
+// maxSubjectLength is the length of the longest subject that Amazon SNS accepts, although its
+// documentation says "less than 100".
 const maxSubjectLength = 100
 
 func publishMessage(c *Call) *wire.Error {
@@ -51,8 +52,9 @@ func (c *Call) writePublished(it *item) {
 	}
 }
 
-// publish publishes the valid items and records the outcome of each. It reports whether they have
-// deduplication keys. Like [Call.plan], it trusts this node's own state only to accept a request.
+// publish publishes the valid items and records the outcome of each. It reports whether the items have
+// deduplication keys. Like [Call.plan], it first checks the items against this node's local state, which
+// may be stale. Before it rejects anything, it checks again after a linearizable read.
 func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	commands := make([]fsm.Command, len(items))
 	var t topic
@@ -75,7 +77,8 @@ func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	return keyed, nil
 }
 
-// planPublishes checks the items and fills in their commands. Its error fails the whole request.
+// planPublishes checks the items and fills in their commands. If it returns an error, the whole request
+// fails.
 func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wire.Error {
 	route, err := c.routeOf(t)
 	if err != nil {
@@ -87,7 +90,7 @@ func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wir
 		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: c.Spool, Topic: c.Topic, Route: route, Trace: c.Trace}
 		it.err = c.planPublish(t, it.Entry, &commands[i])
 		if it.err == errNoTopicGroup || it.err == errNoTopicDedupID {
-			return it.err // AWS rejects the whole batch.
+			return it.err // For these errors, AWS rejects the whole batch and not only the entry.
 		}
 		total += messageSize(it.Entry)
 	}
@@ -97,7 +100,8 @@ func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wir
 	return nil
 }
 
-// routeOf returns the DelaySeconds of the subscribed queues, or nil if no queue has a delay.
+// routeOf returns a route that lists the DelaySeconds of each queue that subscribes to t. It returns nil
+// if no subscribed queue has a delay.
 func (c *Call) routeOf(t topic) (*fsm.Route, *wire.Error) {
 	var delays []fsm.QueueDelay
 	for i := range t.Subscriptions {
@@ -198,8 +202,9 @@ func isScalarArray(text string) bool {
 
 var errStructure = invalid(`With the MessageStructure json, the Message must be a JSON object that has a string under "default" and does not repeat "default" or "sqs"`)
 
-// payloadOf returns the text that queues receive. With the MessageStructure json, a message has
-// one text for each protocol, and other members and those that are not strings are ignored.
+// payloadOf returns the text that subscribed queues receive. If MessageStructure is "json", the message is
+// a JSON object with one text for each protocol. In that case payloadOf uses only the members "sqs" and
+// "default", and ignores a member whose value is not a string.
 func payloadOf(e *wire.Entry) (string, *wire.Error) {
 	switch {
 	case e.MessageStructure == "":

@@ -18,7 +18,7 @@ type queue struct {
 	*fsm.QueueStats
 	number uint64
 	ids    fsm.IDSpace
-	meta   *metadata // Other calls share it, so change only a clone.
+	meta   *metadata // shared with other calls; clone it before changing it
 }
 
 // metadata is what the adapter stores for a queue or topic beyond its native settings.
@@ -55,8 +55,9 @@ func (m *metadata) encode(revision uint64) (*fsm.Metadata, *wire.Error) {
 	return &fsm.Metadata{Text: text.String(), Revision: revision}, nil
 }
 
-// metadataCache avoids decoding the metadata for each message. Several queues and topics can map
-// to one slot, so decode also compares the text.
+// metadataCache caches decoded metadata, so that it is not decoded again for each message. Several queues
+// and topics can map to one slot, so [metadataCache.decode] uses a slot only if the slot holds the same
+// JSON text.
 type metadataCache [256]atomic.Pointer[decodedMetadata]
 
 type decodedMetadata struct {
@@ -69,7 +70,7 @@ func (cache *metadataCache) decode(number uint64, text string) *metadata {
 	d := slot.Load()
 	if d == nil || d.text != text {
 		d = &decodedMetadata{text: text}
-		_ = json.Unmarshal([]byte(text), &d.metadata) // A queue or topic from the native API has no metadata.
+		_ = json.Unmarshal([]byte(text), &d.metadata) // This fails harmlessly for a queue or topic from the native API, which has no metadata.
 		slot.Store(d)
 	}
 	return &d.metadata
@@ -103,8 +104,9 @@ func (c *Call) readStats() (queue, *wire.Error) {
 	return c.queueOf(&answer), nil
 }
 
-// plan calls prepare with the call's queue as this node knows it. That may be out of date, so
-// if the queue is missing or prepare rejects anything, it runs again after a linearizable read.
+// plan calls the function prepare with the call's queue from this node's local state. The local state may
+// be stale. If the queue is missing there or prepare returns false, plan therefore reads the queue
+// linearizably and calls prepare with the result.
 func (c *Call) plan(prepare func(queue) (accepted bool)) *wire.Error {
 	return c.planFor(c.Queue, prepare)
 }
@@ -122,8 +124,9 @@ func (c *Call) planFor(name string, prepare func(queue) (accepted bool)) *wire.E
 	return err
 }
 
-// update changes the call's queue. If another request changes the metadata or replaces the
-// queue first, it reads the queue again and repeats change.
+// update calls the function change to modify the metadata and settings of the call's queue, and proposes
+// the result. If another request changes the metadata or replaces the queue in the meantime, update reads
+// the queue again and starts over.
 func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error) *wire.Error {
 	for c.hasTime() {
 		q, err := c.readQueue(c.Queue)
@@ -139,8 +142,8 @@ func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error)
 		}
 		result, err := c.do(&command)
 		if result.FullNode() != nil && next.sameButForTime(q.meta) {
-			// A full node rejects new metadata. Skip recording the time, so that an operator can
-			// still free space by shortening the retention.
+			// A full node rejects new metadata. Only ModifiedAtMs has changed in it, so retry without the metadata. An
+			// operator can then still free space by shortening the retention.
 			command.Metadata = nil
 			result, err = c.do(&command)
 		}
@@ -157,8 +160,8 @@ func (c *Call) hasTime() bool {
 	return !ok || time.Until(deadline) > time.Second
 }
 
-// catchUp waits briefly until this node has applied what is committed, so that the client's
-// next send or receive here sees the change that it has just made.
+// catchUp waits briefly until this node has applied all committed entries. The client's next send or
+// receive at this node then sees the change that the client has just made.
 func (c *Call) catchUp() {
 	ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 	defer cancel()

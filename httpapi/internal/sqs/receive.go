@@ -12,7 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// attrEncoding marks a body that is delivered in base64, because SQS cannot carry its bytes.
+// attrEncoding is the message attribute that marks a body as base64-encoded. A body is encoded if it
+// contains bytes that SQS cannot carry.
 const attrEncoding = "spoolraft.encoding"
 
 // PlannedReceive is a checked ReceiveMessage. The server proposes Command, waits for up to Wait
@@ -52,11 +53,12 @@ func planReceive(c *Call) *wire.Error {
 	})
 }
 
-// WriteMessages writes the result of a ReceiveMessage. Escapes can make it seven times as large as
-// the messages, so WriteMessages first tells reserve how much memory it needs, and then allocates
-// the buffer once. If reserve returns false, it writes nothing and returns false.
+// WriteMessages writes the result of a ReceiveMessage. Because of escapes, the result can be seven times
+// as large as the messages. WriteMessages therefore first calls the function reserve with the number of
+// bytes that it needs, and then allocates the buffer once. If reserve returns false, WriteMessages writes
+// nothing and returns false.
 func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) bool) bool {
-	size, largestBody := 0, 0 // Only one notification at a time exists outside the buffer.
+	size, largestBody := 0, 0 // Notifications are built one at a time, so only the largest needs memory beyond the buffer.
 	for i := range deliveries {
 		d := &deliveries[i]
 		size += 512 + c.Protocol.EscapedLen(d.Payload) + c.Protocol.Expansion()*d.Envelope.Len()
@@ -119,9 +121,9 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 		sender = accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
-		group = cmp.Or(d.Envelope.Group(), id) // A tenant must not pass for a group, because it implies no order.
+		group = cmp.Or(d.Envelope.Group(), id) // Do not report a tenant as the group, because a tenant's messages are not ordered.
 		if d.Origin != nil {
-			data.dedupID = id // If a client sent the message back with its original id, its first queue would drop it as a duplicate.
+			data.dedupID = id // The message was moved here. With its original deduplication id, the source queue would drop a resend as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)
@@ -152,7 +154,8 @@ func (c *Call) messageAttributes(d *fsm.Delivery, data *protocolData, encoded bo
 	return attributes
 }
 
-// wantsAttribute matches a name as AWS does, where Hel.* also selects Hello.
+// wantsAttribute reports whether the request asks for the named message attribute. As at AWS, the pattern
+// "Hel.*" matches every name that starts with "Hel", such as "Hello".
 func (c *Call) wantsAttribute(name string) bool {
 	return slices.ContainsFunc(c.Request.MessageAttributeNames, func(pattern string) bool {
 		prefix, wildcard := strings.CutSuffix(pattern, ".*")

@@ -17,18 +17,19 @@ const (
 
 // redrive is a parsed RedrivePolicy.
 type redrive struct {
-	arn      string // This is the ARN of the dead-letter queue.
+	arn      string // the ARN of the dead-letter queue
 	receives uint32
 }
 
-// target returns the native name of the dead-letter queue. The account is checked only when the
-// policy is set.
+// target returns the native name of the dead-letter queue. It ignores the ARN's account, which is checked
+// only when the policy is set.
 func (r redrive) target() string {
 	_, native := parseARN(r.arn)
 	return native
 }
 
-// decodePolicy reads a JSON object that has no members but the given ones.
+// decodePolicy decodes a JSON object into the destinations in members, which are keyed by member name. It
+// reports false if the text is invalid or has any other member.
 func decodePolicy(text string, members map[string]any) bool {
 	var object map[string]json.RawMessage
 	if len(text) > fsm.MaxMetadataBytes || json.Unmarshal([]byte(text), &object) != nil {
@@ -82,7 +83,7 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	if err := c.checkAllowedBy(target); err != nil {
 		return err
 	}
-	if name == c.Queue { // A queue that is its own dead-letter queue retries forever.
+	if name == c.Queue { // A queue that is its own dead-letter queue retries forever, like a queue without a policy.
 		return c.setRedrive("", patch)
 	}
 	patch.Set |= fsm.FieldMaxRetries
@@ -90,8 +91,9 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	return nil
 }
 
-// redriveOf returns a queue's policy, or the zero value. The native settings decide, but they hold
-// neither the ARN's region nor a policy that names the queue itself.
+// redriveOf returns the RedrivePolicy of a queue, or the zero value if it has none. The queue's native
+// settings are authoritative. The policy text in the metadata supplies the two things that the settings
+// cannot hold: the region in the ARN, and a policy that names the queue itself.
 func (c *Call) redriveOf(q queue) redrive {
 	s := &q.Settings
 	written, _ := parseRedrive(q.meta.text(attrRedrive))
@@ -111,11 +113,11 @@ func (r redrive) String() string {
 	if r.arn == "" {
 		return ""
 	}
-	arn, _ := json.Marshal(r.arn) // Strings always encode.
+	arn, _ := json.Marshal(r.arn) // Encoding a string cannot fail.
 	return fmt.Sprintf(`{"deadLetterTargetArn":%s,"maxReceiveCount":%d}`, arn, r.receives)
 }
 
-// isOwnTarget reports whether a queue's policy names that queue.
+// isOwnTarget reports whether the RedrivePolicy of q names q itself as the dead-letter queue.
 func (c *Call) isOwnTarget(q queue) bool { return c.redriveOf(q).target() == q.Name }
 
 var allowPolicySyntax = syntax{func(value string) (string, bool) {
@@ -123,7 +125,8 @@ var allowPolicySyntax = syntax{func(value string) (string, bool) {
 	return value, ok
 }, fmt.Sprintf("a JSON object whose redrivePermission is allowAll, denyAll, or byQueue with 1 to %d sourceQueueArns", maxSourceQueues)}
 
-// parseAllowPolicy returns whether all queues are allowed, and otherwise the ARNs of those that are.
+// parseAllowPolicy parses a RedriveAllowPolicy. The result all is true if the policy allows every source
+// queue. Otherwise, sources holds the ARNs of the allowed queues.
 func parseAllowPolicy(text string) (all bool, sources []string, ok bool) {
 	if text == "" {
 		return true, nil, true

@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// retryDomain starts the input of each retry key. Its length prefix contains zero bytes, which
-// no native deduplication string can.
+// retryDomain is the first field of the input that is hashed into a retry key. The field's length prefix
+// contains zero bytes, which a native deduplication string cannot contain. A retry key therefore never
+// collides with the key of such a string.
 const retryDomain = "sqs retry"
 
 // invocationOf returns the id that an SDK gives to all attempts of a call, and the number of
@@ -34,11 +35,12 @@ func invocationOf(h http.Header) (id string, attempt uint8) {
 	return ids[0], attempt
 }
 
-// markAttempt gives the sends to a standard queue or topic the keys by which the state machine
-// recognizes an SDK's retry, and reports whether it did.
+// markAttempt sets a retry key and an attempt number in each command, so that the state machine can
+// recognize an SDK's retry of a send to a standard queue or topic. It reports whether it set them.
 //
-// Invocation ids can repeat, so a key also covers the API key and the whole request, and the
-// state machine stores a message whose attempt number it has seen before.
+// Two different calls can have the same invocation id, and neither may be dropped as a duplicate. The
+// retry key therefore also covers the API key and the whole request. In addition, the state machine treats
+// a repeated attempt number as a new call and stores its message.
 func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	id, attempt := invocationOf(c.HTTP.Header)
 	if attempt == 0 || !c.adapter.RetryDedup {
@@ -57,8 +59,8 @@ func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	return true
 }
 
-// contentHash covers every message parameter of an SQS request. Each field has a length, so
-// different requests never give the hash the same input.
+// contentHash hashes every message parameter of an SQS request. Each field is prefixed with its length, so
+// that different requests never produce the same hash input.
 func contentHash(items []item) [sha256.Size]byte {
 	b := make([]byte, 0, 1024)
 	for i := range items {

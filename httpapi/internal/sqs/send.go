@@ -79,7 +79,7 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 		return false, err
 	}
 	if slices.ContainsFunc(items, func(it item) bool { return it.err == errNoDedupID }) {
-		return false, errNoDedupID // AWS rejects the whole batch.
+		return false, errNoDedupID // For this error, AWS rejects the whole batch and not only the entry.
 	}
 	keyed = c.store(items, commands)
 	c.identify(items, planned)
@@ -106,8 +106,9 @@ func (c *Call) store(items []item, commands []fsm.Command) (keyed bool) {
 	return keyed
 }
 
-// proposeSends proposes the sends to a FIFO queue or topic as one command. The cluster then cannot reject a
-// message and store its successor, and it keeps the first message of each deduplication id.
+// proposeSends proposes the sends and returns their outcomes. For a FIFO queue or topic, it combines them
+// into one command. This prevents the cluster from rejecting one message but storing the next. It also
+// ensures that, of several messages with the same deduplication id, the cluster keeps the first.
 func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	if !c.fifo() || len(sends) < 2 {
 		return c.propose(sends)
@@ -118,7 +119,8 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 		// The sends after a rejected one get the same error.
 		outcomes[i] = fsm.Outcome{Result: whole.Result.Item(min(i, len(whole.Result.Sent))), Err: whole.Err}
 	}
-	// These errors say nothing about the later messages. As after an invalid entry, the batch continues.
+	// These two errors concern only the rejected message, so the later messages are proposed again. A batch
+	// continues in the same way after an invalid entry.
 	if code := whole.Result.Code; whole.Err == nil && (code == fsm.CodeNoSubscription || code == fsm.CodeCopiesTooLarge) {
 		next := len(whole.Result.Sent) + 1
 		copy(outcomes[next:], c.proposeSends(sends[next:]))
@@ -126,8 +128,9 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// identify gives the sent messages their stable ids. If the queue had none when the sends were
-// planned, the cluster may have adopted them since, so it reads the queue again.
+// identify sets the stable id of each message that was sent. If q had no id space when the sends were
+// planned, identify reads the queue again, because the cluster may have adopted stable ids in the
+// meantime.
 func (c *Call) identify(items []item, q queue) {
 	var err *wire.Error
 	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {
@@ -147,7 +150,7 @@ func (c *Call) identify(items []item, q queue) {
 // stableID returns the stable id of a message, given the id space and the number of the queue or
 // topic for which its send was planned.
 func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
-	if id.Queue != number { // Another request has replaced the queue or topic since.
+	if id.Queue != number { // Another request has replaced the queue or topic since the send was planned.
 		ids = fsm.IDSpace{Offset: ids.Offset}
 	}
 	return ids.Of(id)
@@ -239,8 +242,8 @@ func contentDedupID(e *wire.Entry) string {
 
 var errNoDedupID = invalid("Each message needs a MessageDeduplicationId, because the queue does not have ContentBasedDeduplication enabled")
 
-// fifoKey returns the key of a deduplication id. Unless ids count per group, it is the
-// key that the same string has in the native API.
+// fifoKey converts a deduplication id to a deduplication key. If byGroup is set, the key also covers the
+// group. Otherwise it equals the key that the native API derives from the same string.
 func fifoKey(byGroup bool, group, dedupID string) fsm.Fingerprint {
 	if byGroup {
 		return fsm.FingerprintOf(string(appendField(nil, group)) + dedupID)

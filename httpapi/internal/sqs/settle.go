@@ -80,8 +80,8 @@ func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command
 	return command
 }
 
-// check returns an entry's lease. The state machine checks only the spool of a token, so the
-// queue is compared here.
+// check validates an entry and returns the lease token from its receipt handle. It also checks that the
+// token belongs to the queue q, because the state machine checks only the token's spool.
 func (s settlement) check(c *Call, q queue, e *wire.Entry) (fsm.Token, *wire.Error) {
 	token, err := c.Sealer.Open(fsm.Lease, e.ReceiptHandle)
 	switch {

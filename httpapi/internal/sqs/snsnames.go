@@ -22,8 +22,9 @@ func nativeTopicName(name string) string {
 // topicARN returns the ARN of a topic in the call's spool.
 func (c *Call) topicARN(native string) string { return c.arnIn(wire.SNS, native) }
 
-// subscriptionARN ends in a UUID that encodes the numbers of the topic and the subscription.
-// Numbers are never reused, so the ARN of a removed subscription never refers to a later one.
+// subscriptionARN returns the ARN of a subscription. The ARN ends in a UUID that encodes the topic's
+// number and the subscription's number. These numbers are never reused, so the ARN of a removed
+// subscription never refers to a later subscription.
 func (c *Call) subscriptionARN(topic string, numbers fsm.MessageID) string {
 	return c.topicARN(topic) + ":" + MessageID(fsm.StableID(numbers))
 }
@@ -77,8 +78,9 @@ func (c *Call) locateSubscription() *wire.Error {
 	return c.enterTopic(account, native)
 }
 
-// enterTopic selects the spool that has this account. An unknown account selects no spool, so a
-// request for another account's topic never reaches a topic of the same name in the caller's.
+// enterTopic sets the call's topic, and sets the call's spool to the spool that has the given account. An
+// unknown account is an error. This keeps a request for another account's topic from reaching a topic of
+// the same name in the caller's own spool.
 func (c *Call) enterTopic(account, native string) *wire.Error {
 	own := c.Spool
 	c.Topic = native

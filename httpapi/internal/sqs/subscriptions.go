@@ -26,7 +26,7 @@ const (
 // are fields of the native subscription, and the others have no effect.
 var subscriptionSettings = map[string]syntax{
 	attrRaw:               boolean,
-	attrFilter:            anyText, // subscribeCommand checks it, together with its scope.
+	attrFilter:            anyText, // subscribeCommand validates the filter together with its scope.
 	attrFilterScope:       oneOf(scopeAttributes, scopeBody),
 	attrRedrive:           policySyntax,
 	"DeliveryPolicy":      policySyntax,
@@ -55,8 +55,8 @@ func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
 	return all
 }
 
-// subscribeCommand returns a command that gives the subscription of the call's queue exactly these
-// attributes, if the subscription still has the revision.
+// subscribeCommand returns a command that replaces all attributes of the subscription of the call's queue
+// to t. The command succeeds only if the subscription still has the given revision.
 func subscribeCommand(t topic, revision uint64, attributes map[string]string) (*fsm.Command, *wire.Error) {
 	s := &fsm.Subscription{Filter: attributes[attrFilter], FilterOnPayload: attributes[attrFilterScope] == scopeBody, SNSEnvelope: attributes[attrRaw] != "true"}
 	on := filter.OnAttributes
@@ -74,14 +74,14 @@ func subscribeCommand(t topic, revision uint64, attributes map[string]string) (*
 	maps.DeleteFunc(others, func(name, value string) bool {
 		return value == "" || name == attrRaw || name == attrFilter || name == attrFilterScope
 	})
-	text, _ := json.Marshal(others) // Strings always encode.
+	text, _ := json.Marshal(others) // Encoding strings cannot fail.
 	if len(text) > fsm.MaxSubscriptionMetadataBytes {
 		return nil, invalid("The subscription's policies together exceed %d bytes", fsm.MaxSubscriptionMetadataBytes)
 	}
 	return &fsm.Command{Op: fsm.OpSubscribe, UID: t.UID, Version: revision, Subscription: s, Metadata: &fsm.Metadata{Text: string(text)}}, nil
 }
 
-// locateEndpoint sets the call's queue to the one that a Subscribe names.
+// locateEndpoint sets c.Queue to the queue that a Subscribe request names as its endpoint.
 func (c *Call) locateEndpoint() *wire.Error {
 	r := &c.Request
 	account, queue := parseARN(r.Endpoint)
@@ -116,7 +116,8 @@ func subscribe(c *Call) *wire.Error {
 		switch {
 		case i >= 0:
 			if name := firstDifference(given, settingsOf(&t.Subscriptions[i])); name != "" {
-				// MassTransit looks for the word "exists", and then updates the subscription.
+				// The message must contain the word "exists", because the MassTransit framework looks for that word to
+				// decide that it should update the subscription.
 				return nil, invalid("The subscription already exists with a different value for the attribute %s; use SetSubscriptionAttributes to change it", name)
 			}
 			id = fsm.MessageID{Queue: t.Number, Message: t.Subscriptions[i].Number}
@@ -132,19 +133,19 @@ func subscribe(c *Call) *wire.Error {
 	return c.asEndpointError(&result, err)
 }
 
-// visibleSubscriptions omits the subscriptions of queues that SQS clients cannot name.
+// visibleSubscriptions returns the subscriptions of t, except those whose queue has no valid SQS name.
 func visibleSubscriptions(t topic) []fsm.SubscriptionInfo {
 	return slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s fsm.SubscriptionInfo) bool { return nativeName(awsName(s.Queue)) == "" })
 }
 
-// findSubscription returns the subscription that the request names, and makes its queue the
-// call's. It returns nil if there is none.
+// findSubscription returns the subscription that the request names, and sets c.Queue to that
+// subscription's queue. It returns nil if there is no such subscription.
 func (c *Call) findSubscription(t topic) *fsm.SubscriptionInfo {
 	if !t.exists() {
 		return nil
 	}
 	_, text := splitSubscriptionARN(c.Request.SubscriptionArn)
-	id, _ := ParseMessageID(text) // No subscription has the zero id.
+	id, _ := ParseMessageID(text) // An invalid text yields the zero id, which matches no subscription.
 	for _, s := range visibleSubscriptions(t) {
 		if id == (fsm.StableID{Queue: t.Number, Message: s.Number}) {
 			c.Queue = s.Queue
@@ -190,7 +191,8 @@ func (c *Call) asEndpointError(r *fsm.Result, err *wire.Error) *wire.Error {
 	return err
 }
 
-// describe returns the members that a subscription has in listings and among its attributes.
+// describe returns the response members that describe a subscription both in listings and in
+// GetSubscriptionAttributes.
 func (c *Call) describe(t topic, s *fsm.SubscriptionInfo) map[string]string {
 	return map[string]string{
 		"SubscriptionArn": c.subscriptionARN(t.Name, fsm.MessageID{Queue: t.Number, Message: s.Number}), "TopicArn": c.topicARN(t.Name),
@@ -232,7 +234,8 @@ func (c *Call) writeSubscriptions(topics ...topic) {
 	})
 }
 
-// listSubscriptionsByTopic never needs a second page, because of the limit of subscriptions.
+// listSubscriptionsByTopic lists the subscriptions of one topic. It never issues a NextToken, because the
+// maximum number of subscriptions of a topic fits in one page.
 func listSubscriptionsByTopic(c *Call) *wire.Error {
 	if c.Request.NextToken != "" {
 		return errBadToken
@@ -244,7 +247,8 @@ func listSubscriptionsByTopic(c *Call) *wire.Error {
 	return err
 }
 
-// listSubscriptions ends each page with a whole topic, so that its token is a topic's name.
+// listSubscriptions lists the subscriptions of all topics. It never splits a topic's subscriptions across
+// pages, so that the NextToken only has to hold a topic's name.
 func listSubscriptions(c *Call) *wire.Error {
 	var topics []topic
 	count := 0
@@ -254,7 +258,7 @@ func listSubscriptions(c *Call) *wire.Error {
 		}
 		t, err := c.readTopic(listed.Name)
 		switch {
-		case err == errNoTopic: // Another request has just deleted it.
+		case err == errNoTopic: // Another request has just deleted the topic.
 			return false, nil
 		case err != nil:
 			return false, err

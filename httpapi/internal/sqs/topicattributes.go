@@ -36,7 +36,7 @@ var topicSettings = map[string]setting{
 	"ArchivePolicy":     {syntax: noPolicy},
 }
 
-// topicDefaults holds the values of attributes that were never set.
+// topicDefaults holds the default value of each attribute that has one.
 var topicDefaults = map[string]string{
 	attrContentDedup: "false", attrThroughputScope: "Topic", attrMaxSize: strconv.Itoa(defaultTopicMessageBytes),
 	attrFIFOTopic: "false", "SignatureVersion": "1", "TracingConfig": "PassThrough",
@@ -45,7 +45,8 @@ var topicDefaults = map[string]string{
 // feedbackAttribute matches the attributes that configure delivery logs at AWS.
 var feedbackAttribute = regexp.MustCompile(`^(HTTP|Firehose|Lambda|Application|SQS)(SuccessFeedbackRoleArn|FailureFeedbackRoleArn|SuccessFeedbackSampleRate)$`)
 
-// noPolicy is the syntax of a policy for a feature that the server lacks.
+// noPolicy is the syntax of a policy attribute whose feature this server lacks. It accepts only an empty
+// policy.
 var noPolicy = syntax{func(value string) (string, bool) {
 	value = strings.Join(strings.Fields(value), "")
 	return "", value == "" || value == "{}"
@@ -79,8 +80,9 @@ func (m *metadata) set(attributes map[string]string) {
 	maps.DeleteFunc(m.Attributes, func(_, value string) bool { return value == "" })
 }
 
-// firstDifference returns the name of a given attribute that has another value now, or "". An
-// empty value differs from nothing, because clients send it for attributes that they leave unset.
+// firstDifference returns the name of the first attribute whose value in the map given differs from its
+// current value, or "" if there is none. It ignores empty values in that map, because clients send them
+// for attributes that they leave unset.
 func firstDifference(given, current map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		now := cmp.Or(current[name], topicDefaults[name])
@@ -122,7 +124,7 @@ func (c *Call) attributesOfTopic(t topic) map[string]string {
 	all := map[string]string{
 		"TopicArn": arn, "Owner": owner, "DisplayName": "",
 		"SubscriptionsConfirmed": strconv.Itoa(len(visibleSubscriptions(t))), "SubscriptionsPending": "0", "SubscriptionsDeleted": "0",
-		// Terraform waits until a topic has a policy with a valid principal.
+		// A default policy is reported because Terraform waits until a topic has a policy with a valid principal.
 		"Policy": fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":%q},"Action":"SNS:Publish","Resource":%q}]}`, owner, arn),
 	}
 	maps.Copy(all, t.meta.Attributes)

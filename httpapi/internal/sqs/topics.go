@@ -11,7 +11,7 @@ import (
 // topic is a native topic with its decoded metadata.
 type topic struct {
 	*fsm.TopicStats
-	meta *metadata // Other calls share it, so change only a clone.
+	meta *metadata // shared with other calls; clone it before changing it
 }
 
 func (c *Call) topicOf(a *fsm.Answer) topic {
@@ -28,9 +28,9 @@ func (c *Call) readTopic(name string) (topic, *wire.Error) {
 	return c.topicOf(&answer), nil
 }
 
-// changeTopic reads the call's topic and proposes the command that decide returns for it, if any.
-// It starts again if another request changed the topic in between. decide gets the zero topic if
-// none exists.
+// changeTopic reads the call's topic and passes it to the function decide, which gets the zero value if
+// the topic does not exist. If decide returns a command, changeTopic proposes it. If another request has
+// changed the topic in the meantime, changeTopic starts over.
 func (c *Call) changeTopic(decide func(t topic) (*fsm.Command, *wire.Error)) (fsm.Result, *wire.Error) {
 	for c.hasTime() {
 		t, err := c.readTopic(c.Topic)
@@ -123,9 +123,9 @@ func deleteTopic(c *Call) *wire.Error {
 // snsPage is the number of topics or subscriptions in one response.
 const snsPage = 100
 
-// eachTopic calls visit for the topics after the request's NextToken that have valid SNS names. If
-// visit reports that the page is full, eachTopic returns a token that starts the next page with
-// that topic.
+// eachTopic calls the function visit for each topic that has a valid SNS name, starting at the request's
+// NextToken. If visit reports that the page is full, eachTopic stops and returns a token for the next
+// page. The next page starts with the topic that did not fit.
 func (c *Call) eachTopic(visit func(*fsm.TopicStats) (full bool, err *wire.Error)) (nextToken string, err *wire.Error) {
 	query := fsm.Query{Kind: fsm.QueryTopics, Limit: snsPage + 1}
 	if query.After, err = c.pageStart(fsm.ValidTopicName); err != nil {
@@ -180,7 +180,8 @@ func addTopicTags(to *metadata, tags []wire.Pair) *wire.Error {
 	return err
 }
 
-// asTaggedResource gives a missing topic the error code that the tag actions have for it.
+// asTaggedResource converts a missing-topic error to the error code that the tag actions use for a missing
+// topic.
 func asTaggedResource(err *wire.Error) *wire.Error {
 	if err != nil && err.Kind == wire.NotFound {
 		return &wire.Error{Kind: wire.TaggedResourceNotFound, Message: err.Message}

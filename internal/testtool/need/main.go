@@ -1,11 +1,11 @@
-// Need asks for tools on behalf of a shell or Python test. Run it in the repository's root:
+// The need command provides tools to shell and Python tests. Run it in the repository's root:
 //
 //	go run ./internal/testtool/need TOOL... -- COMMAND...
 //	go run ./internal/testtool/need TOOL...
 //
-// The first form runs the command, with the tools in PATH. The second prints each tool's path. If
-// a tool is unavailable, both forms record a skipped test in out/test/skipped.txt, print the reason
-// to standard error and nothing to standard output, and succeed.
+// The first form runs the command, with the tools in PATH. The second form prints each tool's path. If a
+// tool is unavailable, both forms record a skipped test in out/test/skipped.txt and exit successfully. In
+// that case they print the reason to standard error, and nothing to standard output.
 package main
 
 import (

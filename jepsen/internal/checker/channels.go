@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is a lower bound on how long a claim lasts after its node dies. It is less than
-// the margin that a channel adds to its timeout.
+// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after the
+// claiming node dies. It is less than the margin that a channel adds to its timeout.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.

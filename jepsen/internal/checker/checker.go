@@ -55,7 +55,8 @@ func (r *report) add(rule, text string, ops ...*history.Op) {
 	r.Violations = append(r.Violations, v)
 }
 
-// checker is one set of rules, and the name of what it counts.
+// checker is a named set of rules. Its "what" field names the kind of item that it counts, such as
+// "messages".
 type checker struct {
 	name, what string
 	check      func(*index, *report)

@@ -20,7 +20,7 @@ func (l *ledger) checkGroups(r *report) {
 	}
 	for _, group := range inOrder(groups) {
 		slices.SortFunc(group, func(a, b *stay) int { return cmp.Compare(messageNumber(a.id), messageNumber(b.id)) })
-		var stored []*grant // the last lease of each predecessor, in the order in which they ended
+		var stored []*grant // the last lease of each predecessor, sorted by the time at which the lease ended
 		for _, s := range group {
 			for _, g := range s.grants {
 				r.Checked++
@@ -57,8 +57,8 @@ func (l *ledger) checkPredecessors(r *report, g *grant, predecessors []*grant) {
 	}
 }
 
-// checkPrefixes verifies that the accepted items of a group in a send-batch form a prefix and
-// are stored in their order.
+// checkPrefixes verifies, for each group in a send-batch, that no item is accepted after an earlier item
+// was rejected. It also verifies that the accepted items are stored in the order of the batch.
 func (l *ledger) checkPrefixes(r *report) {
 	type batchGroup struct {
 		batch int64

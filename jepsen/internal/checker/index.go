@@ -106,8 +106,8 @@ func newIndex(h *history.History) *index {
 	return x
 }
 
-// setExistsBy computes existsBy for each message. A message must have been appended before the
-// first response that names either it or a later message of its queue.
+// setExistsBy computes the existsBy field of each message. A message must have been appended before the
+// first response that names that message or a later message of the same queue.
 func (x *index) setExistsBy() {
 	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {

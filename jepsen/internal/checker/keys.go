@@ -24,8 +24,8 @@ type claimed struct {
 	by int64 // a time by which the message had certainly been appended
 }
 
-// checkKeys verifies that each deduplication key appends at most one message per window, and
-// that every duplicate response names that message.
+// checkKeys verifies that at most one message is appended for each deduplication key within one
+// deduplication window. It also verifies that every response to a duplicate send names that message.
 func checkKeys(x *index, r *report) {
 	r.Checked = len(x.orderKeys)
 	for _, name := range x.orderKeys {
@@ -67,8 +67,8 @@ func (x *index) claims(k *key) []claimed {
 	return list
 }
 
-// checkTwice verifies that a second message with the same key was appended only after the first
-// one's window had ended or the window setting had changed.
+// checkTwice examines two messages, a and b, that were appended under the same key. It verifies that b was
+// appended only after the deduplication window of a had ended or the window setting had changed.
 func checkTwice(x *index, r *report, k *key, a, b claimed) {
 	q := x.queue(k.name.queue)
 	if a.m.generation != b.m.generation || q.mayBeCleared(a.op.Start, b.by) {
@@ -95,9 +95,9 @@ const (
 	clears
 )
 
-// effect returns the effect of an update on the remembered keys. It compares the new window
-// with the one that the same client read just before. The result is mayClear if another update
-// may have changed the window in between.
+// effect returns the effect of the queue update o on the remembered deduplication keys. It compares the
+// window that o sets with the window that the same client read just before. The result is mayClear if
+// another update may have changed the window between that read and o.
 func (q *queue) effect(o *history.Op) int {
 	if o.Settings == nil || o.Settings.DedupWindowSeconds == nil {
 		return keeps
@@ -170,9 +170,10 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 
 // windowStart returns the latest time at which the deduplication window of a key may have started.
 //
-// The window normally starts when the key is claimed. After an outage, however, the leader restarts
-// the windows of the entries that were in flight, because their clients may have got no response. A
-// key is not affected if a clearly later entry reached the log before any fault began.
+// The window normally starts when the key is claimed. After an outage, however, the leader restarts the
+// windows of the entries that were in flight, because their clients may have received no response. The
+// key's entry was certainly not in flight if, before any fault began, the log got another entry that is
+// more than maxOverlap newer.
 func (x *index) windowStart(claimed int64, hit *history.Op) int64 {
 	next := hit.End
 	for _, o := range x.h.Ops {
@@ -217,7 +218,8 @@ func checkInFlight(r *report, k *key, refused *history.Op) {
 	r.add("stuck-in-flight", fmt.Sprintf("the key %q was reported as in flight, but no send with it can have been in progress", k.name.key), last, refused)
 }
 
-// firstOf returns the first few operations that precede last, followed by last.
+// firstOf selects the operations to cite in a violation. It returns the first few operations of the list
+// that precede the operation last, followed by last itself.
 func firstOf(before []*history.Op, last *history.Op) []*history.Op {
 	const few = 6
 	var list []*history.Op

@@ -46,8 +46,8 @@ func (m *message) deliveredBefore(j int) *lease {
 func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	until, by := never, (*history.Op)(nil)
 	expires := l.expires
-	// final is a removal with an unknown outcome. After it, the message is either gone or still
-	// leased.
+	// The variable final holds the first removal whose outcome is unknown. After such a removal, the message
+	// is either gone or still leased.
 	var final *history.Op
 	for _, o := range l.settles {
 		switch {
@@ -165,9 +165,9 @@ func (m *message) mayBeRecovered(after, before int64) bool {
 // recvGrace is how long an abandoned receive may still be granted a lease.
 const recvGrace = int64(20 * time.Second)
 
-// checkRetries verifies that the retry count grew between two consecutive deliveries by the
-// amount that the end of the first lease implies. It allows for further deliveries in between
-// whose responses were lost.
+// checkRetries verifies the retry counts of two consecutive deliveries, a and b. The increase must match
+// the way in which lease a ended. A larger increase is allowed if there may have been further deliveries
+// in between whose responses were lost.
 func checkRetries(x *index, r *report, a, b *lease) {
 	q := x.queue(a.message.queue)
 	if b.granted == 0 || a.message.mayBeRecovered(a.recv.Start, b.recv.End) {

@@ -10,10 +10,11 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// ledger indexes the history of a retry-safe workload. Its clients repeat each request until
-// they know the outcome, so the rules over it can demand exact counts.
+// ledger indexes the history of a retry-safe workload. In such a workload, clients repeat each request
+// until they know the outcome, so the checkers can demand exact counts.
 //
-// A payload identifies a message across moves. Each stay in a queue has its own message id.
+// A message gets a new message id in each queue that it is moved to, so the ledger identifies it across
+// queues by its payload.
 type ledger struct {
 	*index
 	settings map[string]*history.Settings // keyed by queue
@@ -123,9 +124,10 @@ func (l *ledger) addSettlement(g *grant, o *history.Op) {
 	}
 }
 
-// addUnseen records a receive that may have leased messages which no client saw. That is possible
-// if one of its responses was lost and no other returned messages, because the leases may have
-// expired before the client repeated the request.
+// addUnseen takes the attempts of one receive, and records the period in which the receive may have held
+// leases that no client saw. Such leases are possible if the response to one attempt was lost and no other
+// attempt returned messages. The lost attempt may then have been granted leases that expired before the
+// client repeated the request.
 func (l *ledger) addUnseen(attempts []*history.Op) {
 	if !slices.ContainsFunc(attempts, isUnknown) || slices.ContainsFunc(attempts, func(o *history.Op) bool { return len(o.Deliveries) > 0 }) {
 		return
@@ -142,7 +144,7 @@ func (l *ledger) addUnseen(attempts []*history.Op) {
 	l.unseen[attempts[0].Queue] = append(l.unseen[attempts[0].Queue], s)
 }
 
-// unseenLeases returns the maximum number of leases that a message of the queue can have had
+// unseenLeases returns an upper bound on the number of leases that one message of the queue may have had
 // during the period without any client seeing them.
 func (l *ledger) unseenLeases(queue string, during span) (n int) {
 	for _, s := range l.unseen[queue] {

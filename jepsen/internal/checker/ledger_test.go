@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// safeStory is a correct history of a retry-safe workload, which each test then alters. A
-// batch sends g.1 and g.2 to the group g. The first is nacked, fails and is dead-lettered.
-// The second is acked after a lost response.
+// safeStory is a correct history of a retry-safe workload, which each test then alters. One batch sends
+// the messages g.1 and g.2 to the group g. The message g.1 is nacked, fails and is dead-lettered. The
+// message g.2 is acked after a lost response.
 type safeStory struct {
 	*story
 	send1, send2, first, replay, nack, spent, second, fail, next, ack, dead, deadAck, totals *history.Op

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// searchOps is the maximum number of operations in a history that is searched.
+	// searchOps limits the length of a history. The search skips a history with more operations.
 	searchOps = 20_000
 	// searchTime is the timeout of the search.
 	searchTime = 20 * time.Second
-	// searchKeyOps is the maximum number of operations on a key that is searched.
+	// searchKeyOps limits the operations on one key. The search skips a key with more operations.
 	searchKeyOps = 60
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// place is a command and the index of its log entry.
+// place is the position of a command in the log. It holds the command and the index of its log entry.
 type place struct {
 	index   uint64
 	command *history.LogCommand
@@ -32,7 +32,7 @@ type logs struct {
 	appends   map[string]place   // keyed by message id
 	oldest    map[string]int     // the lowest message number in the logs, keyed by queue number
 	complete  bool               // whether some log starts at entry 1
-	received  map[string]uint64  // the last entry whose message was received, keyed by queue number
+	received  map[string]uint64  // by queue number, the index of the last log entry whose message was received
 }
 
 // checkLog compares the responses that clients received with the nodes' logs. Both come from
@@ -142,8 +142,8 @@ func splitID(id string) (queue string, number int) {
 	return queue, number
 }
 
-// mayPredateLogs reports whether the message may have been appended before the first entry of
-// the logs. It relies on a queue numbering its messages in order.
+// mayPredateLogs reports whether the message may have been appended before the first entry of the logs. It
+// relies on the fact that a queue numbers its messages in increasing order.
 func (l *logs) mayPredateLogs(id string) bool {
 	queue, number := splitID(id)
 	oldest, ok := l.oldest[queue]

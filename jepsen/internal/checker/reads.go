@@ -7,9 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkReads verifies that a default read reflects every operation that completed before the
-// read began. It also verifies that stale reads from different nodes agree at the same log
-// index.
+// checkReads verifies that a linearizable read, which is the default, reflects every operation that
+// completed before the read began. It also verifies that stale reads from different nodes agree at the
+// same log index.
 func checkReads(x *index, r *report) {
 	byQueue := map[string][]*history.Op{}
 	for _, o := range x.h.Ops {
@@ -142,7 +142,8 @@ func (c counters) count(x *index, o *history.Op) {
 	case history.Release:
 		file(source, released, sure)
 	case history.Recv:
-		// The server releases a message that it granted to a client that has disconnected.
+		// A receive with an unknown outcome may cause a release, because the server releases a message that it
+		// granted to a disconnected client.
 		if !sure {
 			file(source, released, false)
 		}
@@ -151,16 +152,16 @@ func (c counters) count(x *index, o *history.Op) {
 	}
 }
 
-// countSend counts a send, unless it was a duplicate or its outcome is unknown and its payload
-// was never seen.
+// countSend counts a send that may have appended a message. It skips duplicates. It also skips a send with
+// an unknown outcome if the queues were drained and its payload was never seen.
 func (c counters) countSend(x *index, o *history.Op, file func(string, int, bool)) {
 	if o.Status == 201 || o.Outcome == history.Unknown && (len(x.attempts[o.Payload].found) > 0 || !x.drained) {
 		file(o.Queue, added, o.Status == 201)
 	}
 }
 
-// check verifies each read of a queue's totals against the operations that had completed or
-// started by the time of that read.
+// check verifies each read of a queue's totals. A total must count at least the operations that certainly
+// took effect before the read began, and at most those that may have taken effect before the read ended.
 func (c counters) check(x *index, r *report, queue string, reads []*history.Op) {
 	for which, k := range c.of(queue) {
 		unbounded := which == released && x.mayWithhold()

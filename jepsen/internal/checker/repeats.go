@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkReceiveKeys verifies that a receive key leases messages only once. Each repeated request
-// with that key must return exactly those of its leases that are still live.
+// checkReceiveKeys verifies that messages are leased only once under each receive key. A repeated request
+// with that key must return exactly the original leases that are still live.
 func (l *ledger) checkReceiveKeys(r *report) {
 	replays := 0
 	for _, attempts := range inOrder(l.receives) {
@@ -59,8 +59,8 @@ func (l *ledger) checkReplay(r *report, first, replay *history.Op) {
 	}
 }
 
-// checkReceipts verifies that all attempts of a settlement report the same outcome, and that
-// a lease is settled in only one way. checkTotals verifies that the outcome is true.
+// checkReceipts verifies that all attempts of a settlement report the same outcome, and that a lease is
+// settled in only one way. Whether the reported outcome really happened is left to checkTotals.
 func (l *ledger) checkReceipts(r *report) {
 	for _, g := range inOrder(l.grants) {
 		for _, o := range g.attempts {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// checkExclusive verifies that a message has one live lease at a time, and that all responses with
-// that lease belong to the same receive key.
+// checkExclusive verifies that a message has at most one live lease at a time, and that all responses that
+// return the same lease belong to the same receive key.
 func (l *ledger) checkExclusive(r *report) {
 	r.Checked = len(l.grants)
 	for _, o := range l.h.Ops {
@@ -28,8 +28,8 @@ func (l *ledger) checkExclusive(r *report) {
 	}
 }
 
-// checkRetries verifies delays, backoff, retry counts and reasons. It compares log times
-// only, so clock faults need no tolerance.
+// checkRetries verifies delays, backoff, retry counts and failure reasons. It compares only log times, so
+// it needs no tolerance for clock faults.
 func (l *ledger) checkRetries(r *report) {
 	for _, s := range inOrder(l.stays) {
 		first := s.grants[0]
@@ -73,8 +73,8 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	}
 }
 
-// visibleFrom returns the earliest log time at which the message can be delivered again after
-// the lease.
+// visibleFrom returns the earliest log time at which the message can be delivered again after the lease g
+// has ended.
 func (l *ledger) visibleFrom(g *grant) int64 {
 	ended := g.at
 	if g.settled == nil {

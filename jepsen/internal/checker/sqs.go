@@ -11,12 +11,11 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// sqsLedger indexes the history of an SQS workload. SQS responses have no deadlines, and a
-// delete can succeed without effect, so the ledger approximates:
+// sqsLedger indexes the history of an SQS workload. SQS responses do not report lease deadlines, and a
+// delete can succeed without effect. The ledger therefore makes these approximations:
 //
 //   - A grant has the earliest possible start and expiry times.
-//   - A grant counts as settled from the first request that may have ended it before its
-//     expiry.
+//   - A grant counts as settled by the first request that may have ended it before it expired.
 //   - The receive count determines the order of a message's grants.
 type sqsLedger struct {
 	*ledger
@@ -94,27 +93,28 @@ func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
 	return late
 }
 
-// inTime reports whether the response to a request arrived while the lease was certainly live.
-// A lease that was ended by this request, or by an earlier attempt of it, counts as live.
+// inTime reports whether the response to the request o arrived while the lease g was certainly live. The
+// lease also counts as live if o itself, or an earlier attempt of o, ended it.
 func (l *sqsLedger) inTime(g *grant, o *history.Op) bool {
 	return o.End < g.expires-l.tolerance && (g.settled == nil || g.settled.Kind == o.Kind)
 }
 
-// cloned reports whether two calls sent the payload to a standard queue, which may then store
-// it more than once.
+// cloned reports whether two separate SQS calls, rather than retries of one call, sent the payload to a
+// standard queue. The queue may then store the payload more than once.
 func (l *sqsLedger) cloned(s *sending) bool {
 	return !l.fifo && slices.ContainsFunc(s.attempts[1:], func(o *history.Op) bool { return o.Attempt == 1 })
 }
 
-// checkStored verifies that each call stores its message once, however often it was
-// attempted, and that only a delete after its last delivery removes it.
+// checkStored verifies that each SQS call stores its message only once, however often the call was
+// retried. It also verifies that a message disappears only through a delete that follows the message's
+// last delivery.
 func (l *sqsLedger) checkStored(r *report) {
 	stored := map[string]*history.Op{} // the first operation that named a message, keyed by payload
 	ids := map[string]string{}         // the message ids, keyed by payload
 	names := func(o *history.Op, payload, id string) {
 		s := l.sent[payload]
 		switch first := stored[payload]; {
-		case s == nil: // checkEnvelopes reports a payload that was never sent.
+		case s == nil: // The payload was never sent, which checkEnvelopes reports.
 		case first == nil:
 			stored[payload], ids[payload] = o, id
 			if !slices.ContainsFunc(s.attempts, (*history.Op).Applied) {
@@ -157,8 +157,8 @@ func (l *sqsLedger) checkStored(r *report) {
 	r.Note = fmt.Sprintf("%d sends succeeded at a retry", retried)
 }
 
-// checkLeases verifies that a message is invisible for its whole visibility timeout, that
-// each delivery counts, and that a deleted message stays deleted.
+// checkLeases verifies that a message is invisible for its whole visibility timeout, that each delivery
+// increases the receive count, and that a deleted message stays deleted.
 func (l *sqsLedger) checkLeases(r *report) {
 	r.Checked = len(l.grants)
 	for _, s := range inOrder(l.stays) {
@@ -185,7 +185,8 @@ func (l *sqsLedger) checkLeases(r *report) {
 	}
 }
 
-// checkRedrive verifies that a message is dead-lettered after exactly its allowed receives.
+// checkRedrive verifies that a message is dead-lettered exactly when it has been received the maximum
+// number of times.
 func (l *sqsLedger) checkRedrive(r *report) {
 	for _, g := range inOrder(l.grants) {
 		switch dead, spent := g.MovedFrom != nil, g.Retries >= workload.SQSMaxReceives; {
@@ -199,8 +200,8 @@ func (l *sqsLedger) checkRedrive(r *report) {
 	}
 }
 
-// checkErrors verifies that valid requests get only errors that SDKs retry, or that report an
-// ended lease. It also compares the nodes' statistics.
+// checkErrors verifies that a valid request fails only with an error that SDKs retry, or with an error
+// that says that its lease has ended. It also checks that the nodes' statistics are consistent.
 func (l *sqsLedger) checkErrors(r *report) {
 	for _, o := range l.h.Ops {
 		if o.Stats != nil {

@@ -44,7 +44,7 @@ func (s sqsStory) receive(at int64, id, payload string, count int) *history.Deli
 	return &s.request(at, history.Op{Kind: history.KeyedRecv, Status: 200, PerGroup: 10, LeaseSeconds: 5, Deliveries: []history.Delivery{d}}).Deliveries[0]
 }
 
-// use makes a request with a receipt handle. A renewal is for 8 seconds.
+// use adds a request that uses the receipt handle of d. A renewal asks for 8 seconds.
 func (s sqsStory) use(at int64, d *history.Delivery, kind history.Kind, status int) {
 	s.request(at, history.Op{Kind: kind, Settles: d.Lease, Status: status, LeaseSeconds: 8})
 }
@@ -55,7 +55,7 @@ func (s sqsStory) consume(at int64, id, payload string, count int) *history.Deli
 	return d
 }
 
-// first sends "a" as 1-1 and receives it at 100 ms.
+// first adds a send of the payload "a", which gets the id 1-1, and a receive of that message at 100 ms.
 func (s sqsStory) first() *history.Delivery {
 	s.send(10, "a", 1, 200, "1-1")
 	return s.receive(100, "1-1", "a", 1)

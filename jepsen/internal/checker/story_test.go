@@ -118,7 +118,7 @@ func (s *story) received(start int64, id, payload string) {
 type storyCase struct {
 	name  string
 	build func(*story)
-	want  []string // The first rule must be reported, the others may be, and no further rule may be.
+	want  []string // The checkers must report want[0], may report the other listed rules, and must not report any unlisted rule.
 }
 
 // checkStories runs the checkers on each case and compares the reported violations with the

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// An operation with an unknown outcome excuses only the effects that it could have had.
+// An operation with an unknown outcome may explain only the effects that it could have had. The checkers
+// must still report any other anomaly.
 func TestUnknownOutcomesExcuseOnlyTheirEffects(t *testing.T) {
 	checkStories(t, []storyCase{
 		{"back within its lease after an ack: either it is gone, or it is still held", func(s *story) {

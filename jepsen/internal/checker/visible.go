@@ -134,8 +134,9 @@ func checkOrder(x *index, r *report) {
 	}
 }
 
-// mayWithhold reports whether a leader can have lacked a payload. If no peer supplies it in
-// time, the leader releases the message with a delay and delivers the next one.
+// mayWithhold reports whether the run's configuration allows a leader to lack the payload of a message. If
+// no peer supplies the payload in time, the leader releases the message with a delay and delivers the next
+// message.
 func (x *index) mayWithhold() bool { return x.h.Header.BacklogBytes > 0 }
 
 // checkListingComplete verifies that a listing includes every message that was stored for the

@@ -23,10 +23,10 @@ type outcome struct {
 	LeaseExpiresAt time.Time      `json:"leaseExpiresAt"`
 }
 
-// batch sends one request for several operations, and records each operation separately. An
-// operation gets the outcome of its item, or that of the whole request if the request failed.
-// After a successful receive, operations without a message are not recorded, except for the
-// first.
+// batch sends one request for the operations in list, and records each operation separately. Each
+// operation gets the outcome of its own item. If the whole request failed, every operation gets the
+// request's outcome instead. After a successful receive, only the operations that got a message are
+// recorded. If none got a message, the first operation is recorded to represent the empty receive.
 func (c *Client) batch(ctx context.Context, at Target, list []*history.Op, r request, item func(i int, raw json.RawMessage) error) {
 	for _, o := range list {
 		o.Node = at.Node

@@ -58,7 +58,7 @@ func New(rec *history.Recorder, key string, timeout time.Duration) *Client {
 // Close drops idle connections.
 func (c *Client) Close() { c.HTTP.CloseIdleConnections() }
 
-// Classify returns the outcome that an HTTP status guarantees.
+// Classify returns the outcome that a response with the given HTTP status guarantees.
 func Classify(status int) history.Outcome {
 	switch {
 	case status >= 200 && status <= 299:
@@ -96,8 +96,8 @@ type response struct {
 	body   []byte
 }
 
-// call sends one request, sets the operation's outcome and records the operation. It passes a
-// successful response to parse. If parse fails, the outcome is unknown.
+// call sends one request, sets the outcome of the operation o and records o. It passes a successful
+// response to the function parse. If parse fails, the outcome is unknown.
 func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
 	o.Node = at.Node
 	c.Rec.Begin(o)
@@ -105,7 +105,7 @@ func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, 
 	c.do(ctx, at, o, r, parse)
 }
 
-// do is like call, but does not record the operation.
+// do is like [Client.call], but does not record the operation.
 func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
 	u := at.URL + "/v1/spools/" + Spool + r.path
 	if r.outsideSpool {

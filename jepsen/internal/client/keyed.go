@@ -21,7 +21,8 @@ type KeyedRecvRequest struct {
 	Expect       string
 }
 
-// KeyedRecv receives under a receive key. The whole response is one operation.
+// KeyedRecv sends a receive with a receive key. It records one operation for the whole response, however
+// many messages the response contains.
 func (c *Client) KeyedRecv(ctx context.Context, at Target, client int, r KeyedRecvRequest) *history.Op {
 	o := &history.Op{
 		Client: client, Kind: history.KeyedRecv, Queue: r.Queue, Key: r.Key,

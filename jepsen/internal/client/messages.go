@@ -102,7 +102,7 @@ type Token struct {
 	IssuedBy   int64
 	MessageID  string
 	Queue      string
-	Repeatable bool // whether settlements ask for a receipt
+	Repeatable bool // whether settlements with this token set repeatable=true
 }
 
 // LeaseOf returns the lease from the response to a receive.

@@ -24,8 +24,9 @@ type Attempt struct {
 
 type members = map[string]any
 
-// sqs makes one attempt in the JSON protocol. The operations are the request's entries, and
-// each is recorded with the outcome of the whole request unless parse changes it.
+// sqs makes one attempt of an SQS call in the JSON protocol. The parameter list has one operation for each
+// entry of the request. Each operation is recorded with the outcome of the whole request, unless the
+// function parse gives it a different outcome.
 func (c *Client) sqs(ctx context.Context, at Attempt, action string, body members, list []*history.Op, parse func([]byte) error) {
 	for _, o := range list {
 		o.Client, o.Node, o.Invocation, o.Attempt = at.Client, at.Node, at.Invocation, at.Number
@@ -49,7 +50,7 @@ func (c *Client) sqs(ctx context.Context, at Attempt, action string, body member
 	})
 	batch := strings.HasSuffix(action, "Batch")
 	if batch && whole.Outcome == history.Refused && whole.Status != 0 {
-		whole.Outcome = history.Unknown // Some entries may have taken effect before one failed the whole request.
+		whole.Outcome = history.Unknown // Some entries may have taken effect before a failing entry made the whole request fail.
 	}
 	for _, o := range list {
 		if o.Status = whole.Status; o.Outcome == "" || whole.Outcome != history.OK {
@@ -75,9 +76,9 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 // sqsName returns the name that SQS clients use for a queue. Histories hold the native name.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
-// nativeID converts an SQS MessageId to the form of a native message id. The two numbers in the
-// result differ from the real queue and message numbers by a constant, so the ids still sort in the
-// same order.
+// nativeID converts an SQS MessageId to the form of a native message id. The two numbers in the result
+// differ from the real queue and message numbers by a constant, so the converted ids sort in the same
+// order as the real ids.
 func nativeID(uuid string) (string, error) {
 	digits := strings.ReplaceAll(uuid, "-", "")
 	if len(digits) == 32 && digits[12] == '8' {

@@ -24,7 +24,7 @@ type Claim struct {
 	Service      string // The caller must check that the request is for this service.
 	SessionToken string
 
-	scope         string // It has the form DATE/REGION/SERVICE/aws4_request.
+	scope         string // DATE/REGION/SERVICE/aws4_request
 	time          string
 	signedHeaders string
 	signature     string

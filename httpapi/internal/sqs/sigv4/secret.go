@@ -13,8 +13,8 @@ import (
 
 const accessKeyIDLength = 24
 
-// DeriveID returns the access key id of the API key with this digest. The id travels in the
-// clear, so it reveals nothing about the digest.
+// DeriveID returns the access key id of the API key with this digest. The id is sent in clear text, so it
+// is derived with an HMAC and reveals nothing about the digest.
 func DeriveID(master []byte, digest [sha256.Size]byte) string {
 	return base32.StdEncoding.EncodeToString(sign(master, "id"+string(digest[:])))[:accessKeyIDLength]
 }
@@ -33,8 +33,8 @@ func sign(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// Secret is a secret access key that caches, for each service, the signing key of its last valid
-// request. It is safe for concurrent use.
+// Secret is a secret access key. For each service, it caches the signing key of the last valid request. It
+// is safe for concurrent use.
 type Secret struct {
 	text string
 	last [len(services)]atomic.Pointer[signingKey]
@@ -49,7 +49,8 @@ type signingKey struct {
 	macs  sync.Pool
 }
 
-// signingKey returns last if that has the scope, and derives a new key otherwise.
+// signingKey returns the signing key for a credential scope. The parameter last is the cached key, which
+// is reused if it has the same scope.
 func (s *Secret) signingKey(last *signingKey, scope string) *signingKey {
 	if last != nil && last.scope == scope {
 		return last

@@ -25,8 +25,8 @@ const (
 	maxSignedHeaders = 64
 )
 
-// Check makes the checks that need neither the secret nor the body: the time, the scope, and
-// that the essential headers are signed.
+// Check performs the checks that need neither the secret nor the body. It validates the request time and
+// the credential scope, and checks that the essential headers are signed.
 func (c *Claim) Check(r *http.Request, now time.Time) error {
 	signedAt, err := time.Parse(timeLayout, c.time)
 	if err != nil {
@@ -139,8 +139,8 @@ func appendQuery(b []byte, query string) []byte {
 	return b
 }
 
-// reescape returns the canonical encoding of a part of a query. A malformed part is left
-// unchanged, so that it equals the encoding of no other.
+// reescape returns the canonical encoding of a query parameter's name or value. It returns malformed input
+// unchanged, so that the result cannot equal the canonical encoding of any valid input.
 func reescape(encoded string) string {
 	text, err := url.QueryUnescape(encoded)
 	if err != nil {
@@ -168,7 +168,8 @@ var Headers = []string{
 	"X-Amz-Target", "X-Amz-User-Agent", "X-Amzn-Query-Mode",
 }
 
-// canonicalNames saves an allocation for each of those headers.
+// canonicalNames maps the lowercase form of each name in [Headers] to its canonical form. Looking a name
+// up here avoids the allocation of canonicalizing it.
 var canonicalNames = func() map[string]string {
 	names := make(map[string]string)
 	for _, name := range Headers {
@@ -177,7 +178,8 @@ var canonicalNames = func() map[string]string {
 	return names
 }()
 
-// appendHeader appends a header's values. net/http keeps some headers outside of r.Header.
+// appendHeader appends the values of the named header to b. It also handles the headers that net/http
+// stores outside of r.Header.
 func appendHeader(b []byte, r *http.Request, name string) []byte {
 	switch name {
 	case "host":

@@ -8,10 +8,10 @@ import (
 
 // Kind is one of the API's errors. Clients select their exception types by Shape or by Code.
 type Kind struct {
-	Shape   string // This is the name in the JSON protocol.
-	Code    string // This is the name in the query protocol.
+	Shape   string // the error's name in the JSON protocol
+	Code    string // the error's name in the query protocol
 	Status  int
-	Outcome string // Metrics and logs use this label. If /v1 has the same error, the labels are equal.
+	Outcome string // the label in metrics and logs; it equals the label of the same error in /v1, if there is one
 }
 
 const legacy = "AWS.SimpleQueueService."
@@ -96,10 +96,12 @@ func (k *Kind) Retried() bool {
 	return !k.SenderFault() || k.Code == RequestThrottled.Code || k.Code == throttling.Code
 }
 
-// retryAfterMs spreads an SDK's three attempts over enough time for an election.
+// retryAfterMs is the value of the X-Amz-Retry-After header. With this pause between them, an SDK's three
+// attempts span enough time for a leader election.
 const retryAfterMs = "1000"
 
-// Encode adds the error's headers and returns its body. Call it on the result of [Error.In].
+// Encode adds the error's response headers to header, and returns the response body. The caller must first
+// convert the error for the protocol p with [Error.In].
 func (e *Error) Encode(p Protocol, header http.Header, requestID string) []byte {
 	fault := "Receiver"
 	if e.SenderFault() {

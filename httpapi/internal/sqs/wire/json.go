@@ -18,11 +18,12 @@ func (d *decoder) decodeJSON(r *Request, body []byte) {
 	}
 }
 
-// jsonValue is valid JSON.
+// jsonValue is the raw text of a JSON value that is known to be valid.
 type jsonValue string
 
-// notText stands for a string that is not Unicode text, such as half of a surrogate pair.
-// It is invalid UTF-8, so each member rejects it with its own error.
+// notText replaces a JSON string that is not valid Unicode, such as half of a surrogate pair. The
+// replacement is invalid UTF-8, so the later validation of the request member rejects it with an error
+// that is specific to that member.
 const notText = "\xff"
 
 func (v jsonValue) text() (string, bool) {

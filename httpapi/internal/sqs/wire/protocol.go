@@ -13,8 +13,8 @@ const (
 	Query       Protocol = iota // The request is a form, and the response is XML.
 	QueryAsJSON                 // The request is a form, and the response is JSON with the structure of that XML.
 	JSON                        // The request and the response are in AWS JSON 1.0.
-	SNSQuery                    // This is Query with the namespace, the lists and the error codes of SNS.
-	STSQuery                    // This is Query with the namespace of STS.
+	SNSQuery                    // This is a variant of Query with the XML namespace, list format and error codes of SNS.
+	STSQuery                    // This is a variant of Query with the XML namespace of STS.
 )
 
 func (p Protocol) isXML() bool { return p != JSON && p != QueryAsJSON }
@@ -65,8 +65,9 @@ func (p Protocol) ContentType() string {
 	return "text/xml"
 }
 
-// Target returns the action that a JSON request names in its header, or "" if there is none.
-// A target of another service is returned whole, and so matches no action.
+// Target returns the action that a JSON request names in its X-Amz-Target header, or "" if there is none.
+// If the header names another service, the result includes the whole header value, so that it matches no
+// action.
 func Target(r *http.Request) string {
 	target := r.Header.Get(HeaderTarget)
 	if action, ok := strings.CutPrefix(target, targetPrefix); ok || target == "" {

@@ -55,8 +55,9 @@ func (d *decoder) decodeForm(r *Request, query string, body []byte, onlyInSQS fu
 	})
 }
 
-// form is the parameters below a dotted prefix, with that prefix removed from their keys. A
-// string is a form whose only key is empty.
+// form holds the query-protocol parameters whose dotted keys share a prefix, with that prefix removed. For
+// example, the form for "Tag.1" holds the parameter "Tag.1.Key" under the key "Key". A plain string value
+// is therefore a form whose only key is empty.
 type form []Pair
 
 // split groups the parameters by the first segment of their keys.
@@ -69,7 +70,8 @@ func (f form) split() map[string]form {
 	return groups
 }
 
-// text accepts a repeated parameter only if its values agree.
+// text returns the form's value as a plain string. It accepts a repeated parameter only if all its values
+// are equal.
 func (f form) text() (string, bool) {
 	if len(f) == 0 {
 		return "", true
@@ -94,9 +96,11 @@ func (f form) members(each func(string, value)) bool {
 	return groups[""] == nil
 }
 
-// list returns the items in the order of their numbers. AWS also accepts one item without a
-// number, and SDKs write an empty list as its name with an empty value. SNS puts the word "member"
-// or "entry" before each number.
+// list returns the items of a list, sorted by the numbers in their keys. It accepts three variations:
+//
+//   - A single item may have no number, which AWS also accepts.
+//   - SDKs write an empty list as the list's name with an empty value.
+//   - SNS clients put the word "member" or "entry" before each number.
 func (f form) list() []form {
 	byNumber := make(map[uint64]form)
 	for _, p := range f {
@@ -124,8 +128,9 @@ func (f form) items(each func(value)) bool {
 	return true
 }
 
-// pairs reads a list whose items have a Value and a Name, or for tags a Key. The attributes of
-// topics and subscriptions have a key and a value, in lower case.
+// pairs reads a map that is encoded as a list of items. An item normally has the members Name and Value. A
+// tag has Key and Value instead, and an attribute of a topic or subscription has key and value in lower
+// case.
 func (f form) pairs(each func(string, value)) bool {
 	for _, item := range f.list() {
 		parts := item.split()

@@ -9,15 +9,16 @@ import (
 // MaxBatchEntries is the largest number of entries in a batch.
 const MaxBatchEntries = 10
 
-// maxItems bounds the list and map items of one request. A valid one has a few hundred at most.
+// maxItems limits the total number of list and map items in one request. A valid request has a few hundred
+// at most.
 const maxItems = 2000
 
 // Request holds the members of all actions. Its strings may share the memory of the body, and
 // need not be valid UTF-8.
 type Request struct {
 	Action  string
-	Service Service // The parameter Version selects it.
-	Entry           // These are the members that a single request shares with a batch entry.
+	Service Service // selected by the Version parameter
+	Entry           // the members that a single request has in common with a batch entry
 	TopicMembers
 
 	QueueURL               string
@@ -27,7 +28,7 @@ type Request struct {
 	NextToken              string
 	MaxResults             Optional[int]
 	Attributes             []Pair
-	AttributeNames         []string // This also holds the MessageSystemAttributeNames.
+	AttributeNames         []string // also holds the MessageSystemAttributeNames
 	Tags                   []Pair
 	TagKeys                []string
 	Entries                []Entry
@@ -84,8 +85,9 @@ type Attribute struct {
 	HasList     bool // The attribute has StringListValues or BinaryListValues.
 }
 
-// Decode reads a request. After an error, Action is still set if it could be read. If onlyInSQS
-// accepts the action, the request is for SQS whatever its Version is.
+// Decode parses a request into r. After an error, r.Action is still set if it could be read. The request's
+// Version parameter normally selects the service. If onlyInSQS returns true for the action, the service is
+// SQS regardless of Version.
 func (r *Request) Decode(p Protocol, from *http.Request, body []byte, onlyInSQS func(action string) bool) *Error {
 	d := decoder{protocol: p}
 	if p == JSON {
@@ -97,10 +99,11 @@ func (r *Request) Decode(p Protocol, from *http.Request, body []byte, onlyInSQS 
 	return d.err
 }
 
-// value is a member of a request in either protocol. Methods report false if it has another type.
+// value is a member of a request in either protocol. Each method reads the member as one type, and reports
+// false if the member has a different type.
 type value interface {
 	text() (string, bool)
-	scalar() (string, bool) // It returns the text of a string, a number or a boolean.
+	scalar() (string, bool) // returns the text of a string, a number or a boolean
 	integer() (int, bool)
 	members(each func(name string, v value)) bool
 	items(each func(v value)) bool
@@ -110,11 +113,12 @@ type value interface {
 // decoder assigns values to members, and keeps the first error.
 type decoder struct {
 	protocol Protocol
-	count    int // This counts the items of all lists and maps so far.
+	count    int // the total number of list and map items so far
 	err      *Error
 }
 
-// request assigns one member. Lists and maps have a singular name in the query protocol.
+// request decodes the named member of an SQS request into r. A list or map has two accepted names, because
+// the query protocol uses the singular.
 func (d *decoder) request(r *Request, name string, v value) {
 	switch name {
 	case "QueueUrl":

@@ -29,19 +29,20 @@ type Response struct {
 	b        []byte
 }
 
-// Name holds the names of a list or map.
+// Name holds the names that a list or map has in the different protocols.
 type Name struct {
-	JSON    string // This is the name in [JSON], and the only one that [SNSQuery] uses.
-	Element string // [Query] repeats this element for each item.
-	AsJSON  string // This is the name in [QueryAsJSON], if it differs from Element.
-	Key     string // In [Query], this element holds the key of a map's item.
+	JSON    string // the name in the [JSON] protocol; [SNSQuery] uses this name too, and no other field
+	Element string // the element that the [Query] protocol repeats for each item
+	AsJSON  string // the name in the [QueryAsJSON] protocol, if it differs from Element
+	Key     string // the element that holds the key of a map item in the [Query] protocol
 }
 
-// Begin starts the response. The query protocol has no result element unless result is set.
+// Begin starts the response. In the query protocol, the response has a result element only if the
+// parameter result is true.
 func (w *Response) Begin(p Protocol, action string, result bool) {
 	*w = Response{protocol: p, action: action, result: result}
 	if p == JSON {
-		return // Grow or the first member allocates the buffer.
+		return // The buffer is allocated later, by Grow or when the first member is written.
 	}
 	w.openRoot(action)
 	if result {
@@ -134,7 +135,7 @@ func (w *Response) Texts(name Name, texts []string) {
 	})
 }
 
-// Objects writes a list of n objects, whose members item writes.
+// Objects writes a list of n objects. It calls the function item to write the members of each object.
 func (w *Response) Objects(name Name, n int, item func(i int)) {
 	if w.protocol == SNSQuery {
 		w.wrapped(name.JSON, "member", n, item)
@@ -268,7 +269,8 @@ func (w *Response) closeRoot(name string) []byte {
 	return w.b
 }
 
-// xmlSpecial includes the carriage return, which XML parsers would turn into a line feed.
+// xmlSpecial lists the characters that must be escaped in XML text. It includes the carriage return,
+// because XML parsers would turn an unescaped one into a line feed.
 const xmlSpecial = "&<>\r"
 
 // appendXMLText escapes text.
@@ -293,8 +295,8 @@ func appendXMLText(b []byte, text string) []byte {
 	}
 }
 
-// ValidText reports whether both protocols can carry a string, which must consist of the
-// characters of XML 1.0.
+// ValidText reports whether both protocols can carry a string. They can if it contains only characters
+// that XML 1.0 allows.
 func ValidText(text string) bool {
 	for i := 0; i < len(text); {
 		c := text[i]

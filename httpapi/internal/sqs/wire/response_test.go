@@ -79,7 +79,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// FuzzText checks that valid text, and any text once it is quoted, survives both encodings.
+// FuzzText checks that valid text survives both encodings unchanged. It checks the same for arbitrary text
+// that has passed through [Quote].
 func FuzzText(f *testing.F) {
 	for _, seed := range []string{"a\r\n\tb", `<&>"\]]>`, "\x00", "\ufffd\U0010ffff", "\uffff", "\xed\xa0\x80"} {
 		f.Add(seed)

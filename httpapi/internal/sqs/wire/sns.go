@@ -15,7 +15,7 @@ const (
 // String returns the name that the service has in signatures and ARNs.
 func (s Service) String() string { return [...]string{SQS: "sqs", SNS: "sns", STS: "sts"}[s] }
 
-// ServiceNamed returns SQS for an unknown name.
+// ServiceNamed returns the service with the given name, or SQS if the name is unknown.
 func ServiceNamed(name string) Service {
 	for _, s := range [...]Service{SNS, STS} {
 		if s.String() == name {
@@ -39,13 +39,13 @@ func (p Protocol) For(s Service) Protocol {
 // TopicMembers holds the members that only the actions of SNS have.
 type TopicMembers struct {
 	TopicName            string
-	TopicArn             string // This also holds a ResourceArn.
+	TopicArn             string // also holds the ResourceArn member
 	TargetArn            string
 	PhoneNumber          string
 	SubscriptionArn      string
 	SubscriptionProtocol string
 	Endpoint             string
-	Attribute            Pair // This holds AttributeName and AttributeValue.
+	Attribute            Pair // the AttributeName and AttributeValue members
 	DataProtectionPolicy string
 }
 
@@ -106,8 +106,8 @@ var (
 	throttling                = &Kind{"", "Throttling", 400, "spool_full"}
 )
 
-// In returns the error as a protocol reports it. The checks that SNS shares with SQS return the
-// errors of SQS, and SNS has other codes for some of them.
+// In returns the error in the form that the protocol p uses. Validation code that SNS shares with SQS
+// returns SQS errors, so for SNS this method translates their codes to the SNS equivalents.
 func (e *Error) In(p Protocol) *Error {
 	if p != SNSQuery {
 		return e

@@ -145,7 +145,7 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 		return
 	}
 	c := claims[i]
-	if kept := q.window + x.tolerance; hit.Start > c.by+kept && hit.Start > x.windowStart(c.by, hit)+kept {
+	if kept := q.window + x.tolerance; hit.Start > c.by+kept && hit.Start > x.windowStart(c, hit)+kept {
 		r.add("remembered-too-long", fmt.Sprintf("the key %q had expired, but a send was reported as a duplicate of %s", k.name.key, c.m.id), c.op, hit)
 	}
 	for _, later := range claims[i+1:] {
@@ -168,23 +168,32 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	}
 }
 
-// windowStart returns the latest time at which the deduplication window of a key may have started.
+// windowStart returns the latest time at which the deduplication window of the key in c may have started.
 //
 // The window normally starts when the key is claimed. After an outage, however, the leader restarts the
-// windows of the entries that were in flight, because their clients may have received no response. The
-// key's entry was certainly not in flight if, before any fault began, the log got another entry that is
-// more than maxOverlap newer.
-func (x *index) windowStart(claimed int64, hit *history.Op) int64 {
-	next := hit.End
-	for _, o := range x.h.Ops {
-		if o.Start > claimed+maxOverlap+x.tolerance && wroteEntry(o) {
-			next = min(next, o.End)
+// windows of the entries that were in flight, because their clients may have received no response. An
+// outage lasts until the cluster stores an entry again, which can be long after the fault was healed. If
+// another fault follows at once, the leader restarts the same windows again.
+func (x *index) windowStart(c claimed, hit *history.Op) int64 {
+	start := c.by
+	for _, f := range x.faults {
+		if next := x.newerEntryBy(start, hit); f.End > c.op.Start && f.Start < next {
+			start = next
 		}
 	}
-	if slices.ContainsFunc(x.faults, func(f history.Fault) bool { return f.Start < next && f.End > claimed }) {
-		return next
+	return start
+}
+
+// newerEntryBy returns a time by which the log had an entry that is more than maxOverlap newer than start.
+// A later outage cannot restart a window that began at start. The result is at most the end of hit.
+func (x *index) newerEntryBy(start int64, hit *history.Op) int64 {
+	by := hit.End
+	for _, o := range x.h.Ops {
+		if o.Start > start+maxOverlap+x.tolerance && wroteEntry(o) {
+			by = min(by, o.End)
+		}
 	}
-	return claimed
+	return by
 }
 
 // wroteEntry reports whether the request certainly added an entry to the log.

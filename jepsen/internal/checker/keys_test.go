@@ -7,6 +7,28 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
+// hitAfterOutages returns a story in which a keyed send is in flight when the power fails, and its retry at
+// hitMs is reported as a duplicate. The power returns after a second, but the cluster stores nothing until
+// the next of recoveredMs. Each later outage begins right after the previous recovery.
+func hitAfterOutages(hitMs int64, recoveredMs ...int64) func(*story) {
+	return func(s *story) {
+		s.send(10, 40, "k", "p1", 0, "").Queue = "short"
+		failedMs := int64(30)
+		for i, atMs := range recoveredMs {
+			s.h.Faults = append(s.h.Faults, history.Fault{Name: "power-all", Start: ms(failedMs), End: ms(failedMs + 1000)})
+			s.send(atMs, atMs+10, fmt.Sprint("other", i), fmt.Sprint("p", i+2), 201, fmt.Sprint("1-", i+2)).Queue = "short"
+			failedMs = atMs + 20
+		}
+		s.send(hitMs, hitMs+10, "k", "retry", 200, "1-1").Queue = "short"
+		for n := range int64(len(recoveredMs) + 1) {
+			atMs := hitMs + 100*(n+1)
+			got := s.recv(atMs, atMs+10, fmt.Sprint("1-", n+1), fmt.Sprint("p", n+1))
+			got.Queue = "short"
+			s.settle(atMs+20, atMs+30, got, history.Ack, 204)
+		}
+	}
+}
+
 func TestKeyStories(t *testing.T) {
 	checkStories(t, []storyCase{
 		{"a retry is a hit", func(s *story) {
@@ -59,6 +81,10 @@ func TestKeyStories(t *testing.T) {
 				s.settle(int64(3220+100*i), int64(3230+100*i), s.h.Ops[len(s.h.Ops)-1], history.Ack, 204)
 			}
 		}, []string{"keys/remembered-too-long"}},
+		{"a hit in a window that began after a slow restart", hitAfterOutages(9000, 7000), nil},
+		{"a hit after a window that began after a slow restart", hitAfterOutages(10100, 7000), []string{"keys/remembered-too-long"}},
+		{"a hit in a window that two outages prolonged", hitAfterOutages(16000, 7000, 14000), nil},
+		{"a hit after a window that two outages prolonged", hitAfterOutages(17100, 7000, 14000), []string{"keys/remembered-too-long"}},
 		{"a duplicate of nothing", func(s *story) {
 			s.send(10, 20, "k", "a", 0, "")
 			s.send(30, 40, "k", "b", 200, "1-1")

@@ -47,9 +47,9 @@ func (in *Intake) Reclaim(index uint64) {
 	}
 }
 
-// Reclaim frees the disk space of the payloads in f that the state later no longer needs. A node calls it
-// if its disk is too full to write the snapshot that would release the files. The later argument must not
-// be older than the snapshot that refers to f.
+// Reclaim frees the disk space of the payloads in f that a later state no longer needs. A node calls it if
+// its disk is too full to write the snapshot that would release the files. The image of the later state
+// must not be older than the snapshot that refers to f.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {

@@ -20,7 +20,7 @@ func TestTidy(t *testing.T) {
 	if err := s.Relieve(m); err != nil {
 		t.Fatal(err)
 	}
-	const every = 20 // one in this many messages survives, so that every fsm.Run keeps a survivor
+	const every = 20 // one in this many messages is left unacked, so that no fsm.Run of payloads becomes empty
 	for i := 0; ; i++ {
 		r := m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: m.NowMs(), Commands: []fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}}})[0]
 		if r.Code == fsm.CodeEmpty {
@@ -61,7 +61,7 @@ func TestTidy(t *testing.T) {
 		}
 		return bytes
 	}
-	from = fsm.PlaceReader{} // The reader holds a reference to a file.
+	from = fsm.PlaceReader{} // Drop the reader's reference to a file, so that the file can be removed.
 	deadline := time.Now().Add(30 * time.Second)
 	for ; taken() > 2*int64(placed); runtime.GC() { // Garbage collection removes unused files.
 		if time.Now().After(deadline) {
@@ -71,7 +71,8 @@ func TestTidy(t *testing.T) {
 	runtime.KeepAlive(m)
 }
 
-// interleaved returns a machine whose files are 40% live, because a second queue was deleted.
+// interleaved returns a machine in whose payload files only 40% of the bytes are still needed. The rest
+// belonged to a second queue, which was deleted.
 func interleaved(t *testing.T) (*fsm.Machine, *Store) {
 	t.Helper()
 	s, err := Open(t.TempDir(), 1<<20)
@@ -103,7 +104,8 @@ func interleaved(t *testing.T) (*fsm.Machine, *Store) {
 	return m, s
 }
 
-// A step stays within its limit, and the next step waits until the original files are gone.
+// A compaction step writes no more than its byte limit. The next step does nothing until the files that
+// the previous step replaced have been deleted.
 func TestCompactionWorksInSteps(t *testing.T) {
 	m, s := interleaved(t)
 	c, step := NewCompactor(s), Step{LivePercent: 50, Bytes: 1 << 20}

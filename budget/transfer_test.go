@@ -11,8 +11,8 @@ type fakeClient struct{ interrupted atomic.Bool }
 
 func (c *fakeClient) Interrupt() { c.interrupted.Store(true) }
 
-// A slow transfer that still makes progress is interrupted only for an owner that holds less memory. All
-// times are virtual.
+// The pool interrupts a slow transfer that still makes progress only if the owner that is waiting for
+// memory holds less than the transfer's owner. The test runs in virtual time.
 func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	for name, test := range map[string]struct {
 		owner    uint64

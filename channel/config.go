@@ -51,7 +51,7 @@ func (c *Config) Needs() fsm.Version {
 	return c.needs
 }
 
-// Deduplication configures how a channel recognizes repeats, and for how long.
+// Deduplication configures how a channel recognizes a repeated delivery, and how long it stores each key.
 type Deduplication struct {
 	Header    string // the canonical header name, or "" if Member locates the key
 	Member    member

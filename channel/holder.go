@@ -7,9 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Every store keeps a 16-byte owner with each key, and returns that owner when it rejects a claim. An HTTP
-// delivery encodes the body's digest and the final status in its owner, because the response to a repeated
-// delivery depends on them. The stores therefore need no extra field. The layout of an owner is:
+// Every key store saves a 16-byte owner value with each deduplication key, and returns that value if
+// another delivery tries to claim the key. The response to a repeated HTTP delivery depends on the first
+// delivery's body digest and final status. Both are encoded in the owner, so that the stores need no extra
+// field. The layout of an owner is:
 //
 //	bytes 0-5    random; with markFinal, the first two hold the final status
 //	bytes 6-9    markBody or markFinal, which distinguishes this layout from an entirely random owner
@@ -57,9 +58,10 @@ func finalStatusIn(o fsm.Owner) int {
 	return status
 }
 
-// refusalOf is like [Channel.refusal], but also examines the owner that holds the key. If that owner
-// carries a different body digest, the refusal reports a reused key. If it carries a final status, the
-// refusal repeats that status.
+// refusalOf is like [Channel.refusal], but also examines d.Holder, the owner value of the delivery that
+// already claimed the key. If that delivery had a different body, the error reports a reused key. If that
+// delivery ended with a final 4xx status, the error repeats the status. Neither check applies if c.recurs
+// is set, as it is for a Kafka record.
 func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	refusal := ch.refusal(d)
 	if refusal == nil || c.recurs {
@@ -75,8 +77,8 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 }
 
 // completed returns the claim to settle after a workflow has completed. If the workflow ended with a final
-// 4xx status, the claim stores that status, so that a repeated delivery gets it too. The client would
-// mistake an ordinary duplicate response for a success.
+// 4xx status, the claim stores that status, so that a repeated delivery gets the same status. Otherwise
+// the repeat would get the ordinary response to a duplicate, which the client would mistake for a success.
 func (l *load) completed(c Claim) Claim {
 	if l.final && l.answer.Status >= 400 {
 		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)

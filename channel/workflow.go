@@ -37,7 +37,7 @@ var (
 
 // Answer holds the status and headers of the response to a successful delivery.
 type Answer struct {
-	Status int         // the server's 2xx or final status; 0 if the step does not pass its status on
+	Status int         // the server's status, which is 2xx or listed in final_statuses; 0 if the step does not pass its status on
 	Header http.Header // nil for none
 }
 
@@ -117,8 +117,9 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if span != nil {
 		span.SetAttributes(semconv.HTTPResponseStatusCode(status))
 	}
-	// A final 4xx status does not complete a Kafka record's delivery, because no client would see the error.
-	// The delivery fails instead, so that the record becomes a dead letter.
+	// A status that the step lists in final_statuses normally completes the delivery. A 4xx status for a Kafka
+	// record is the exception, because no client would see the error. That delivery fails instead, so that the
+	// record becomes a dead letter.
 	l.final = s.Answer.isFinal(status) && !(l.fromRecord && status >= 400)
 	switch {
 	case slices.Contains(busyStatuses, status):
@@ -150,9 +151,9 @@ func (ch *Channel) send(r *http.Request) (response *http.Response, connected boo
 	return response, has.Load(), err
 }
 
-// noResponse classifies the failure of a request that a server may have received. The channel
-// cannot distinguish an outage from a record that hangs or crashes the server, so the configuration
-// decides whether the attempt counts as failed.
+// noResponse classifies the failure of a request that a server may have received. The error is temporary
+// by default. The channel cannot distinguish an outage from a Kafka record that hangs or crashes the
+// server, so a Kafka channel can be configured to treat the error as an ordinary failure instead.
 func (l *load) noResponse(err error) error {
 	if l.failOnNoResponse {
 		return err
@@ -196,8 +197,8 @@ func (l *load) readBody(r *http.Response) ([]byte, error) {
 	return body, nil
 }
 
-// withURL replaces the URL in an error with text, the URL as it was configured. That text has references
-// to secrets in place of their values.
+// withURL replaces the URL in an error with the second argument, which is the URL as it was configured.
+// This keeps secrets out of the error, because the configured URL has only references to them.
 func withURL(err error, text string) error {
 	var e *url.Error
 	if errors.As(err, &e) {

@@ -40,7 +40,8 @@ func TestConsumerRenews(t *testing.T) {
 	}}, func(s client.Stats) bool { return s.AckedTotal == 1 })
 }
 
-// The handler's context is cancelled when another consumer may have its message.
+// The handler's context is cancelled when the lease is lost, because another consumer may then receive the
+// message.
 func TestConsumerLosesLease(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
@@ -188,7 +189,8 @@ func TestRenewalDoesNotCancelSettlement(t *testing.T) {
 	}}).Run(ctx)
 }
 
-// The consumer treats a proxy's page as a temporary failure, not as a rejection by the cluster.
+// The consumer treats a response that comes from a proxy as a temporary failure, not as a rejection by the
+// cluster.
 func TestConsumerSurvivesProxyPages(t *testing.T) {
 	for _, status := range []int{200, 302, 404, 408} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
@@ -274,7 +276,7 @@ func TestIdleWorkersCostNothing(t *testing.T) {
 	}
 }
 
-// A backlog occupies all workers.
+// If the queue has enough messages, every worker gets one.
 func TestEveryWorkerGetsAMessage(t *testing.T) {
 	t.Parallel()
 	const workers = 20

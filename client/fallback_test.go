@@ -94,7 +94,8 @@ func TestReleasedServer(t *testing.T) {
 			}}, func(s client.Stats) bool { return s.Pending == 8 })
 	})
 
-	// A failed message waits under its lease without occupying the only worker, and is nacked at shutdown.
+	// During its backoff, a failed message stays leased but does not occupy the only worker. The consumer
+	// nacks the message at shutdown.
 	t.Run("backoff", func(t *testing.T) {
 		s := newSpool(t, node, client.Settings{})
 		s.send(client.Message{Payload: []byte("bad")}, client.Message{})
@@ -115,8 +116,8 @@ func TestReleasedServer(t *testing.T) {
 	})
 }
 
-// A partly upgraded cluster is slow to reject a feature, so the client uses the feature again only after
-// the cluster's list of features includes it.
+// After a cluster has rejected a feature, the client uses that feature again only once /v1/features lists
+// it. The client does not simply try again, because a partly upgraded cluster is slow to reject a request.
 func TestUpgradeIsNoticed(t *testing.T) {
 	t.Parallel()
 	var listed, used atomic.Bool

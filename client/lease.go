@@ -43,9 +43,9 @@ func beginSettlement(ctx context.Context) (end func()) {
 	return l.settlements.RUnlock
 }
 
-// leaseGone reports whether a request failed because its lease has ended. Besides a stale token, it
-// accepts the errors of a cluster that was restored from a backup. Such a cluster rejects earlier leases
-// as invalid, and may not have their spool.
+// leaseGone reports whether a request failed because its lease has ended. The usual error is StaleToken. A
+// cluster that was restored from a backup returns InvalidToken for earlier leases instead, or
+// SpoolNotFound if the backup lacks their spool.
 func leaseGone(err error) bool {
 	return errors.Is(err, StaleToken) || errors.Is(err, InvalidToken) || errors.Is(err, SpoolNotFound)
 }
@@ -60,7 +60,7 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	attemptTimeout := failoverAfter
-	if d.left > 0 { // A timeout of a sixth of the lease leaves time for four attempts at the first renewal.
+	if d.left > 0 { // The first renewal starts with two thirds of the lease left, so this timeout allows four attempts.
 		attemptTimeout = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}

@@ -42,7 +42,8 @@ func (c *Config) advertisedHost() string {
 	return c.Advertise
 }
 
-// isLocal reports whether an IP address belongs to this machine.
+// isLocal reports whether an IP address belongs to this machine. It also returns true if the machine's
+// addresses cannot be listed.
 func isLocal(host string) bool {
 	ip := net.ParseIP(host)
 	addresses, err := net.InterfaceAddrs()

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Each node records the history of its queues. A restarted node gets it from the others.
+// Each node records the history of its queues. A restarted node fetches the history from its peers.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -57,8 +57,8 @@ func (c *testCluster) endsRemoved(node string) {
 	}
 }
 
-// The test removes each of three nodes in turn, including the leader, and adds it back with an
-// empty directory. It sends the request to the other nodes and to the node itself.
+// The test removes a follower or the leader, and adds it back with an empty directory. Depending on the
+// case, the removal request goes to another node or to the node that is being removed.
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -228,8 +228,9 @@ func TestRemoveSparesTheReplacement(t *testing.T) {
 	}
 }
 
-// A partitioned leader adds a node, and only that node receives the entry. The entry is undone,
-// and the node must still join.
+// A partitioned leader adds a node, and only the new node receives that configuration entry. The entry is
+// never committed, so the new node must not consider itself a member. It must still join once the
+// partition heals.
 func TestMembershipThatWasUndone(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -239,7 +240,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 	rest := c.otherNames(name(cut))
 	var paused []func()
 	for _, n := range c.others() {
-		paused = append(paused, n.membership.Pause()) // This keeps the node from being added yet.
+		paused = append(paused, n.membership.Pause()) // Pause membership changes, so that no leader adds the new node yet.
 	}
 	n := c.add("d")
 	await.Until(t, "the new node waits to be added", func() bool { return n.raft.Instance() != nil && len(cut.membership.Applicants()) > 0 })
@@ -267,7 +268,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 	c.settled()
 }
 
-// A change that was decided on an outdated configuration is rejected.
+// A membership change is rejected if it is based on an outdated Raft configuration.
 func TestChangeNamesItsConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 64 << 10 })
@@ -299,7 +300,8 @@ func TestChangeNamesItsConfiguration(t *testing.T) {
 	}
 }
 
-// load sends through some nodes until stopped. Every outcome must be known.
+// load sends messages through the given nodes until stop is called. It fails the test unless every send
+// succeeds.
 func load(t *testing.T, nodes []*Node) (stop func() (sent int64)) {
 	var sent atomic.Int64
 	done := make(chan struct{})

@@ -27,7 +27,7 @@ type server struct {
 	waits     map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
 	proposals *propose.Receiver
 	open      atomic.Int64  // admin requests that have no response yet
-	knows     atomic.Uint32 // the highest log version that the peer's process knows, from its pings on this link
+	knows     atomic.Uint32 // the highest log version that the peer supports, according to its pings on this link
 }
 
 // serveLink handles a peer's requests in the background until its link ends.
@@ -72,10 +72,12 @@ func (set *serverSet) close() {
 	}
 }
 
-// handle responds to one request, now or later. If it returns an error, the link is closed. handle blocks
-// only on the state machine's lock and, if it proposes an entry, on Raft's main goroutine. If that
-// goroutine stalls, the responses to pings are delayed too, and the follower closes the link as it would
-// with any hung leader.
+// handle processes one request from the peer. The response may be sent after handle has returned. If
+// handle returns an error, the link is closed.
+//
+// handle blocks only on the state machine's lock and, if it proposes an entry, on Raft's main goroutine.
+// While it is blocked, the peer's pings get no response either. If Raft stalls, the peer therefore closes
+// the link, as it would with any hung leader.
 func (s *server) handle(f peer.Frame) error {
 	switch f.Type {
 	case peer.FramePropose, peer.FrameTracedPropose:
@@ -199,9 +201,9 @@ func (s *server) forget(id uint64) {
 	}
 }
 
-// readRequest decodes a peer's request. The result known is false if the request has an unknown field,
-// which means that the peer runs a later version. The caller must not ignore such a field, because it may
-// restrict the request.
+// readRequest decodes a peer's request. It returns false if the request has an unknown field, which means
+// that the peer runs a later version. The caller must not ignore such a field, because it may restrict the
+// request.
 func readRequest(data []byte, to any) (known bool, err error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
@@ -211,7 +213,7 @@ func readRequest(data []byte, to any) (known bool, err error) {
 	return false, json.Unmarshal(data, to)
 }
 
-// answerLater is the response to a query that only a later version knows.
+// answerLater is the response to a query that needs a later version than this node runs.
 const answerLater = 1
 
 // answerUnread is the response if no reachable node has a good copy of the payload. Earlier

@@ -165,8 +165,8 @@ func alone(dir, store string) Config {
 	return cfg
 }
 
-// A damaged entry that the snapshot covers counts as missing, so a follower gets the snapshot
-// instead.
+// If the snapshot covers a damaged log entry, the log store reports the entry as missing. Raft then sends
+// a follower the snapshot instead of that entry.
 func TestDamageBehindTheSnapshot(t *testing.T) {
 	t.Parallel()
 	dir := dataDir(t, storage.WAL)
@@ -178,7 +178,7 @@ func TestDamageBehindTheSnapshot(t *testing.T) {
 		t.Fatalf("nothing is behind the snapshot of %d: %d, %v", s.Newest.Index, first, err)
 	}
 	missing := make(chan int, 1)
-	go func() { // GetLog does not return if the node fails.
+	go func() { // Use a goroutine, because GetLog never returns if the store treats the damage as fatal.
 		n := 0
 		for i := first; i <= s.Newest.Index; i++ {
 			if errors.Is(s.Log.GetLog(i, new(raft.Log)), raft.ErrLogNotFound) {
@@ -197,7 +197,8 @@ func TestDamageBehindTheSnapshot(t *testing.T) {
 	}
 }
 
-// The Bolt store drops the entries before a gap, because they may never have been committed.
+// If the log has a gap in its indexes, the Bolt store drops the entries before the gap at startup, because
+// they may never have been committed.
 func TestBoltKeepsNothingBeforeAGap(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t.TempDir(), storage.Bolt)
@@ -409,9 +410,9 @@ func lead(t *testing.T, c *testCluster, name string) {
 	})
 }
 
-// The disks fill one after another. The leader transfers leadership as long as some voter has space, and
-// then rejects all writes. Sends are already rejected when two of the three disks are full, because
-// commits would soon stop.
+// The disks of three nodes fill one after another. A full leader transfers leadership as long as some
+// voter has space. Once two disks are full, the cluster rejects sends, because commits would soon stop.
+// Once all three are full, it rejects all writes.
 func TestFullDiskLeader(t *testing.T) {
 	t.Parallel()
 	var free sync.Map
@@ -426,7 +427,8 @@ func TestFullDiskLeader(t *testing.T) {
 	})
 	makeQueue(t, c.nodes["a"], "q")
 	filled := make(map[string]bool)
-	// An election may briefly make a full node the leader again.
+	// withRoom waits until the leader is a node with free space. It must wait because an election may briefly
+	// make a full node the leader again.
 	withRoom := func() (leader *Node) {
 		await.Until(t, "a node with room leads", func() bool {
 			leader = c.leader()

@@ -14,7 +14,7 @@ const (
 // stored as offsets from those of the chunk's first message. In its methods, the index i counts from the
 // first message that has not been removed.
 type chunk struct {
-	epoch          uint64 // a chunk from an earlier epoch than the machine's may be shared with an image; see [Machine.own]
+	epoch          uint64 // if older than the machine's epoch, the chunk may be shared with an [Image] and must be copied before a change; see [Machine.own]
 	number         uint64 // the base for the offsets in the numbers column
 	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
 	dated          bool   // whether the messages have a firstVisibleMs
@@ -56,8 +56,8 @@ func (k *chunk) push(number uint64, x *message) {
 }
 
 // withCapacity returns a chunk that holds the messages of k, belongs to the given epoch, and has capacity
-// for one more message. It returns k itself if possible. Otherwise it returns a copy whose capacity is the
-// parameter room.
+// for one more message. It returns k itself if possible. Otherwise it returns a copy with the given
+// capacity.
 func (k *chunk) withCapacity(epoch uint64, room int) *chunk {
 	switch full := len(k.numbers) == cap(k.numbers); {
 	case k.epoch != epoch, full && k.gone < k.len():
@@ -119,7 +119,7 @@ func (k *chunk) cut(from, to int) {
 }
 
 // find returns the index of the message with the given number, and true. If there is no such message, it
-// returns the index of the next higher number, and false.
+// returns the index of the first message with a higher number, and false.
 func (k *chunk) find(number uint64) (i int, ok bool) {
 	left := k.numbers[k.gone:]
 	switch distance := number - k.number; {
@@ -150,8 +150,8 @@ func (k *chunk) at(i int) (uint64, message) {
 	return k.number + uint64(k.numbers[i]), x
 }
 
-// ascend yields, in order, the messages whose numbers are at least the parameter from. It reports false if
-// yield stopped the iteration.
+// ascend yields the messages in order, starting at the given message number. It reports false if yield
+// stopped the iteration.
 func (k *chunk) ascend(from uint64, yield func(uint64, message) bool) bool {
 	for i, _ := k.find(from); i < k.len(); i++ {
 		if !yield(k.at(i)) {

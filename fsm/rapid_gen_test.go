@@ -36,7 +36,7 @@ type author struct {
 	uids    []string    // the uids of existing and deleted queues
 
 	settled  []fsm.Command // repeatable settlements that succeeded
-	points   []fsm.Point   // the points of queues, as readers saw them
+	points   []fsm.Point   // moments in the history of queues, taken from earlier reads
 	delivery bool          // concentrate on the features of version 27
 	adapter  bool          // within version 27, concentrate on the features for protocol adapters
 	topics   bool          // concentrate on topics
@@ -318,8 +318,8 @@ func (a *author) uid(t *rapid.T) string {
 	return oneOf(t, "uid", a.uids...)
 }
 
-// token draws a token for the command. It is usually current, of the right sort, and for a
-// message in the state that the command needs.
+// token draws a token for the operation. Usually the token is current, is of the sort that the operation
+// takes (lease or handle), and refers to a message in the state that the operation needs.
 func (a *author) token(t *rapid.T, op fsm.Op) fsm.Token {
 	var token fsm.Token
 	switch how := oneOf(t, "token", "fitting", "fitting", "fitting", "any", "seen"); {

@@ -9,8 +9,8 @@ import (
 type TopicStats struct {
 	TopicInfo
 	Published         uint64
-	Unrouted          uint64 // the publishes that stored no copy
-	DedupKeys         uint64 // the keys that are remembered now
+	Unrouted          uint64 // the number of publishes that reached no queue
+	DedupKeys         uint64 // the number of deduplication keys that the topic currently stores
 	SubscriptionCount int
 	// FilterRevision changes whenever a filter is added, changed or removed. It is 0 while no
 	// subscription has a filter.
@@ -81,7 +81,7 @@ func (m *Machine) describeTopic(t *queue, nowMs int64) TopicStats {
 	return stats
 }
 
-// countAfter returns the number of claims that were made after atMs.
+// countAfter returns the number of deduplication keys that were claimed after atMs.
 func (c *claims) countAfter(atMs int64) uint64 {
 	return uint64(c.len() - sort.Search(c.len(), func(i int) bool { return c.log.at(c.log.head+uint64(i)).atMs > atMs }))
 }

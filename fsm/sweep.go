@@ -111,10 +111,12 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 	return max(done, 1)
 }
 
-// sweepSpool applies a spool's due expiries, and stops as soon as the callback returns true. If the
-// callback is nil, it applies all due expiries, which makes the spool's usage exact. The total cost is
-// low, because a send calls sweepSpool only if the spool seems full, and each expiry is processed only
-// once. Before [SparingSweeps], the callback is ignored.
+// sweepSpool applies a spool's due expiries, and stops as soon as enough() returns true. It applies all
+// due expiries if the callback is nil, or if the cluster has not adopted [SparingSweeps]. The spool's
+// usage is then exact.
+//
+// The total cost is low, because a send calls sweepSpool only if the spool seems full, and each expiry is
+// processed only once.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	m.finishDone()
 	step := sweepBase

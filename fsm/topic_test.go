@@ -62,8 +62,8 @@ func TestTheLimitsOfTopics(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "extra"})
 }
 
-// A node repairs a damaged payload with the text in its log, so each copy of a published message must
-// store exactly that text.
+// A node repairs a damaged payload from the log entry that carried it. Each queue's copy of a published
+// message must therefore store exactly the same bytes as that entry.
 func TestACopyHasTheTextOfItsLogEntry(t *testing.T) {
 	r := newTopicRig(t, "a", "b")
 	c := publish("two lamps")
@@ -103,8 +103,9 @@ func TestARestoredTopicKeepsItsKeysAndReusesNoID(t *testing.T) {
 	}
 }
 
-// A cluster that is out of memory must still acknowledge repeated publishes. It must also accept the
-// commands with which consumers and operators free memory.
+// A cluster that is out of memory rejects the commands for which Grows reports true. Grows must therefore
+// report false for a repeated publish, and for the commands with which consumers and operators free
+// memory.
 func TestWhatGrowsATopic(t *testing.T) {
 	r := newTopicRig(t, "a")
 	r.create("b", nil)

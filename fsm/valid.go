@@ -48,9 +48,9 @@ func (c *Command) valid() bool {
 	return true
 }
 
-// validMark reports whether a command's mark fields are valid. The offset must not overflow when it is
-// advanced. In a takeover, which has Generation 0, After and Offset must be 0, because the new reader does
-// not know the mark's position yet.
+// validMark reports whether the fields that update a mark (a stored read position) are valid. The offset
+// must not overflow when it is advanced. Generation 0 means that a new reader takes the mark over. After
+// and Offset must then be 0, because that reader does not know the position yet.
 func (c *Command) validMark() bool {
 	return c.Offset <= maxOffset && (c.Generation > 0 || c.Op == OpMoveMark && c.After == 0 && c.Offset == 0)
 }

@@ -16,8 +16,9 @@ import (
 const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
-	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send. It is higher, because a
-	// client can send large attributes in a batch, but there is no batch form of ack-and-send.
+	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send request. The limit is higher because
+	// the header is the only way to pass attributes there, whereas a send can put large attributes in a batch
+	// body.
 	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the total size of the values of all metadata headers. It leaves enough space
 	// for the status line and the other headers to fit into 4 KiB, which is all that nginx buffers by default.
@@ -69,8 +70,8 @@ func (c *request) readEnvelope() *problem {
 	return problemOfInput(c.send.SetTenant("header "+headerTenant, tenant))
 }
 
-// decodeReason decodes a percent-encoded failure reason. It repairs malformed text, because
-// a settlement must not fail over the wording of an error.
+// decodeReason decodes a percent-encoded failure reason. It repairs malformed text instead of rejecting
+// it, because a badly encoded reason must not make the settlement fail.
 func decodeReason(text string) string {
 	var b strings.Builder
 	for {

@@ -26,7 +26,7 @@ func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.parkAfter = 0 // Long polls are parked immediately.
+	s.parkAfter = 0 // Park long polls, that is, move them off net/http's goroutine, as soon as they wait.
 	server = s.HTTPServer()
 	for _, f := range change {
 		f(server)

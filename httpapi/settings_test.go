@@ -146,8 +146,8 @@ func TestJSONBodyTooLarge(t *testing.T) {
 	wantProblem(t, do(s, "PATCH", testQueue, fits+" "), 413, "payload_too_large")
 }
 
-// TestByteOrderMarks checks that a UTF-8 mark is ignored, and that the error names a UTF-16
-// mark.
+// TestByteOrderMarks checks that a UTF-8 byte-order mark is ignored in a JSON body, but preserved in a
+// payload. A JSON body with a UTF-16 mark must be rejected with an error that names the mark.
 func TestByteOrderMarks(t *testing.T) {
 	c := newChannelServer(t)
 	for _, tt := range []struct{ method, path, body string }{

@@ -31,8 +31,8 @@ var shortRuns = map[string]string{
 // run mostly waits.
 const parallelRuns = 3
 
-// TestRealServer executes the short runs. It also plants each quick bug in the server, and
-// verifies that the harness detects it.
+// TestRealServer executes the short runs. It also builds servers with deliberate bugs that are quick to
+// find, and verifies that the harness detects each bug.
 func TestRealServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds servers and starts processes")
@@ -142,7 +142,7 @@ func TestPlantedUsage(t *testing.T) {
 	}
 }
 
-// The flags in each bug's file must be valid for the run command.
+// The flags that each deliberate bug's file lists must be valid for the harness's run command.
 func TestBugsHaveValidFlags(t *testing.T) {
 	all, err := mutant.All()
 	if err != nil {

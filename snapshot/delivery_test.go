@@ -30,7 +30,7 @@ func leaseOf(d fsm.Delivery) fsm.Token {
 	return fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
 }
 
-// deliveryMachine extends adoptingMachine with everything that version 4 added.
+// deliveryMachine extends adoptingMachine with everything that version 4 of the snapshot format added.
 func deliveryMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: adoptingMachine(t), nowMs: startMs + 3_000}
 	f.index = f.m.AppliedIndex()
@@ -97,8 +97,8 @@ func TestRepeatsSurviveARestore(t *testing.T) {
 	}
 }
 
-// A restore from a backup leaves gaps in the message ids. Those gaps must survive a restart even
-// before the cluster adopts log version 27.
+// A restore from a backup leaves gaps in the message ids. Storing the gaps requires snapshot format 4, so
+// a snapshot must use that format even if the cluster has not adopted the matching log version, 27.
 func TestGapsNeedVersion4(t *testing.T) {
 	m := smallMachine(t)
 	m.Succeed("cluster-2", fsm.Secret{4})

@@ -2,7 +2,7 @@ package snapshot
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// This file has the fields for tenants, which version 5 added to queue and message records.
+// This file encodes the tenant fields, which snapshot format 5 added to queue and message records.
 
 func appendQueueTenants(dst []byte, q *fsm.QueueRecord) []byte {
 	dst = appendUvarints(dst, uint64(q.UnnamedGrantMs))

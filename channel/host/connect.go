@@ -25,7 +25,7 @@ type connection struct {
 	close     func() error          // nil for a store that is never closed
 	lastError atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
 
-	evictions atomic.Pointer[evictions] // nil if the store has not reported any
+	evictions atomic.Pointer[evictions] // the store's latest report of keys that it dropped early; nil if there is none
 
 	// gate counts the deliveries that use the connection. It rejects a delivery only after the connection has
 	// been replaced.
@@ -164,7 +164,7 @@ func (l *link) dial(ctx context.Context, c *channel.Connector, open channel.Open
 
 var errNoSecret = errors.New("the URL is incomplete")
 
-// unfitError marks the error of a store that responds but cannot keep keys.
+// unfitError marks the error of a store that responds but cannot store deduplication keys.
 type unfitError struct{ error }
 
 func (e unfitError) Unwrap() error { return e.error }
@@ -187,8 +187,8 @@ func (l *link) openStore(ctx context.Context, c *channel.Connector, open channel
 	return store, nil
 }
 
-// monitor tests a connected store periodically. The tests are needed because a store can stop keeping keys
-// while it still responds. On an idle channel, no delivery might reveal that for hours.
+// monitor tests a connected store periodically. A store can lose the ability to store keys while it still
+// responds. Without these tests, such a failure could go unnoticed for hours on an idle channel.
 func (l *link) monitor(ctx context.Context, c *connection) {
 	for {
 		select {

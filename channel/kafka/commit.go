@@ -38,8 +38,8 @@ const (
 	// tagPrefix is followed by [ingress.clusterTag] and the topic's ID.
 	tagPrefix = "spoolraft:2 "
 	// plainTag names neither a cluster nor a topic. Nodes that predate [fsm.ChannelOptions] recognize only
-	// this form. They treat a commit with any other metadata as an operator's reset, and move their [mark]
-	// back to that commit.
+	// this form. They treat a commit with any other metadata as an operator's reset, and move the read
+	// position in the Raft log (the [mark]) back to that commit.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
@@ -63,7 +63,7 @@ const (
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit has another cluster's tag
 	someCluster                // the commit has plainTag
-	outsider                   // the commit is by an operator, another program, or an earlier release that kept no mark
+	outsider                   // the commit is by an operator, another program, or an earlier release that stored no position in the Raft log
 )
 
 // commit is a consumer group's committed position in a partition.

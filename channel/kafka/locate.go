@@ -50,15 +50,15 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 		return err
 	}
 	only := func(other *partition) bool { return other == p }
-	// This commit saves the progress so far. It fails if this node has lost the partition
-	// without noticing.
+	// Commit the progress so far. The commit fails if Kafka has reassigned the partition and this node has not
+	// noticed yet.
 	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // fetch them after takeMark, when no other node can store this partition's records any more
+	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch the commits after takeMark, which stops other nodes from storing this partition's records.
 	if err != nil {
 		return err
 	}
@@ -85,9 +85,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	return p.mark.adopt(ctx)
 }
 
-// choose returns the position at which to continue: either the partition's commit in Kafka, or its mark in
-// the Raft log. It checks that position with [ingress.keepInHistory]. It returns [nowhere] for the
-// beginning of the partition.
+// choose returns the position at which to continue reading a partition. The candidates are c, the commit
+// in Kafka, and m, the position in the Raft log. If Kafka has truncated its log below the chosen position,
+// choose returns the point of truncation instead. It returns [nowhere] for the beginning of the partition.
 func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *mark) (position, error) {
 	marked := m.position()
 	switch {
@@ -103,8 +103,8 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 			// the mark's offset, because it is about to be overwritten and an operator may need it to reset the group.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
-		// Check the commit for truncation even if the mark is further ahead, because a mark from an earlier
-		// release has no epoch to check.
+		// Check whether Kafka has truncated its log below the commit. Do so even if the mark is further ahead,
+		// because the check needs a leader epoch, and a mark that an earlier release stored has none.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
 		if err != nil || c.by == outsider || to != c.position || !markIsBetter {

@@ -57,7 +57,7 @@ func (m metadata) available() []string {
 	return m.where(func(err error) bool { return err == nil })
 }
 
-// where returns the sorted names of the topics for whose error the matches function returns true.
+// where returns the sorted names of the topics t for which matches(t.Err) is true.
 func (m metadata) where(matches func(error) bool) (names []string) {
 	for _, t := range m.topics.Sorted() {
 		if matches(t.Err) {

@@ -60,8 +60,8 @@ type Gossip struct {
 	keyring *memberlist.Keyring // nil if gossip is not encrypted
 }
 
-// knownPeer is saved on disk, so that a node can find its peers even if the nodes at its join
-// addresses are gone.
+// knownPeer holds a peer's last known addresses. It is saved on disk, so that a node can find its peers
+// even if the nodes at its join addresses are gone.
 type knownPeer struct {
 	Address string `json:"address"`
 	Gossip  string `json:"gossip,omitempty"`
@@ -299,8 +299,8 @@ func (g *Gossip) forget(id string) {
 	}
 }
 
-// forgetPredecessors drops the addresses of the nodes that p has replaced. The caller holds the
-// lock.
+// forgetPredecessors drops the addresses of the nodes that p has replaced. These are the earlier instances
+// with p's node id that are no longer alive. The caller holds the lock.
 func (g *Gossip) forgetPredecessors(p Peer) {
 	if p.ClusterID == "" {
 		return
@@ -368,7 +368,8 @@ func decodePeer(meta []byte) (p Peer, ok bool) {
 	return p, err == nil && p.ID().Valid() && len(p.ClusterID) <= 64
 }
 
-// NotifyMsg implements memberlist.Delegate; nothing is sent this way.
+// NotifyMsg implements memberlist.Delegate. It does nothing, because nodes send no user messages through
+// memberlist.
 func (g *Gossip) NotifyMsg([]byte) {}
 
 // GetBroadcasts implements memberlist.Delegate.

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// The machines are in a public network. Some also have a private address or a container bridge.
+// TestOwnAddress checks which of its addresses a machine announces. The machines are in a public network,
+// and some also have a private address or a container bridge.
 func TestOwnAddress(t *testing.T) {
 	t.Parallel()
 	const (
@@ -49,7 +50,8 @@ func TestOwnAddress(t *testing.T) {
 	}
 }
 
-// The node listens on all addresses of a machine that has a bridge.
+// A node listens on all addresses of a machine that has a container bridge. Unless an address is
+// configured, the node must announce the address that leads to its peers, not the bridge's address.
 func TestGossipAnnouncesItsOwnAddress(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

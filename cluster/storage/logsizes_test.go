@@ -16,12 +16,12 @@ func TestLogSizes(t *testing.T) {
 			t.Errorf("%d entries fit into %d bytes, want %d", got, bytes, want)
 		}
 	}
-	expect(1, 10<<20, 10) // An estimate from the average entry size would give 9,000.
+	expect(1, 10<<20, 10) // An estimate from the average entry size would give 9,000 entries instead of 10.
 	expect(1, 100<<20+500_000, 5100)
 	if len(s.marks) > 200 {
 		t.Errorf("%d marks for 110 MiB", len(s.marks))
 	}
-	s.add(100_051, 100_060, 1000) // another leader's entries replace the end
+	s.add(100_051, 100_060, 1000) // entries from a new leader overwrite the end of the log
 	expect(1, 1000+2<<20, 12)
 	expect(100_040, 1000+2<<20, 12)
 	if len(s.marks) > 20 {

@@ -21,9 +21,9 @@ type Restoration struct {
 }
 
 // Restore bootstraps a single-node cluster from a backup. Tokens of the old cluster are invalid in the new
-// cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If an existing directory
-// was replaced, the result aside is its new path, and otherwise it is "". After an error, nothing has
-// changed.
+// cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If Restore moves an
+// existing directory aside, it returns that directory's new path as the second result. After an error,
+// nothing has changed.
 func (r Restoration) Restore(m *fsm.Machine) (clusterID, aside string, err error) {
 	return r.RestoreFrom(context.Background(), func(func(*fsm.Machine) error) (*fsm.Machine, error) { return m, nil })
 }
@@ -101,7 +101,8 @@ func checkMovable(dir string) error {
 	return nil
 }
 
-// mounted explains why a directory cannot be replaced.
+// mounted replaces an error that shows dir to be a mount point with advice for the operator. It returns
+// any other error unchanged.
 func mounted(err error, dir string) error {
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) {
 		return fmt.Errorf("%s is a mount point and cannot be moved aside: move its contents elsewhere first, or choose a new directory inside it and start the node with that as --data", dir)

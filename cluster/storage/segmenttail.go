@@ -27,7 +27,7 @@ type tailKeeper struct {
 	dir   string
 	files types.VFS
 	mark  *logMark
-	// covered is the last entry of the newest snapshot.
+	// covered is the index of the last entry that the newest snapshot includes.
 	covered uint64
 }
 
@@ -79,7 +79,8 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 	return state, commit(state)
 }
 
-// seal appends the index to a repaired segment, and returns where it begins.
+// seal appends the segment's index of entries to a repaired segment, and returns the file offset of that
+// index.
 func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) {
 	tail, err := segment.NewFiler(t.dir, t.files).RecoverTail(info)
 	if err != nil {
@@ -89,9 +90,12 @@ func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) 
 	return indexStart, errors.Join(err, tail.Close())
 }
 
-// repair erases everything after the last complete write of a segment. It returns the segment's
-// last entry and, if that write filled the segment, the offset of its index. A segment that lacks
-// an fsynced entry is damaged, so repair leaves it unchanged unless the snapshot covers that entry.
+// repair erases everything after the last complete write of a segment. It returns the Raft index of the
+// segment's last entry. If that write filled the segment, repair also returns the file offset of the
+// segment's table of entries.
+//
+// If the segment lacks an entry that was fsynced and that the snapshot does not cover, the segment is
+// damaged. repair then changes nothing and returns errLostEntries.
 func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err error) {
 	tail, err := segment.NewFiler(t.dir, readOnlyFS{t.files}).RecoverTail(info)
 	if err != nil {
@@ -118,9 +122,9 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
-// erase writes zeros over everything from an offset on. It skips zeros and holes, so it needs no free
-// space. It erases and fsyncs the pieces in ascending order, so that a reader stops at the offset even if
-// a crash interrupts the erasing.
+// erase overwrites f with zeros from the given offset to its end. It skips zeros and holes, so it needs no
+// free space. It erases and fsyncs the pieces in ascending order, so that a reader stops at the offset
+// even if a crash interrupts the erasing.
 func erase(f types.WritableFile, from int64) error {
 	piece := make([]byte, len(zeros))
 	for at := from; ; at += int64(len(piece)) {

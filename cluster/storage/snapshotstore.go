@@ -115,7 +115,8 @@ func (s *SnapshotSink) Close() error {
 	return nil
 }
 
-// keep retains the payload files that a snapshot refers to, if that snapshot is the newest.
+// keep retains the payload files that the snapshot with the given id refers to. It does nothing unless
+// that snapshot is the newest.
 func (s *snapshotStore) keep(id string, files *backlog.Files) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
@@ -144,8 +145,8 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 }
 
 // open verifies a snapshot and opens it. It checks the snapshot's own block checksums, because that is
-// several times faster than checking Raft's CRC-64 of the whole file. It falls back to Raft's check only
-// if the block check fails.
+// several times faster than checking Raft's CRC-64 of the whole file. The first call skips the check if
+// the snapshot was already verified at startup. If anything fails, open falls back to Raft's store.
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, errMeta := readSnapshotMeta(filepath.Join(s.Dir, id, snapshotMetaFile))
 	f, err := os.Open(StatePath(s.Dir, id))

@@ -32,8 +32,8 @@ type Times struct {
 	Header time.Duration // for the first request of a connection
 	Idle   time.Duration // between two requests
 	Write  time.Duration // from the end of the request's headers until the client has read the response
-	// At a shutdown, Closing is how long clients may take to read the responses to parked
-	// requests, and LastCalls is how long requests in progress may take to finish.
+	// Closing is how long clients may take at a shutdown to read the responses to their long polls. LastCalls
+	// is how long requests in progress may take to finish at a shutdown.
 	Closing, LastCalls time.Duration
 }
 
@@ -42,7 +42,7 @@ type Clients struct {
 	Times
 	limit       int
 	refused     prometheus.Counter
-	headerNames map[string]string // see [namesOf]
+	headerNames map[string]string // maps spellings of well-known header names to their canonical form; see [namesOf]
 	logger      *slog.Logger
 	draining    context.Context
 	drain       func()

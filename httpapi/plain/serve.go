@@ -17,7 +17,7 @@ import (
 const MaxBytes = 4 << 10
 
 const (
-	// maxWholeBytes is the maximum size of a plain request, including its body.
+	// maxWholeBytes is the maximum size of a request on the fast path, including its body.
 	maxWholeBytes = MaxBytes + 16<<10
 	// bodyWait is how long the fast path waits for the rest of a body. If the body takes longer,
 	// net/http serves the request, so that the client is authenticated before the server waits
@@ -27,8 +27,9 @@ const (
 
 var wholeRequests = sync.Pool{New: func() any { return new([maxWholeBytes]byte) }}
 
-// plainConn serves plain requests without net/http's server. At the first request that is not
-// plain, it passes the connection to net/http, including all bytes of that request.
+// plainConn is the fast path. It serves simple HTTP requests, called plain requests, without net/http's
+// server. At the first request that is not plain, it passes the connection to net/http, including all
+// bytes of that request.
 type plainConn struct {
 	*Conn
 	request  *request
@@ -40,7 +41,8 @@ type plainConn struct {
 	readBy   time.Time // the read deadline that the last renewal set
 }
 
-// serve serves the requests on a connection that the listener holds.
+// serve serves a connection's requests on the fast path. It passes the connection to net/http if a request
+// is not eligible.
 func (l *listener) serve(c *Conn) {
 	defer l.held.Done()
 	stop := context.AfterFunc(l.clients.draining, c.hurry)
@@ -113,15 +115,15 @@ func (p *plainConn) serveOne() error {
 	return nil
 }
 
-// receiveRest copies the incomplete request into the larger buffer that the caller passes, and waits
-// briefly for the rest of the request. It returns the bytes that have arrived.
+// receiveRest copies the incomplete request into the caller's larger buffer, and waits up to bodyWait for
+// the rest of the request. It returns the bytes that have arrived.
 func (p *plainConn) receiveRest(whole []byte) []byte {
 	have := copy(whole, p.in[:p.have])
 	_ = p.SetReadDeadline(time.Now().Add(bodyWait))
 	n, _ := io.ReadFull(p.socket, whole[have:]) // If an error persists, net/http gets it on its next read.
 	_ = p.SetReadDeadline(p.readBy)
 	if p.from.clients.draining.Err() != nil {
-		p.Interrupt() // The SetReadDeadline calls above may have undone the shutdown's interrupt.
+		p.Interrupt() // A shutdown interrupts reads through the deadline, which the calls above may have overwritten.
 	}
 	return whole[:have+n]
 }
@@ -145,8 +147,8 @@ func (p *plainConn) receive() bool {
 	return err == nil
 }
 
-// nextWait returns the next read timeout, or 0 if the current deadline still leaves the client
-// its whole idle time.
+// nextWait returns the timeout for a new read deadline. It returns 0 if the current deadline needs no
+// renewal, because it is still at least the idle timeout away.
 func (p *plainConn) nextWait(now time.Time) time.Duration {
 	idle := p.from.clients.Idle
 	switch {

@@ -21,9 +21,11 @@ const (
 	anObject
 )
 
-// value is a part of a message. Arrays and objects stay JSON text and are scanned on demand,
-// because their decoded form can take 25 times as much memory. The compiler keeps a struct of this
-// size in registers; one more field doubles the time of a match.
+// value is a part of a message. Arrays and objects stay JSON text and are scanned on demand, because their
+// decoded form can take 25 times as much memory.
+//
+// The struct is just small enough for the compiler to keep it in registers. Adding a field doubles the
+// time that it takes to match a filter.
 type value struct {
 	kind kind
 	text string // the decoded content of a string, or the JSON text of any other value
@@ -36,7 +38,7 @@ func (v value) is(k kind) bool { return v.kind&k != 0 }
 
 // parseValue converts a text to a value. If the text is not valid JSON, the result has no type.
 func parseValue(text string) value {
-	if !json.Valid(unsafe.Slice(unsafe.StringData(text), len(text))) { // Valid does not write to the bytes.
+	if !json.Valid(unsafe.Slice(unsafe.StringData(text), len(text))) { // The unsafe conversion is harmless, because json.Valid does not modify the bytes.
 		return value{}
 	}
 	return valueOf(strings.TrimSpace(text))
@@ -85,7 +87,8 @@ func (v value) remembering() value {
 	return v
 }
 
-// member returns the value of a name in an object. If the name is repeated, its last value counts.
+// member returns the value of a name in an object. If the name occurs more than once, it returns the last
+// value.
 func (v value) member(name string) value {
 	m, known := v.members[name]
 	if known || !v.is(anObject) {

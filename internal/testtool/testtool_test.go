@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// skipRecorder notes a skip instead of ending the test.
+// skipRecorder is a testing.TB that records the reason for a skip instead of ending the test.
 type skipRecorder struct {
 	testing.TB
 	reason string
@@ -33,7 +33,7 @@ func TestMissingToolsSkip(t *testing.T) {
 	machineWith(t, nil)
 	for _, tool := range All {
 		if tool.Name == FUSE.Name {
-			continue // This tool does not depend on PATH.
+			continue // FUSE is not looked up in PATH, so machineWith cannot hide it.
 		}
 		tool.elsewhere = nil
 		r := &skipRecorder{TB: t}

@@ -204,8 +204,9 @@ func commandCannotStart(t *testing.T, s shellSite) {
 	}
 }
 
-// commandExitCodes checks that a worker with invalid arguments exits without receiving a message. A worker
-// that has already run commands must not exit with a code that means that nothing changed.
+// commandExitCodes checks that a worker with invalid arguments exits without receiving a message. It also
+// checks that a worker that fails after it has run commands exits with code 5, which means that something
+// may have changed.
 func commandExitCodes(t *testing.T, s shellSite) {
 	s.send("order")
 	for line, want := range map[string]int{

@@ -20,8 +20,9 @@ const (
 	stepDownTime = 500 * time.Millisecond
 )
 
-// Successor returns the eligible voter that lacks the fewest payload bytes, or "" if no voter is eligible.
-// Among equal voters, it chooses the one with the longest log.
+// Successor returns the best voter to take over leadership, or "" if there is none. A candidate must be
+// eligible and connected, and its state must not have diverged from this node's. Successor prefers the
+// candidate that is missing the fewest payload bytes, and then the one with the longest log.
 func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
 	var best mesh.View
 	for _, id := range l.cfg.Raft.PeerVoters() {
@@ -68,9 +69,9 @@ func (l *Role) HandOver(ctx context.Context, eligible mesh.Eligibility) error {
 	return nil
 }
 
-// stepDown asks another voter to start an election, which is faster than an election timeout. It waits up
-// to stepDownTime for the request, and does not wait for the election. If the request fails, the followers
-// time out as usual.
+// stepDown asks another voter to start an election, which is faster than waiting for an election timeout.
+// It waits up to stepDownTime for that request to complete, but does not wait for the election. If the
+// request fails, the followers start an election after their usual timeout.
 func (l *Role) stepDown() {
 	to := l.Successor(mesh.UpToDate)
 	if to == "" {

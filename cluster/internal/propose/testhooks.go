@@ -4,9 +4,9 @@ package propose
 
 // Load is the work that a [Batcher] has at one moment.
 type Load struct {
-	Queued    int  // the commands that wait for an entry
-	Entries   int  // the entries in flight
-	Keys      int  // the keys in flight
+	Queued    int  // the number of commands that wait to be put into a log entry
+	Entries   int  // the number of log entries in flight
+	Keys      int  // the number of deduplication keys in flight
 	Proposing bool // whether Raft has yet to accept the newest entry
 }
 
@@ -19,5 +19,6 @@ func (b *Batcher) Load() Load {
 	return Load{Queued: len(b.queue.items), Entries: len(b.inFlight), Keys: len(b.keys.keys), Proposing: b.proposing}
 }
 
-// Awaited reports whether a request has begun to wait since the last call of [Noticed.OnEnded].
+// Awaited reports whether a request has started to wait for the leader to catch up with its followers.
+// Each call of [Noticed.OnEnded] resets the result to false.
 func (e *Noticed) Awaited() bool { return e.moved.Awaited() }

@@ -32,7 +32,7 @@ func (r *hashRing) clear() {
 	r.samples = nil
 }
 
-// latest returns up to n samples.
+// latest returns up to n of the newest samples, the oldest first.
 func (r *hashRing) latest(n int) []HashSample {
 	r.mu.Lock()
 	defer r.mu.Unlock()

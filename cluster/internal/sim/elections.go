@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// tenure is a leadership that must not end, because a single follower was involved in every fault since
-// the last check. The leader and the other followers are then still a healthy quorum.
+// tenure is a leader's term during which no election may happen. It lasts as long as one and the same
+// follower has been involved in every fault since the last recovery check. The leader and the remaining
+// followers are then still a healthy quorum.
 type tenure struct {
 	leader   *process
 	term     uint64
@@ -24,8 +25,9 @@ func (r *run) beginTenure() {
 	}
 }
 
-// blame records a fault of one machine, or of the link between two machines. It ends the tenure if no
-// single follower has been involved in all faults.
+// blame records a fault of one machine, or of the link between two machines. If no single follower has
+// been involved in all faults, an election is justified, so blame stops requiring that the leader stays in
+// office.
 func (r *run) blame(involved ...*machine) {
 	r.calm = false
 	if t := r.tenure; t != nil {
@@ -47,10 +49,10 @@ func (r *run) checkTenure() {
 	}
 }
 
-// awaitFailover sends a message through every machine except the failed leader (the target "it"), and
-// requires all acknowledgements within the step's duration. It retries, because the first attempts may
-// still go to the old leader. It does nothing with fewer than three voters, because they have no quorum
-// without the old leader.
+// awaitFailover sends a message through every running machine except the failed leader, and requires all
+// acknowledgements within the step's duration. It retries, because the first attempts may still go to the
+// old leader. It does nothing with fewer than three voters, because they have no quorum without the old
+// leader.
 func (r *run) awaitFailover(s Step) {
 	if r.count(voter) < 3 {
 		return

@@ -32,13 +32,13 @@ const (
 // shutdownTimeout is how long a node may take to stop.
 const shutdownTimeout = time.Minute
 
-// role is a machine's part in the cluster. After each check, every machine is a voter or has no data
-// directory.
+// role is a machine's part in the cluster. After each recovery check (see [run.check]), every machine is a
+// voter or has no data directory.
 type role int
 
 const (
 	spare     role = iota // The machine has no data directory.
-	voter                 // The machine was a voter at the last check.
+	voter                 // The machine was a voter at the last recovery check.
 	joining               // The machine has started on an empty directory.
 	replacing             // The machine was a voter, and has lost its directory.
 	leaving               // The machine was a voter, and an operator has asked to remove it.
@@ -61,7 +61,7 @@ type machine struct {
 	role role
 
 	heldDown bool // The machine must not start.
-	damaged  bool // A step has damaged a payload in its directory.
+	damaged  bool // The simulation has damaged a payload in the machine's data directory.
 	dir      string
 	unsynced []*write // the writes that the last process left in the page cache
 	last     *process // the most recent process, which may have ended
@@ -69,7 +69,7 @@ type machine struct {
 	current    atomic.Pointer[process] // the process that clients can reach
 	faults     atomic.Pointer[conditions]
 	lastLogged atomic.Uint64 // the index of the last log entry that the machine wrote
-	diskFailed atomic.Bool   // The disk has had a fault since the last check.
+	diskFailed atomic.Bool   // The disk has had a fault since the last recovery check.
 }
 
 func (m *machine) conditions() conditions { return *m.faults.Load() }
@@ -153,7 +153,8 @@ func (p *process) Write(line []byte) (int, error) {
 	return p.machine.run.logFile.Write(line)
 }
 
-// start starts a process, unless one is running.
+// start starts a node process. It does nothing if a process is running, or if the machine is a spare or is
+// held down.
 func (m *machine) start() {
 	if m.role == spare || m.heldDown || m.running() != nil {
 		return
@@ -186,9 +187,9 @@ func (m *machine) start() {
 }
 
 // checkExit reports a violation unless the node exited for one of these reasons:
-//   - An operator asked to remove it.
-//   - It received a snapshot that Raft can load only at startup.
-//   - Its disk had a fault, and the error says to start the node again.
+//   - An operator asked to remove the node.
+//   - The node received a snapshot that Raft can load only at startup.
+//   - The node's disk had a fault, and the error says to start the node again.
 func (m *machine) checkExit(err error, what string) {
 	m.run.log.Info(m.name+" "+what, "error", err)
 	_, retired := errors.AsType[storage.Retirement](err)
@@ -205,11 +206,11 @@ func (p *process) config() cluster.Config {
 		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
 		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
 		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
-		Note:   func() string { return m.name }, // [run.linked] counts these notes to see which nodes are reachable.
+		Note:   func() string { return m.name }, // Each node publishes its name to its peers, so that [run.linked] can count the reachable nodes.
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {
-		c.Expect = maxMachines // A new node must not bootstrap a cluster of its own.
+		c.Expect = maxMachines // Expect many initial members, so that a node that starts later does not bootstrap a cluster of its own.
 	}
 	if r.Bolt {
 		c.LogStore = storage.Bolt
@@ -286,8 +287,8 @@ func (m *machine) become(r role) {
 	m.run.ledger.expectVoters(m.run.count(voter))
 }
 
-// copyDir copies a directory. It skips files that disappear during the copy, because the garbage collector
-// removes payload files even while the nodes are paused.
+// copyDir copies a directory. It skips files that disappear during the copy, because cleanups run by Go's
+// garbage collector delete payload files even while the nodes are paused.
 func copyDir(to, from string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 
 // Config holds what a [Gate] needs from its node.
 type Config struct {
-	Supported fsm.Version // the last version that this binary knows
+	Supported fsm.Version // the highest log version that this binary supports
 	Raft      *raftview.View
 	Identity  *raftview.Identity
 	Mesh      *mesh.Mesh
@@ -30,17 +30,17 @@ type Config struct {
 	Propose func(...fsm.Command) (*replica.Applied, error) // see [propose.Batcher.Apply]
 }
 
-// Gate keeps commands out of the log until every member can apply them, and makes the
-// cluster adopt a new version at the end of a rolling upgrade.
+// Gate keeps commands out of the log until every member can apply them, and makes the cluster adopt a new
+// log version at the end of a rolling upgrade.
 //
-// Up to [fsm.BaseVersion], a command may enter the log as soon as all members know it. A
-// command of a later version waits until the cluster has adopted that version, which is
-// permanent.
+// A command that needs at most [fsm.BaseVersion] may enter the log as soon as all members support its
+// version. A command that needs a later version waits until the cluster has adopted that version. An
+// adoption is permanent.
 type Gate struct {
 	cfg Config
 
-	unsaved  atomic.Uint32 // a version that the log holds and the data directory could not record
-	reported atomic.Uint32 // the highest version that a peer has seen adopted
+	unsaved  atomic.Uint32 // a version that a log entry needs, but that could not be recorded in the data directory
+	reported atomic.Uint32 // the highest adopted version that a peer has reported
 }
 
 // New returns a gate.
@@ -50,13 +50,13 @@ func New(cfg Config) *Gate { return &Gate{cfg: cfg} }
 // because a restarted follower forwards commands before it has replayed the adoption entry.
 func (g *Gate) adopted() fsm.Version { return max(g.cfg.Applied(), fsm.Version(g.reported.Load())) }
 
-// LogVersion returns the highest version that entries in the log may need. A binary that does not know
+// LogVersion returns the highest version that entries in the log may need. A binary that does not support
 // this version refuses to start on the data directory.
 func (g *Gate) LogVersion() fsm.Version {
 	return max(mesh.FirstVersion, g.cfg.Identity.Current().LogVersion, fsm.Version(g.unsaved.Load()))
 }
 
-// Filter rejects the commands that a member may not know, and returns the others.
+// Filter rejects the commands that some member may be unable to apply, and returns the remaining commands.
 func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
 		err := g.dropUnsupportedTrace(i.Command())
@@ -100,8 +100,9 @@ func isConclusive(v *mesh.View) bool {
 	return v != nil && (v.Noted < fsm.TraceContexts || v.Commit > 0 && v.Applied >= v.Commit)
 }
 
-// Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has
-// reported an older version, the error is final, so that a client can fall back without delay.
+// Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has reported a
+// version that is too old for the command, the error is final, so that a client can fall back without
+// delay. Otherwise the error is wrapped in [propose.VersionUndecided], and the command is retried.
 func (g *Gate) Check(c *fsm.Command) error {
 	v := c.Needs()
 	if v <= fsm.BaseVersion && v <= g.LogVersion() || v <= g.adopted() {
@@ -123,9 +124,9 @@ func (g *Gate) Check(c *fsm.Command) error {
 	return propose.VersionUndecided{BehindError: err}
 }
 
-// Behind names the members that may not know version v. If v is at most [fsm.BaseVersion], an unreachable
-// member is judged by the version that it last reported. If v is later, an unreachable member always
-// counts as behind.
+// Behind names the members that may not support version v. If v is at most [fsm.BaseVersion], an
+// unreachable member is judged by the version that it last reported. If v is later, an unreachable member
+// is always included.
 func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 	for _, id := range g.cfg.Raft.Peers() {
 		if c := g.cfg.Mesh.Contact(id); c.Knows < v || c.View == nil && v > fsm.BaseVersion {
@@ -136,14 +137,16 @@ func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 	return nodes
 }
 
-// Run makes the cluster adopt a new version once all members know it, until stop is closed.
+// Run makes the cluster adopt each new version once all members support it. Run returns when stop is
+// closed.
 func (g *Gate) Run(stop <-chan struct{}) { lifecycle.Every(g.cfg.Interval, stop, g.adopt) }
 
-// adopt takes the leader's next step toward adopting the highest version that all members know.
+// adopt takes the leader's next step toward adopting the highest version that all members support.
 //
-// Older binaries cannot read the adoption entry, so every node must first make a rollback impossible. The
-// leader records the version in its data directory. The other members record it when they see it in the
-// leader's status. Only then does the leader propose the entry.
+// Older binaries cannot read the adoption entry. Every node must therefore first record the version in its
+// data directory, which keeps an older binary from starting there. The leader records the version first.
+// The other members record it when they see it in the leader's status. Only then does the leader propose
+// the entry.
 func (g *Gate) adopt() {
 	if !g.cfg.Raft.Serving() {
 		return
@@ -161,8 +164,8 @@ func (g *Gate) adopt() {
 	}
 }
 
-// shared returns the highest version that all members know, and the highest version that all members have
-// recorded. Both are 0 while a member is unreachable.
+// shared returns the highest version that all members support, and the highest version that all members
+// have recorded in their data directories. Both are 0 while a member is unreachable.
 func (g *Gate) shared() (v, recorded fsm.Version) {
 	v, recorded = g.cfg.Supported, g.LogVersion()
 	for _, id := range g.cfg.Raft.Peers() {
@@ -208,10 +211,10 @@ func (g *Gate) record(v fsm.Version) error {
 	return g.cfg.Identity.Update(func(id *storage.Identity) { id.Format, id.LogVersion = storage.LastFormat, max(v, id.LogVersion) })
 }
 
-// PreambleVersion returns the version that this node sends when it opens a connection. A Raft connection
-// carries log entries, so its preamble states the log's version if that is later than [mesh.FirstVersion].
-// A node that does not know the version rejects the connection. Such a node therefore gets no entries and
-// can never lead.
+// PreambleVersion returns the version that this node sends when it opens a connection. That is normally
+// the protocol version. A Raft connection carries log entries, so its preamble states the log version
+// instead if that is later than [mesh.FirstVersion]. A peer that does not support the log version rejects
+// the connection. Such a peer therefore gets no entries and can never become the leader.
 func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
 		return uint8(v)

@@ -78,9 +78,9 @@ func (c *Call) locateSubscription() *wire.Error {
 	return c.enterTopic(account, native)
 }
 
-// enterTopic sets the call's topic, and sets the call's spool to the spool that has the given account. An
-// unknown account is an error. This keeps a request for another account's topic from reaching a topic of
-// the same name in the caller's own spool.
+// enterTopic sets the call's topic, and sets the call's spool to the spool that the account identifies. It
+// returns an error for an unknown account. Without that error, a request for another account's topic could
+// reach a topic of the same name in the caller's own spool.
 func (c *Call) enterTopic(account, native string) *wire.Error {
 	own := c.Spool
 	c.Topic = native
@@ -95,8 +95,9 @@ func (c *Call) enterTopic(account, native string) *wire.Error {
 	return err
 }
 
-// TopicSubject is [Call.Subject] for a request to SNS. It may return an account in place of
-// the spool's name. See [IsAccountOf].
+// TopicSubject returns the spool and the native topic name that an SNS request appears to refer to. Like
+// [Call.Subject], it is only a guess. It may return the account from an ARN in place of the spool's name;
+// see [IsAccountOf].
 func (c *Call) TopicSubject() (spool, topic string) {
 	r := &c.Request
 	ofSubscription, _ := splitSubscriptionARN(r.SubscriptionArn)

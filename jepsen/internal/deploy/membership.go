@@ -66,7 +66,7 @@ func (p *Process) Retire(ctx context.Context, node string, permanent bool) (byIt
 	n.mu.Lock()
 	n.older = false
 	n.mu.Unlock()
-	if permanent { // Later attempts by other faults to start the node have no effect.
+	if permanent { // Drop the node, so that later attempts by other faults to start it have no effect.
 		p.mu.Lock()
 		n.dropped = true
 		p.mu.Unlock()

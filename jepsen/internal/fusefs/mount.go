@@ -252,14 +252,14 @@ func (n *node) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
 	return fs.NewListDirStream(list), 0
 }
 
-// Read reads the live state.
+// Read reads the file's current contents, including writes that have not been fsynced.
 func (n *node) Read(_ context.Context, _ fs.FileHandle, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
 	return fuse.ReadResultData(dest[:n.inode.read(dest, off)]), 0
 }
 
-// Write changes the live state.
+// Write changes the file's current contents. The change is not durable until an fsync.
 func (n *node) Write(_ context.Context, _ fs.FileHandle, data []byte, off int64) (uint32, syscall.Errno) {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()

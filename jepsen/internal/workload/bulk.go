@@ -134,8 +134,8 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 	if intervalMicros > 0 {
 		l.Burst = 2 * bulkItems
 	}
-	// Read the queue first. The checkers compare the deduplication window in this response with the window in
-	// the update's response, and so know that the update did not change the window.
+	// Read the queue's settings before the update. The checkers compare the deduplication window in the two
+	// responses to learn that the update did not change it.
 	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
 	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }

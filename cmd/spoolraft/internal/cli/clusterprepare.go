@@ -106,7 +106,7 @@ func belongsTo(saved savedContext, dir string) bool {
 	if _, err := os.Stat(filepath.Join(dir, prepare.NodesDir)); err != nil {
 		return false // dir has no nodes yet, so the context belongs to another cluster even if it has the same CA.
 	}
-	// If the file is unreadable, only the admin key can match.
+	// Ignore the error. If the CA file is unreadable, only the admin key can match.
 	ca, _ := certs.ReadTrusted(filepath.Join(dir, certs.AuthorityFile))
 	return saved.Key != "" && saved.Key == prepare.AdminKey(dir) || saved.CA != "" && saved.CA == string(ca)
 }

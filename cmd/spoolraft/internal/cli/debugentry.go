@@ -202,7 +202,7 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	return l
 }
 
-// capsOf returns the quotas of c that the mask set selects, keyed by their names in the API.
+// capsOf returns the quotas of c whose bits are set in the given mask, keyed by their names in the API.
 func capsOf(c *fsm.Command, set fsm.CapField) map[string]any {
 	caps := map[string]any{}
 	add := func(field fsm.CapField, name string, value any) {

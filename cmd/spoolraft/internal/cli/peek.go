@@ -49,8 +49,8 @@ Exits with code 3 if there are none.`,
 		if err != nil {
 			return err
 		}
-		// Print a note about omitted messages, unless the user asked for only a sample. A sample is a count of 1,
-		// or a count below the maximum while more messages exist.
+		// Print a note about omitted messages, unless the user evidently wanted only a sample. That is the case if
+		// the limit is 1, or if the user chose a limit below maxPeek and it cut the listing short.
 		if limit > 1 && (page.Next == "" || limit == maxPeek) {
 			notePeekLeftOut(c, api, args[0], page.Next != "")
 		}
@@ -72,8 +72,8 @@ Exits with code 3 if there are none.`,
 // parallelReads is how many read requests a command has in flight at most.
 const parallelReads = 8
 
-// inParallel calls the function read concurrently for each index from 0 to n-1. After the first error, it
-// starts no further calls and returns that error.
+// inParallel calls read(i) concurrently for each i from 0 to n-1. After the first error, it starts no
+// further calls and returns that error.
 func inParallel(n int, read func(i int) error) error {
 	var (
 		next   atomic.Int64

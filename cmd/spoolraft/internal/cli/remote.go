@@ -32,7 +32,7 @@ type remote struct {
 	json    bool
 	timeout seconds
 
-	retryFor   time.Duration // If retryFor is 0, a request is repeated only at another node, and only if it had no effect.
+	retryFor   time.Duration // how long to retry; if 0, a request is repeated only at another node, and only if it had no effect
 	onRetry    func(*client.Error)
 	repeatable bool // whether to use receive keys and repeatable settlements even if retryFor is 0
 	answer     responseRecorder
@@ -43,7 +43,8 @@ const (
 	spoolUsage = "spool (namespace) to use (env SPOOLER_SPOOL)"
 )
 
-// command is like [remote.spoolless], but also adds the --spool flag.
+// command sets up a command that works on one spool. It is like [remote.spoolless], but also adds the
+// --spool flag.
 func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	c.Flags().StringVar(&r.spool, "spool", "default", spoolUsage)
 	return r.spoolless(c, run)

@@ -84,8 +84,8 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	}
 }
 
-// A backup with a missing payload can be saved and restored, and every command names the
-// affected message.
+// A backup that lacks payloads can be saved and restored, and the commands warn about the affected
+// messages.
 func TestABackupThatLacksAPayload(t *testing.T) {
 	m := stateWith(3)
 	for run := range m.Image().Oldest() {

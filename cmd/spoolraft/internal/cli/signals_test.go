@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// timeout(1) delivers one stop request twice, which must not cut a graceful shutdown short.
+// timeout(1) sends its signal twice. The duplicate must not be mistaken for a second stop request, which
+// would cut a graceful shutdown short.
 func TestSignalsThatArriveTogetherCountOnce(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	signals := make(chan os.Signal, 2)

@@ -48,9 +48,8 @@ func tracesWanted(logger *slog.Logger) (bool, error) {
 	return true, nil
 }
 
-// otelValues parses an environment variable as a comma-separated list. It returns the values that are in
-// the list supported, and logs a warning for each other value. The warning names supported[0] as the
-// default.
+// otelValues parses an environment variable as a comma-separated list. It returns the supported values,
+// and logs a warning for each unsupported one. The warning names supported[0] as the default.
 func otelValues(logger *slog.Logger, variable string, supported ...string) (values []string) {
 	for value := range strings.SplitSeq(strings.ToLower(os.Getenv(variable)), ",") {
 		if value = strings.TrimSpace(value); slices.Contains(supported, value) {

@@ -93,7 +93,7 @@ func newFollower(t *testing.T) *follower {
 	return f
 }
 
-// restart forgets everything that is not on the disk.
+// restart simulates a restart of the node, which loses all state that is not on disk.
 func (f *follower) restart() {
 	f.Store.Close()
 	s, err := Open(f.Store.dir, most)
@@ -108,8 +108,9 @@ func (f *follower) restart() {
 	f.Repairer = &Repairer{Store: s, Peers: f.source, HasRoom: func() bool { return true }, Counters: new(Counters), Log: slog.New(slog.DiscardHandler)}
 }
 
-// repair runs rounds of repairs until they make no progress. The source serves the given number of
-// requests, and then returns the outcome in the without argument for every payload.
+// repair runs rounds of repairs until a round makes no progress. The source serves the given number of
+// requests normally. After that, it reports the same outcome for every payload: the value of the parameter
+// "without".
 func (f *follower) repair(requests int64, without Outcome) Health {
 	f.source.requests.Store(requests)
 	f.source.without = without
@@ -136,7 +137,8 @@ func (f *follower) wantComplete() {
 	}
 }
 
-// A transfer resumes after a crash between any two requests, and fetches nothing twice.
+// After a crash between any two requests, the transfer of missing payloads resumes, and fetches no payload
+// twice.
 func TestAFillResumes(t *testing.T) {
 	f, total := newFollower(t), int64(transferred*len(textOf(0)))
 	var fetched int64
@@ -160,7 +162,7 @@ func TestAFillResumes(t *testing.T) {
 func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f := newFollower(t)
 	var checks atomic.Int64
-	f.HasRoom = func() bool { return checks.Add(1) <= 2 } // only the round's own check and the check for its first file succeed
+	f.HasRoom = func() bool { return checks.Add(1) <= 2 } // Only two checks find free space: one at the start of the round, and one before the first file.
 	if h, fetched := f.repair(math.MaxInt64, Pending), f.Counters.FetchedBytes.Load(); h.MissingBytes == 0 || fetched == 0 {
 		t.Errorf("with room for one of two files, it fetched %d bytes, and the health is %+v", fetched, h)
 	}
@@ -168,7 +170,7 @@ func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f.wantComplete()
 }
 
-// A power failure can leave any part of a partial file unwritten.
+// A power failure during a transfer can leave any region of an unfinished payload file unwritten.
 func TestAPowerFailureDuringAFill(t *testing.T) {
 	f := newFollower(t)
 	f.repair(3, Pending)
@@ -190,8 +192,8 @@ func TestAPowerFailureDuringAFill(t *testing.T) {
 	f.wantComplete()
 }
 
-// A message that moves while its payload is missing is fetched under its new id, once this node
-// has applied the move.
+// A message moves to the dead-letter queue while the follower still lacks its payload. Once the follower
+// has applied the move, it fetches the payload under the message's new id.
 func TestAMessageThatMovesWhileAbsent(t *testing.T) {
 	f, leader := newFollower(t), leaderMachine(t)
 	deadLetter := func(m *fsm.Machine) {

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// lapseMargin is added to a channel's timeout to get the time after which a claim lapses. A delivery that
-	// uses the whole timeout can then still settle its key.
+	// lapseMargin is added to a channel's timeout to get the time after which an unsettled claim on a key
+	// expires. The margin lets a delivery that uses the whole timeout still settle its key.
 	lapseMargin  = 10 * time.Second
 	maxKeyBytes  = 256
 	maxCallDepth = 8
@@ -35,19 +35,19 @@ type Env struct {
 	// Observe counts an event. Its err argument is set only for EventStoreError. Observe may be nil.
 	Observe func(channel string, e Event, err error)
 	Tracer  trace.Tracer // nil disables tracing
-	// Later runs a function in the background, for work that remains after a delivery's
-	// response. The function must return when its context ends.
+	// Later runs a function in the background. It is for work that continues after the response to a delivery
+	// has been sent. The function must return when its context ends.
 	Later func(run func(context.Context))
 	// Memory is the store for channels that keep their keys in this process. It may be nil. A channel that has
 	// switched to another store still checks the keys that it left here; see [Channel.HandOver].
 	Memory *MemoryStore
-	// Replicated is the cluster's own store. It may be nil. If a channel's store fails to settle the key of a
-	// successful delivery, the channel settles the key here instead. Only a channel that has an
-	// [OtherStores.Cluster] lookup does so.
+	// Replicated is the store that keeps keys in the cluster's replicated state. It may be nil. It also serves
+	// as a fallback: if a channel's own store fails to settle the key of a successful delivery, the channel
+	// settles the key here. The fallback applies only to a channel that has an [OtherStores.Cluster] lookup.
 	Replicated Store
 
-	// unsettled holds the successful deliveries that no store has settled yet. It maps a
-	// channelKey to the key's holder, and survives changes to a channel's configuration.
+	// unsettled records the deliveries that have succeeded, but whose keys no store has settled yet. It maps a
+	// channelKey to the fsm.Owner of that key. Its entries survive changes to a channel's configuration.
 	unsettled sync.Map
 }
 
@@ -199,16 +199,17 @@ func (ch *Channel) onlyEnqueues() bool {
 	return len(ch.config.Steps) == 1 && ch.config.Steps[0].Enqueue != nil
 }
 
-// Unchecked reports whether the channel processes deliveries while its store is unavailable.
+// Unchecked reports whether the channel would process deliveries without a duplicate check while its store
+// is unavailable.
 func (ch *Channel) Unchecked() bool {
 	_, atomic := ch.store.(AtomicStore)
 	dedup := ch.config.Deduplication
 	return dedup == nil || !dedup.Deny && !(atomic && ch.onlyEnqueues())
 }
 
-// appendAtOnce claims the key, appends the message and settles the key in one log entry. The
-// policy for store errors does not apply, because the queue is unavailable whenever the store
-// is.
+// appendAtOnce claims the key, appends the message and settles the key in one log entry. It ignores the
+// channel's allow or deny policy for store errors. The queue is unavailable whenever the store is, so the
+// delivery could not succeed under either policy.
 func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()
@@ -242,8 +243,8 @@ func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim,
 	return nil
 }
 
-// refusal counts a store's decision as an event, and converts it to a refusal. It returns nil if the
-// delivery may run.
+// refusal reports a store's decision to the metrics, and converts the decision to a refusal. It returns
+// nil if the delivery may run.
 func (ch *Channel) refusal(d Decision) error {
 	switch d.Verdict {
 	case Duplicate:
@@ -268,7 +269,7 @@ const (
 	EventInFlight        // a repeat of a key that another delivery holds
 	EventSettled
 	EventReleased
-	EventLost       // the store no longer had the claim when its delivery ended
+	EventLost       // the delivery finished, but the store no longer had its claim
 	EventStoreError // a request to the store failed
 	EventUnchecked  // a delivery ran although the store had failed
 	EventCount

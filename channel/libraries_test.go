@@ -76,8 +76,9 @@ func (l *library) run(action, body string, h http.Header) http.Header {
 	return h
 }
 
-// rig returns a channel with the given signature form and the real clock. The channel has an
-// old secret and the library's secret.
+// rig returns a test channel that uses the real time and verifies signatures of the given form. The
+// channel accepts both an old secret and the library's secret. The parameter key names the header with the
+// deduplication key.
 func (l *library) rig(form, key string) *rig {
 	l.Setenv("SPOOLRAFT_SECRET_OLD", "whsec_b2xk")
 	l.Setenv("SPOOLRAFT_SECRET_HOOK", l.secret)
@@ -87,8 +88,9 @@ func (l *library) rig(form, key string) *rig {
 	return r
 }
 
-// checkEvent delivers an event that the library signed, and lets the library verify the request
-// that the step's server receives. It then checks that altering any signed part fails.
+// checkEvent delivers an event that the library has signed. The channel forwards the event to a server,
+// and the library verifies that forwarded request. Finally, checkEvent checks that the channel rejects the
+// event if any signed part is altered.
 func (l *library) checkEvent(r *rig, body string) (signed http.Header) {
 	signed = l.run("sign", body, nil)
 	var forwarded http.Header

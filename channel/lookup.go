@@ -9,19 +9,19 @@ import (
 )
 
 // lapseGrace is how long a delivery waits before it takes over a lapsed claim. If the store has just
-// recovered from an outage, the claim's owner may still be trying to settle it. The owner retries at
-// intervals of up to lastEndRetry, so this wait gives it several attempts.
+// recovered from an outage, the claim's owner may still be trying to settle the claim. The owner retries
+// at intervals of up to lastEndRetry, so this wait leaves time for several retries.
 const lapseGrace = 4 * lastEndRetry
 
 // Lookup returns the decision that a claim would get, without making the claim.
 type Lookup func(ctx context.Context, c Claim) (Decision, error)
 
-// OtherStores holds lookups in the stores that may know a key, besides the channel's own store. Both
-// lookups are optional. If one returns an error, the delivery is rejected.
+// OtherStores holds lookups in the stores that may contain a key, besides the channel's own store. Both
+// lookups are optional. If a lookup returns an error, the delivery is rejected.
 type OtherStores struct {
-	// Cluster reads the replicated store, which has the keys that could not be settled elsewhere.
+	// Cluster reads the replicated store, which holds the keys that the channel's own store failed to settle.
 	Cluster Lookup
-	// Previous reads the stores that the channel has used within its window.
+	// Previous reads the stores that the channel used earlier, within the current deduplication window.
 	Previous Lookup
 }
 

@@ -21,15 +21,15 @@ type Reading struct {
 	next       uint64 // the offset after the last processed record
 }
 
-// ReadsOnce reports whether the channel can use a [Reading]. That requires a single enqueue
-// step, and either the replicated store or no deduplication.
+// ReadsOnce reports whether the channel can use a [Reading]. The channel's only step must be an enqueue
+// step, and the channel must either use the replicated store or have no deduplication.
 func (ch *Channel) ReadsOnce() bool {
 	_, beside := ch.store.(*ReplicatedStore)
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
 }
 
 // Read makes this node the only reader of a source. It returns an [fsm.BehindError] immediately if the
-// cluster has not adopted [fsm.Marks].
+// cluster has not adopted the log version [fsm.Marks].
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
 	if ch.env.Rules() < fsm.Marks {
 		return nil, &fsm.BehindError{}
@@ -146,7 +146,8 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 		return ErrReplaced
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
-	// If a record has a key but its result has no message ID, the record was processed earlier.
+	// A record without a key needs no further handling. Neither does a record whose result has no message ID,
+	// because that record was processed earlier.
 	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:

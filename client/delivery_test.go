@@ -241,7 +241,8 @@ func TestGroupsFormAPrefix(t *testing.T) {
 	}
 }
 
-// The first response to every receive and settlement is lost, and the caller does not notice.
+// The first response to every receive and settlement is lost. The client library retries, so its caller
+// notices nothing.
 func TestLostResponses(t *testing.T) {
 	t.Parallel()
 	s, ctx := newSpool(t, address, client.Settings{}), t.Context()

@@ -77,8 +77,8 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 }
 
 // TestLaggingLogTimeShortensNothing advances the wall clocks by two hours, but not the monotonic clock.
-// The cluster must reject a send until it knows the time. It must then keep the message and its
-// deduplication key for the full hour that the queue's settings require.
+// The cluster must reject a send until it has determined the correct time. After accepting the send, it
+// must keep the message and its deduplication key for the full hour that the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	t.Parallel()
 	const gap = 2 * time.Hour
@@ -133,7 +133,8 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	}
 }
 
-// A restarted follower knows log time as soon as it is ready, even if its own clock is wrong.
+// A restarted follower reports the cluster's log time as soon as it is ready, even if its own clock is
+// wrong.
 func TestARestartedFollowerKnowsTheTime(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.pingInterval = defaultTuning().pingInterval })

@@ -45,8 +45,8 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			payload := strings.Repeat("q", tc.kept)
 			send := func(queue, payload string) {
 				mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Payload: payload})
-				// Move the payloads to disk between sends. A send during the move would leave an
-				// unused copy in the file.
+				// Move the payloads to disk now, while no send is in progress. A concurrent send would leave an unused
+				// copy of a payload in the file.
 				if err := n.replica.Payloads().Relieve(n.replica.Shared()); err != nil {
 					t.Fatal(err)
 				}

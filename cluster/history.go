@@ -106,7 +106,7 @@ func (h *historian) local(ctx context.Context, q history.Query) (history.Answer,
 
 // serve responds to a peer's request for this node's history.
 func (h *historian) serve(ctx context.Context, q history.Query) adminAnswer {
-	if q.Period > history.Day { // Only a later version knows that period.
+	if q.Period > history.Day { // The peer runs a later version, and asks for a period that this version does not support.
 		return adminAnswer{Verdict: adminElsewhere}
 	}
 	a, err := h.local(ctx, q)

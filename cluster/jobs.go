@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// pieceMessages is how many messages of a job one command changes. It is small, so that later
+// pieceMessages is how many messages one command of a bulk job changes. It is small, so that later
 // commands in the log do not wait long.
 const pieceMessages = 250
 
@@ -34,8 +34,8 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 			tasks[i].Count = pieceMessages
 		}
 		begun := time.Now()
-		// Only the last task's error counts, so that a refused dead-letter move does not slow down the
-		// job that follows it.
+		// Check only the last task's error. Otherwise a rejected dead-letter move would slow down the job that
+		// follows it in tasks.
 		if err := n.DoAll(context.Background(), tasks)[len(tasks)-1].Err; err != nil {
 			n.log.Debug("cannot advance a job or dead-letter move; retrying", "queue", tasks[0].Queue, "error", err)
 			continue

@@ -114,8 +114,8 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	}
 }
 
-// lacksStats reports whether a queue listing came from an older leader, which includes
-// statistics only for [fsm.QueryStats].
+// lacksStats reports whether a queue listing has no statistics. That happens if the leader runs an older
+// release, which includes statistics only for [fsm.QueryStats].
 func lacksStats(a *fsm.Answer) bool { return len(a.Queues) > 0 && a.Queues[0].Stats.SampledAtMs == 0 }
 
 // readLocal runs a query on this node's state.

@@ -75,8 +75,8 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 // message, in order of arrival, and a leader change wakes all waiters. The function wake must not block,
 // and may be called more than once.
 //
-// The returned function, leave, ends the wait. A woken caller keeps its turn until it calls leave, so it
-// should do so after its Receive.
+// The returned function, leave, ends the wait. After a wakeup, the caller should first call Receive and
+// then call leave, because the caller keeps its turn only until it calls leave.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	drop := n.raft.OnChange(wake)
 	select {
@@ -91,8 +91,9 @@ func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	}
 }
 
-// AwaitKey is [Node.Await] for a receive with a key. It also calls wake when another attempt
-// with the same key is granted messages, since the receive would then replay them.
+// AwaitKey is like [Node.Await], for a receive that has a receive key. It also calls wake when another
+// attempt with the same key is granted messages, because the waiting receive would then return those same
+// messages.
 func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func()) {
 	cancel := n.waits.OnGrant(spool, queue, key, wake)
 	if n.replica.KnowsReceiveKey(spool, queue, key) {

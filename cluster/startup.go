@@ -117,12 +117,13 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.repair.Run,            // scrubs the payload files, and fetches what is missing or damaged
 		n.waits.Run,             // wakes long polls when a message falls due
 		n.advanceTime,           // proposes empty entries in an idle cluster
-		n.runJobs,               // proposes the pieces of jobs and dead-letter moves
+		n.runJobs,               // proposes the next steps of bulk jobs and of moves to dead-letter queues
 		n.history.run,           // samples the queue statistics
 	}
 }
 
-// watchLeader acts on each leader that Raft learns of.
+// watchLeader reacts to each change of leader. It connects to the new leader, and notifies the components
+// and requests that wait for a leader.
 func (n *Node) watchLeader(stop <-chan struct{}) {
 	changes := make(chan raft.Observation, 64)
 	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
@@ -155,8 +156,8 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 	}
 }
 
-// newRaft starts Raft in another goroutine, because a disk failure ends the goroutine that
-// encounters it.
+// newRaft starts Raft and waits for the result. The start runs in a separate goroutine, because the
+// storage layer never returns to a goroutine that encounters a disk failure.
 func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 	type started struct {
 		r   *raft.Raft

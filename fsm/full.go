@@ -35,8 +35,8 @@ func (r *Result) FullNode() *FullNode {
 func (f *FullNode) String() string { return "the node " + f.Name + " has too little " + f.On + " left" }
 
 // Adds reports whether the command's purpose is to add state. It reports false for a command that also
-// removes something. It also reports false for writing an API key, because an operator may need a new key
-// in order to free space.
+// removes something, and for writing a [KeyStoresDocument]. It also reports false for writing an API key,
+// because an operator may need a new key in order to free space.
 func (c *Command) Adds() bool {
 	switch c.Op {
 	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
@@ -100,8 +100,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		// Do not compare c.After with the mark's position, because earlier records in flight may still advance the
-		// mark.
+		// Do not compare c.After with the channel's stored position in the source (its mark). Earlier records that
+		// are still in flight may advance that position before c is applied.
 		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:
@@ -137,7 +137,8 @@ func (t *topic) growsBy(c *Command) bool {
 	return c.expects(was.Revision) && (!found || c.DataBytes() > size)
 }
 
-// addsKey reports whether the destination of a keyed command would accept its key as a new one.
+// addsKey reports whether the destination queue or topic would store the command's deduplication key as a
+// new key.
 func (m *Machine) addsKey(nowMs int64, c *Command) bool {
 	q, ok := m.peekDestination(c, nowMs)
 	if !ok || q.settings.DedupWindowSeconds == 0 {

@@ -24,7 +24,7 @@ type SpoolRecord struct {
 	Suspended bool
 }
 
-// QueueRecord is a queue without its messages and remembered keys.
+// QueueRecord is the saved state of a queue, without its messages and deduplication keys.
 type QueueRecord struct {
 	Number      uint64
 	Spool       string
@@ -43,7 +43,7 @@ type QueueRecord struct {
 	Metadata      Metadata
 	OffsetFrom    uint64 // see [IDSpace]
 
-	UnnamedGrantMs int64 // when a message without a tenant was last leased; set since [Tenants]
+	UnnamedGrantMs int64 // when a message without a tenant was last leased; set from log version [Tenants] on
 }
 
 // MessageRecord is one stored message.
@@ -51,8 +51,8 @@ type MessageRecord struct {
 	Number          uint64
 	State           MessageState // StateVisible (also while delayed), StatePending or StateFailed
 	CreatedAtMs     int64
-	FirstVisibleMs  int64 // the start of retention; 0 if stored before [VisibleFirst]
-	DueMs           int64 // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
+	FirstVisibleMs  int64 // the start of retention; 0 if the message was stored before log version [VisibleFirst]
+	DueMs           int64 // depending on State: when the message becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	Moves           uint32
 	Retries         uint32
 	LeaseMaxRetries uint32  // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
@@ -61,7 +61,7 @@ type MessageRecord struct {
 	Placed          *Placed // the payload's location, if it is not in memory
 	Origin          *Origin // nil unless the message was moved after failing
 
-	// These are set since [DeliveryOptions].
+	// The following fields are set from log version [DeliveryOptions] on.
 	Enveloped         bool   // an [Envelope] follows the trace context
 	UnlimitedRetries  bool   // if pending, an expiry of the lease ignores LeaseMaxRetries
 	BackoffMs         uint32 // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in DueMs
@@ -73,8 +73,8 @@ type MessageRecord struct {
 	ReceiveKey        Fingerprint // if pending, the receive key under which it was leased, or zero
 	Position          uint32      // its index among the messages that were leased under ReceiveKey
 
-	// Birth is set since [PayloadIdentity], and only if it cannot be derived from the other fields. See
-	// [MessageRecord.BirthIn].
+	// Birth is set from log version [PayloadIdentity] on, and only if it cannot be derived from the other
+	// fields. See [MessageRecord.BirthIn].
 	Birth Birth
 	// KeptID is set for a message that was stored before the cluster adopted [StableIDs] and was moved
 	// afterwards. It is the message's [EarlierID].
@@ -82,9 +82,10 @@ type MessageRecord struct {
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
 
-	// Tenant repeats the envelope's tenant, because the envelope may not be in memory. TurnMs is when that
-	// tenant last got a lease. TurnMs is set only in the message that the tenant would get next, and only if
-	// that message became visible before that lease was granted.
+	// Tenant is a copy of the tenant in the message's envelope, because the envelope may not be in memory.
+	//
+	// TurnMs is when that tenant last got a lease. It is set only in the tenant's next message, and only if
+	// that message was already visible when the lease was granted.
 	Tenant string
 	TurnMs int64
 }
@@ -97,14 +98,14 @@ type ReceiptRecord struct {
 	Sent MessageID // the message that an ack-and-send appended
 }
 
-// ClaimRecord is one remembered deduplication key. A snapshot lists a queue's ordinary claims first, and
-// then the claims with attempt numbers. Each list is in the order in which the claims were made.
+// ClaimRecord is one stored deduplication key. A snapshot lists a queue's ordinary keys first, and then
+// the keys whose Attempts field is not 0. Each list is in the order in which the keys were stored.
 type ClaimRecord struct {
 	Key         Fingerprint
 	Message     uint64
 	ClaimedAtMs int64
 	// Attempts is a bit set, and is 0 for an ordinary key. Bit n−1 is set if a send whose [Command.Attempt] is
-	// n was applied. Bit 16 is set after a collision.
+	// n was applied. Bit 16 is set once two different requests have used the key.
 	Attempts uint32
 }
 

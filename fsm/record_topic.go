@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// TopicRecord is a topic without its remembered keys.
+// TopicRecord is the saved state of a topic, without its deduplication keys.
 type TopicRecord struct {
 	Number      uint64
 	Spool       string
@@ -23,7 +23,7 @@ type TopicRecord struct {
 	Subscriptions  []SubscriptionRecord // sorted by queue name
 }
 
-// Topics yields the topics by number.
+// Topics yields the topics in the order of their numbers.
 func (i *Image) Topics() iter.Seq[SavedTopic] {
 	return func(yield func(SavedTopic) bool) {
 		i.m.queues.Scan(func(_ uint64, q *queue) bool { return q.topic == nil || yield(SavedTopic{i.m, q}) })
@@ -42,7 +42,7 @@ func (s SavedTopic) Spool() string { return s.q.spool }
 // Stats describes the topic and its subscriptions as of nowMs, which is the image's time or later.
 func (s SavedTopic) Stats(nowMs int64) TopicStats { return s.m.describeTopic(s.q, nowMs) }
 
-// Record returns the topic without its keys.
+// Record returns the topic's state without its deduplication keys.
 func (s SavedTopic) Record() TopicRecord {
 	q, t := s.q, s.q.topic
 	r := TopicRecord{
@@ -59,7 +59,8 @@ func (s SavedTopic) Record() TopicRecord {
 // Claims is like [SavedQueue.Claims].
 func (s SavedTopic) Claims() iter.Seq[ClaimRecord] { return SavedQueue{s.q}.Claims() }
 
-// AddTopic adds a topic, whose spool must exist. [Builder.AddClaim] then adds its keys.
+// AddTopic adds a topic, whose spool must exist. To add the topic's deduplication keys, call
+// [Builder.AddClaim] afterwards.
 func (b *Builder) AddTopic(r TopicRecord) error {
 	if err := b.endQueue(); err != nil {
 		return err

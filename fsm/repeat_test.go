@@ -61,7 +61,7 @@ func TestAReceiptMatchesOnlyTheSameSettlement(t *testing.T) {
 	c.Queue, c.Payload = "dead", "next"
 	sent := r.ok(c)
 	r.nowMs += repeatWindowMs - 1
-	c.Trace = aTrace(1) // A repeat matches even though each attempt has its own span.
+	c.Trace = aTrace(1) // A retry is recognized as a repeat even though it has a different trace context.
 	if again := r.want(fsm.CodeDuplicate, c); again.ID != sent.ID {
 		t.Errorf("the repeat names message %v instead of %v", again.ID, sent.ID)
 	}

@@ -2,7 +2,8 @@ package fsm
 
 import "math/bits"
 
-// touched holds the messages of a queue that were delayed or received, by number.
+// touched holds those messages of a queue that have been delayed or received. It is indexed by message
+// number.
 type touched struct {
 	table[messageRow, *Fingerprint]
 }

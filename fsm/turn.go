@@ -2,12 +2,13 @@ package fsm
 
 // This file decides which tenant a receive serves. TENANTS.md explains the rule.
 
-// turn is a tenant's position in the line for the next lease. A receive considers the turns whose atMs is
-// not in the future. It serves the lowest of those turns, comparing the fields in order.
+// turn is a tenant's position in the line for the next lease. A receive considers only the turns whose
+// atMs is not in the future. It serves the lowest of those turns, comparing first load, then atMs, then
+// number.
 type turn struct {
 	load   uint64 // the number of the tenant's leases
-	atMs   int64  // the later of the candidate's ready time and the tenant's last grant
-	number uint64 // the candidate, which is the message that the tenant would get
+	atMs   int64  // when the tenant's next message became ready or the tenant last got a lease, whichever is later
+	number uint64 // the number of the tenant's next message, which is called its candidate
 }
 
 func (t turn) key() rowKey { return rowKey{t.load, uint64(t.atMs), t.number} }
@@ -30,7 +31,8 @@ func (q *queue) limited(load uint64) bool {
 	return q.settings.TenantConcurrency > 0 && load >= uint64(q.settings.TenantConcurrency)
 }
 
-// load returns the number of a tenant's leases, including those whose expiry is overdue.
+// load returns the number of a tenant's leases. It includes leases that are past their deadline but have
+// not been removed yet.
 func (q *queue) load(id tenantID) uint64 {
 	if id == 0 {
 		return uint64(q.pending.Len()) - q.tenants.pending
@@ -38,7 +40,8 @@ func (q *queue) load(id tenantID) uint64 {
 	return q.tenants.get(id).pending
 }
 
-// unnamedTurn returns the turn of the unnamed tenant, if it has a candidate and is below the limit.
+// unnamedTurn returns the turn of the unnamed tenant, which stands for all messages without a tenant. It
+// reports false if that tenant has no message to offer, or has reached the lease limit.
 func (q *queue) unnamedTurn() (turn, bool) {
 	first, ok := q.firstUnnamed()
 	t := turn{q.load(0), max(first.atMs, q.unnamedGrantMs), first.number}
@@ -82,9 +85,9 @@ func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	return t.number, x, true
 }
 
-// applyOverdue applies all overdue expiries of leases and retention, because any of them can change a
-// tenant's load or candidate. It subtracts one from *work for each. It reports false if *work reaches
-// zero, in which case some expiries may still be overdue.
+// applyOverdue expires all leases and messages whose deadlines have passed, because each expiry can change
+// a tenant's number of leases or its next message. It subtracts one from *work for each expiry. It reports
+// false if *work reaches zero, in which case some expiries may still be overdue.
 func (q *queue) applyOverdue(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -139,8 +142,9 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	return count, firstMs
 }
 
-// quietSinceMs returns the earliest turn time among the tenants that have a visible message and
-// no lease. It returns 0 if there is none, or if the queue has no named tenant.
+// quietSinceMs considers the tenants that have a visible message but no lease, and returns the earliest
+// time since which one of them has been waiting for its [turn]. It returns 0 if there is no such tenant,
+// or if the queue has no named tenant.
 func (q *queue) quietSinceMs(nowMs int64) int64 {
 	if t, ok := q.nextTurn(nowMs); ok && t.load == 0 && q.tenants.len() > 0 {
 		return t.atMs

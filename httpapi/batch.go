@@ -36,7 +36,8 @@ type itemCount struct {
 	items   int
 }
 
-// sparePlans holds empty plans for reuse, because a plan often needs more memory than its request.
+// sparePlans holds empty plans for reuse, because a plan often needs more memory than the request from
+// which it is built.
 var sparePlans = sync.Pool{New: func() any { return new(batchPlan) }}
 
 func newBatchPlan(items int) *batchPlan {
@@ -87,7 +88,7 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 // runBatch proposes the plan's commands and writes the response. It calls the succeeded callback to build
 // the result of each command that was not rejected.
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
-	settled := true // Recycle the plan only if every command has a result, because the broker may still hold the others.
+	settled := true // Recycle the plan only if every command has a result, because the broker may still be using a command that has none.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := c.problemOfOutcome(o); p != nil {

@@ -156,8 +156,8 @@ func receiveBatch(c *request) *problem {
 			deliveries[i] = batch.Delivery{Delivery: d, Lease: c.sealer.Seal(leaseOf(d))}
 			c.linkTo(d.Trace)
 		}
-		// Base64 and ordinary JSON escapes enlarge the payloads by less than half. The response therefore waits
-		// for more memory only if it exceeds 1.5 times maxBytes.
+		// Base64 and ordinary JSON escapes enlarge the payloads by less than half. The request therefore waits for
+		// more memory only if the encoded response is larger than 1.5 times maxBytes.
 		body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
 		if body == nil {
 			return c.rejectGranted()

@@ -20,7 +20,7 @@ const (
 	recordConnector    = 7
 	recordAPIKey       = 8
 
-	recordMark = 9 // a channel's mark, from version 3 on
+	recordMark = 9 // a channel's position in a source of records; from version 3 on
 
 	recordReceipt = 10 // from version 4 on
 
@@ -370,7 +370,7 @@ func (d *decoder) header() fsm.HeaderRecord {
 	return h
 }
 
-// settings reads the queue settings that a log version introduced.
+// settings reads into s the queue settings that log version v introduced.
 func (d *decoder) settings(s *fsm.Settings, v fsm.Version) {
 	var err error
 	if d.b, err = fsm.DecodeSettings(d.b, s, v); err != nil {

@@ -61,7 +61,8 @@ type clusterNode struct {
 func (n clusterNode) ClusterID() string { return n.id }
 func (n clusterNode) Upgraded() bool    { return n.upgraded }
 
-// TestStepsCall checks which servers a step may call, and when its request has the mark header.
+// TestStepsCall checks which servers an http step may call, and when the step's request includes
+// [MarkHeader].
 func TestStepsCall(t *testing.T) {
 	var mark string
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { mark = r.Header.Get(MarkHeader) }))

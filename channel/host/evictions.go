@@ -25,7 +25,7 @@ func (c *connection) checkEvictions(ctx context.Context) {
 		return
 	}
 	now := &evictions{Evictions: report}
-	// The first check cannot tell when earlier evictions happened. It counts them as recent, unless the
+	// The first check cannot tell when earlier evictions happened. It treats them as recent, unless the
 	// store's current settings prevent evictions.
 	evicted := report.Possible
 	if before := c.evictions.Load(); before != nil {
@@ -45,7 +45,8 @@ func (x *hosted) warning() string {
 	return ""
 }
 
-// evictedRecently reports whether a key within the channel's window may have been evicted.
+// evictedRecently reports whether the store may have evicted a key whose deduplication window has not
+// ended yet.
 func (x *hosted) evictedRecently() bool {
 	e := x.evictions()
 	return e != nil && !e.noticed.IsZero() && time.Since(e.noticed) < x.config.Deduplication.Window

@@ -94,7 +94,7 @@ func TestKeysSurviveEveryChangeOfStore(t *testing.T) {
 				r.startHost(r.node, redis.Open)
 				r.awaitLoaded(0)
 			}
-			if change != "memory" { // keys in the memory store would not survive the next restart
+			if change != "memory" { // Add no key while the memory store is in use, because the key would not survive the next restart.
 				keys = append(keys, policy+strings.Repeat("k", len(keys)))
 				r.expect(keys[len(keys)-1], "")
 			}
@@ -177,7 +177,7 @@ func TestKeysSurviveTheFirstChangeOfStoreAfterAnUpgrade(t *testing.T) {
 		r.connector("redis://h:1")
 		r.useStore("deny", "store")
 		r.expect("k", "")
-		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // the adoption changes no document, so it triggers no reload
+		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // Adopting this log version changes no document, so the host does not reload the channel.
 		time.Sleep(10 * time.Second)
 		r.useStore("deny", "")
 		r.expect("k", channel.KindDuplicate)
@@ -226,7 +226,8 @@ func TestAnExactlyOnceReadingSkipsKeysOfThePreviousStore(t *testing.T) {
 	})
 }
 
-// laggingNode reaches the leader, but receives no further documents.
+// laggingNode simulates a node that can reach the leader, but whose local copies of the documents are no
+// longer updated.
 type laggingNode struct {
 	*node
 	documents map[fsm.DocumentKind][]fsm.DocumentInfo
@@ -269,7 +270,7 @@ func TestASuccessThatRedisMissedIsADuplicateAtEveryNode(t *testing.T) {
 		r, store := newFakeRedisRig(t, twoEnqueues)
 		store.settleFails.Store(true)
 		r.expect("k", "")
-		r.startHost(r.node, newFakeRedis().open) // this node sees a Redis without the claim
+		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not have the claim.
 		r.awaitLoaded(0)
 		r.expect("k", channel.KindDuplicate)
 	})
@@ -302,7 +303,7 @@ func TestASuccessThatEveryStoreMissedIsSettledWhenTheQuorumReturns(t *testing.T)
 		r.expect("k", channel.KindDuplicate)
 		first.isolated.Store(false)
 		time.Sleep(5 * time.Second)
-		r.startHost(r.node, newFakeRedis().open) // this node sees a Redis without the claim
+		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not have the claim.
 		r.awaitLoaded(0)
 		r.expect("k", channel.KindDuplicate)
 	})

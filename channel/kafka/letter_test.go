@@ -47,8 +47,8 @@ func TestARejectedDeadLetterIsRetriedAsANewRecord(t *testing.T) {
 	}
 	w.produce(0, "a", "b")
 	w.awaitCommitted(0, 2)
-	// The client measures a record's timeout from its first attempt, so each attempt needs a
-	// new record.
+	// The Kafka client measures a record's timeout from the record's first attempt, so each retry must use a
+	// new record. The dead letter's timestamp must therefore not be earlier than the end of the fault.
 	if first := w.deadLetters(2)[0]; first.Timestamp.Before((<-mended).Truncate(time.Millisecond)) {
 		t.Errorf("the dead letter is of %v, when it could be none yet", first.Timestamp)
 	}
@@ -56,7 +56,7 @@ func TestARejectedDeadLetterIsRetriedAsANewRecord(t *testing.T) {
 
 func TestADeadLetterFitsItsTopicOrOmitsItsBody(t *testing.T) {
 	for _, c := range []struct{ limit, dropped, key string }{
-		{"", dropNothing, "k"}, // the topic is created with a limit that fits the records of the source topic
+		{"", dropNothing, "k"}, // The dead-letter topic is created automatically, with a size limit that fits the source topic's records.
 		{"1000", dropBody, "k"},
 		{"300", dropAll, ""},
 	} {
@@ -121,8 +121,8 @@ func TestADeadLetterTopicIsCreatedEvenIfItsLimitIsRejected(t *testing.T) {
 func TestARecreatedDeadLetterTopicReceivesLetters(t *testing.T) {
 	w := newWorld(t, 1)
 	letters := w.config.DeadLetterOf(w.topic)
-	// state returns the topic's ID, which changes when it is recreated, and its number of
-	// letters.
+	// state returns the dead-letter topic's ID and its number of records. The ID changes when the topic is
+	// recreated.
 	state := func() (id kadm.TopicID, n int64) {
 		topics, err := w.admin.ListTopics(t.Context(), letters)
 		ends, noEnds := w.admin.ListEndOffsets(t.Context(), letters)

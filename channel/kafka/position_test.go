@@ -21,7 +21,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// eachKind runs a test for an exactly-once queue and for other steps, with and without a backlog.
+// eachKind runs a test in four variants. If steps is false, each record is stored exactly once. If steps
+// is true, records are delivered one by one, as for a channel that is not exactly-once. Both modes run
+// with and without a backlog.
 func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {
@@ -42,8 +44,8 @@ func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *k
 	return newQueue(newTopic(t, partitions, broker.ListenAddrs())), broker
 }
 
-// hold does nothing unless backlog is true. In that case it blocks deliveries once the queue has capacity
-// messages, until the returned function is called.
+// hold creates a backlog, if the parameter backlog is true. Once the queue has the given number of
+// messages, further deliveries block until the returned function is called.
 func (q *queue) hold(backlog bool, capacity int) (release func()) {
 	if !backlog {
 		return func() {}
@@ -68,7 +70,8 @@ func (q *queue) awaitCapacity(ctx context.Context) {
 }
 
 // awaitBegun waits for the first records to be stored. If backlog is true, it waits until the queue holds
-// "a b". Otherwise it waits until both the commit and the mark have passed all four records.
+// "a b". Otherwise it waits until both Kafka's committed offset and the cluster's stored position (the
+// mark) are past all four records.
 func (q *queue) awaitBegun(backlog bool) {
 	q.Helper()
 	if backlog {
@@ -95,7 +98,8 @@ func (q *queue) awaitMark(offset uint64) {
 	})
 }
 
-// backup returns another cluster that has a copy of this one's current state.
+// backup simulates restoring a backup. It returns a queue in a new cluster, with a copy of q's current
+// state.
 func (q *queue) backup() *queue {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -106,8 +110,8 @@ func (q *queue) backup() *queue {
 	return restored
 }
 
-// recreate deletes and creates the topic, and waits until the broker has the new one. Until
-// then, the broker accepts records for the old one.
+// recreate deletes the topic, creates it again, and waits until the broker uses the new topic. Until then,
+// the broker still adds records to the old topic.
 func (w *world) recreate() {
 	w.Helper()
 	if _, err := w.admin.DeleteTopic(w.Context(), w.topic); err != nil {
@@ -150,8 +154,9 @@ func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 	})
 }
 
-// The Kafka client rejects some commits for a recreated topic before it sends them, so this test writes
-// such a commit directly to the broker.
+// An offset that was committed for a deleted topic must not apply to a new topic of the same name. The
+// test writes such a commit directly to the broker, because the Kafka client rejects some of these commits
+// before it sends them.
 func TestACommitForAnEarlierTopicIsIgnored(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
@@ -230,8 +235,9 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 	})
 }
 
-// The restored cluster ignores the commit, because the old cluster made it. It can therefore detect the
-// truncation only from the epoch in its mark.
+// A restored cluster ignores the offset committed in Kafka, because the old cluster committed it. To
+// detect that Kafka has truncated its log, the restored cluster must use the leader epoch that is saved
+// with its own position (the mark).
 func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
@@ -291,7 +297,7 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	old.Stop(t.Context())
 	restored := q.backup()
 	q.produce(0, "b", "c")
-	q.commit(2) // a reset to the time of the backup can give an earlier offset
+	q.commit(2) // Resetting the consumer group to the time of the backup can move its offset backwards.
 	first := restored.consume()
 	restored.awaitStored("a b c")
 	first.Stop(t.Context())
@@ -316,7 +322,7 @@ func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(fmt.Sprintf("%q %q %x 0", m.Cluster, q.config.Group, broker.TopicInfo(q.topic).TopicID))}
 	take.Generation, take.Offset = q.do(take).Version, 2
 	q.do(take)
-	q.commitWith(released, 1) // behind the mark, as after a crash
+	q.commitWith(released, 1) // The committed offset is behind the cluster's stored position, as after a crash.
 	first := q.consume()
 	q.awaitCommitted(0, 3)
 	first.Stop(t.Context())
@@ -324,7 +330,7 @@ func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 		t.Errorf("the metadata is %q before the upgrade is complete", got)
 	}
 	q.produce(0, "dead letter", "b")
-	q.commitWith(released, 4) // ahead of the mark
+	q.commitWith(released, 4) // The committed offset is ahead of the cluster's stored position.
 	q.consume()
 	q.awaitStored("a b")
 	q.adopt()
@@ -404,9 +410,9 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })
 }
 
-// A member with the previous configuration stays in the group. The new node therefore cannot commit the
-// added topic's start before it joins, because Kafka rejects commits from non-members while a group has
-// members.
+// A topic is added to the configuration while a consumer with the previous configuration is still in the
+// consumer group. The new consumer cannot commit the added topic's start offset before it joins the group,
+// because Kafka rejects commits from non-members while a group has members.
 func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)

@@ -33,7 +33,7 @@ var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABAS
 
 var errSharded = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
 
-// permissions lists the Redis commands that a channel cannot work without. The same list is in
+// permissions lists the Redis commands that a channel requires. The same list is in
 // docs/reference/channels.md.
 const permissions = "GET, SET, DEL, PTTL, EVAL and EVALSHA on the keys " + prefix + "*, and SELECT for a database other than 0"
 
@@ -143,9 +143,9 @@ func respondsWithoutTLS(o *redis.Options) bool {
 // Close implements [channel.RemoteStore].
 func (s *store) Close() error { return s.client.Close() }
 
-// A claim is stored as the text "OWNER REST" in a Redis key that expires when the claim may be
-// forgotten. REST is "settled" or a number of milliseconds. An unsettled claim lapses when the
-// key's remaining lifetime falls to that number.
+// A claim is stored in a Redis key, which expires when the claim is no longer needed. The key's value is
+// the text "OWNER REST". For a settled claim, REST is "settled". Otherwise REST is a number of
+// milliseconds, and the claim lapses when the key's remaining lifetime falls to that number.
 
 // rejectTaken is the common first part of the Lua scripts "claim" and "lookup". Both scripts return two
 // values. The first value is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until
@@ -183,7 +183,8 @@ func (s *store) Claim(ctx context.Context, c channel.Claim, t channel.Terms) (ch
 	return decision(s.run(ctx, claim, c, (known - t.Lapse).Milliseconds(), known.Milliseconds()))
 }
 
-// Lookup implements [channel.ReadableStore]. It also works on a replica and on a full server.
+// Lookup implements [channel.ReadableStore]. It does not write, so it also works on a Redis replica and on
+// a server whose memory is full.
 func (s *store) Lookup(ctx context.Context, c channel.Claim) (channel.Decision, error) {
 	return decision(s.run(ctx, lookup, c))
 }

@@ -56,14 +56,14 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// rig is a channel with a Redis store. The test acts as the server of its step.
+// rig is a channel with a Redis store. The test plays the HTTP server that the channel's step calls.
 type rig struct {
 	*testing.T
 	server  *redistest.Server
 	store   *store
 	channel *channel.Channel
-	lost    string // the error kind of a delivery whose key another owner took while it ran
-	repeat  string // the error kind of a repeat of that delivery
+	lost    string // the expected error kind if another owner takes a delivery's key while the delivery runs
+	repeat  string // the expected error kind if that delivery is then repeated
 	step    func()
 	runs    int
 	env     *channel.Env
@@ -98,8 +98,8 @@ func newRig(t *testing.T, policy string) *rig {
 	return r
 }
 
-// deliver delivers a key, and checks the error kind ("" for success) and the total number of
-// runs.
+// deliver makes a delivery with the given key. It checks the error kind ("" for success), and how often
+// the channel's step has run in total.
 func (r *rig) deliver(key, kind string, runs int) {
 	r.Helper()
 	_, err := r.channel.Deliver(r.Context(), &channel.Delivery{Header: http.Header{"Key": {key}}, Body: []byte(r.body)})
@@ -285,8 +285,8 @@ func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	}
 }
 
-// The body's digest and the final status are stored in a claim's owner, so the Redis scripts must
-// preserve it.
+// A claim's owner value also encodes the body's digest and the final status. The Redis scripts must
+// therefore store and return that value unchanged.
 func TestKeyOptionsWorkInRedis(t *testing.T) {
 	r := newRig(t, "deny")
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Key", "compare_body": true}, "steps": [{"http": {"url": "http://server/", "answer": {"final_statuses": [402]}}}]}`))

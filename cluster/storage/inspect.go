@@ -19,7 +19,7 @@ import (
 // be damaged: an Inspection records the damage and reads the rest.
 type Inspection struct {
 	NodeID, InstanceID, ClusterID string
-	Progress                      Progress // may be set before a replay
+	Progress                      Progress // the caller may set it before a replay, to receive progress reports
 
 	dir       string
 	lock      *os.File // nil if the directory has no lock file
@@ -105,7 +105,7 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// lockToRead keeps nodes out of dir while it is read.
+// lockToRead locks dir, so that no node can start on the directory while it is being read.
 func lockToRead(dir string) (*os.File, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return nil, fmt.Errorf("%s is not a readable directory", dir)

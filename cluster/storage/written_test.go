@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// unflushed is a file whose fsync fails, so that the test notices an fsync that was not
-// deferred.
+// unflushed is a file whose fsync always fails. If the code under test runs an fsync immediately instead
+// of deferring it, the test sees the error.
 type unflushed struct{ types.WritableFile }
 
 func (unflushed) Sync() error { return errors.New("flushed at once") }

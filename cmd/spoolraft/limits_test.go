@@ -242,8 +242,8 @@ func keyPath(n int) string { return fmt.Sprintf("/v1/keys/%064x", n) }
 // capped is the value to which the test sets each configurable limit.
 const capped = 3
 
-// counted describes each limit on a number of items. In each entry, the field before is the number of
-// items that exist before the test, and nth builds the request that adds the nth item.
+// counted describes each limit on a number of items. In each entry, the first field is the number of items
+// that already exist when the check starts. The field nth builds the request that adds the nth item.
 var counted = map[string]struct {
 	before int
 	nth    func(n int) request
@@ -267,8 +267,8 @@ var counted = map[string]struct {
 	}},
 }
 
-// started describes each limit on a node's configuration. An entry is a function that returns the
-// flags for a setting of size n.
+// started lists the limits on a node's configuration. Each entry is a function that returns the
+// command-line flags for a setting of size n.
 var started = map[string]func(t *testing.T, n int) []string{
 	"API key in a `--keys` file": func(t *testing.T, n int) []string {
 		file := filepath.Join(t.TempDir(), "keys")
@@ -282,7 +282,7 @@ var started = map[string]func(t *testing.T, n int) []string{
 	},
 }
 
-// begun maps each timeout to the start of a request that is never completed.
+// begun maps the name of each timeout to an incomplete request that triggers the timeout.
 var begun = map[string]string{
 	"Time to send the request headers": "GET /healthz HTTP/1.1\r\nHost: x\r\n",
 	"Time to send the request body":    "POST " + sendPath + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\nContent-Length: 2\r\n\r\nx",
@@ -304,7 +304,7 @@ func TestLimits(t *testing.T) {
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)
 	m.put("/v1/spools/default/queues/settings", "")
 	m.put(topicPath, "")
-	for i := range 120 { // Create more queues than the limit, because concurrent requests go beyond it.
+	for i := range 120 { // These queues test the subscription limit. Create spare ones, because concurrent requests try to exceed the limit.
 		m.put(fmt.Sprint("/v1/spools/default/queues/subscriber", i), "")
 	}
 	m.put("/v1/spools/maxRetentionSeconds", fmt.Sprintf(`{"maxRetentionSeconds":%d}`, 60*capped))
@@ -465,7 +465,8 @@ func (m *member) awaitNoClients() {
 	})
 }
 
-// crowd opens connections and keeps them open until one is rejected.
+// crowd checks the connection limit. It opens more and more connections, without closing any, until the
+// node rejects one.
 func (m *member) crowd(l statedLimit) {
 	m.t.Helper()
 	m.awaitNoClients()

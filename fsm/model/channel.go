@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// document is a channel, a connector or an API key. Only a channel has claims.
+// document is a stored piece of configuration of any [fsm.DocumentKind]. Only a channel's document has
+// claims and marks.
 type document struct {
 	kind        fsm.DocumentKind
 	name        string
@@ -27,7 +28,8 @@ type channelClaim struct {
 	settled      bool
 }
 
-// over reports whether the claim is due to be forgotten.
+// over reports whether the claim can be deleted: its window has ended, and it is either settled or has
+// lapsed.
 func (c channelClaim) over(nowMs int64) bool {
 	return c.windowEndsMs <= nowMs && (c.settled || c.lapsesAtMs <= nowMs)
 }

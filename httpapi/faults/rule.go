@@ -83,7 +83,7 @@ type rule struct {
 	random      *rand.Rand
 	matched     uint64             // requests that matched the rule
 	injected    uint64             // requests into which the rule injected its fault
-	hidden      uint64             // faulted requests that succeeded without the client learning of the success
+	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
 	longestWait time.Duration      // the longest delay that the client of a send waited through
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }
@@ -94,7 +94,7 @@ type rule struct {
 // the spool, so that a rule behaves the same when the CLI adds a spool to it.
 func newRule(id uint64, s spec) *rule {
 	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
-		s.Spool = "" // With a spool, the rule would never match this operation.
+		s.Spool = "" // This operation belongs to no spool, so a rule that named a spool would never match it.
 	}
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue+s.Topic) // never fails
@@ -115,7 +115,8 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	return attempts, len(attempts) > 0
 }
 
-// isEarly reports whether a has a key for which the rule has injected fewer than FirstOfKey faults.
+// isEarly reports whether the attempt has a key, and the rule has so far injected fewer than FirstOfKey
+// faults for that key.
 func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
 // awaitsResponse reports whether the rule must see the response to t before it decides whether to fire.

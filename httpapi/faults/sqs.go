@@ -28,8 +28,8 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 	})
 }
 
-// sqsTargetOf describes an SQS request. It identifies retries by the deduplication id or the
-// receive attempt id, or else by the SDK's invocation id.
+// sqsTargetOf extracts from an SQS request the details that fault rules match. To recognize retries, it
+// uses the deduplication id or the receive attempt id, or else the SDK's invocation id.
 func sqsTargetOf(r *http.Request, body []byte) target {
 	call := sqs.Call{HTTP: r, Protocol: wire.ProtocolOf(r)}
 	_ = call.Request.Decode(call.Protocol, r, body, sqs.OnlyInSQS) // If decoding fails, the API handler reports the error later.
@@ -54,7 +54,7 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 }
 
 // isIn reports whether the request is for the named spool. In an SQS request, t.spool may hold the spool's
-// account instead of its name, because ARNs contain the account.
+// AWS account id instead of its name, because an ARN contains only the account id.
 func (t target) isIn(spool string) bool {
 	return t.spool == spool || t.sqs && sqs.IsAccountOf(spool, t.spool)
 }

@@ -39,8 +39,8 @@ var install = sync.OnceValues(func() (string, error) {
 	if err := os.MkdirAll(filepath.Dir(folder), 0o755); err != nil {
 		return "", err
 	}
-	// The tests of several packages may do this at once. Each downloads to its own directory,
-	// and the first rename wins.
+	// The tests of several packages may install Kafka at the same time. Each process downloads to its own
+	// directory and then renames it. The first rename wins.
 	work, err := os.MkdirTemp(filepath.Dir(folder), "kafka-*")
 	if err != nil {
 		return "", err

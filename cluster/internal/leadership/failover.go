@@ -19,8 +19,8 @@ const (
 	// failoverPoll is how often a follower without a working link to its leader checks whether to start an
 	// election.
 	failoverPoll = 10 * time.Millisecond
-	// canvassTime is how long a follower waits for the other voters to report their [position]. The follower
-	// therefore never acts on a position that is older than this.
+	// canvassTime is how long a follower waits for the other voters to report their [position]. It thus also
+	// limits the age of the positions on which the follower bases an election.
 	canvassTime = 200 * time.Millisecond
 	// rivalTime is how long a follower delays its own election for each rival, so that the rival can start
 	// first. See [tally] for what a rival is.
@@ -34,7 +34,7 @@ type FailoverConfig struct {
 	Log  *slog.Logger
 
 	// MaxSilence is how long a leader may send nothing before a follower considers it lost. It must exceed
-	// Raft's leader lease. A leader that has had no contact with a quorum for that long is then already
+	// Raft's leader lease timeout. A leader that has been cut off from a quorum for MaxSilence is then already
 	// stepping down.
 	MaxSilence time.Duration
 
@@ -45,7 +45,8 @@ type FailoverConfig struct {
 }
 
 // Failover starts an election as soon as a quorum of the voters has lost the leader. Raft's own timers
-// need up to three heartbeat timeouts to start one. They still apply if this election fails.
+// need up to three heartbeat timeouts to start an election. Those timers remain the fallback if this early
+// election fails.
 type Failover struct {
 	cfg      FailoverConfig
 	proposed atomic.Uint64 // the term of the last election that this node started; Raft may not have stored it yet
@@ -103,7 +104,7 @@ func (f *Failover) hasExited(leader member.ID) bool {
 
 // Run watches the leader until stop is closed.
 func (f *Failover) Run(stop <-chan struct{}) {
-	var supported time.Time // the time since which a quorum would elect this node, or zero
+	var supported time.Time // when this node began to wait for its rivals while a quorum would elect it; otherwise zero
 	for f.pause(stop) {
 		switch elected, rivals := f.canvass(stop); {
 		case !elected:
@@ -205,7 +206,8 @@ func tally(self member.ID, own position, others map[member.ID]position, voters i
 	return 2*votes > voters, rivals
 }
 
-// stand starts an election, unless Raft's own timer has already made it drop the leader.
+// stand starts an election. It does nothing if this node no longer has a leader, because Raft's own
+// election timer has then already fired.
 func (f *Failover) stand() {
 	leader, term := f.cfg.Raft.RemoteLeader(), f.cfg.Raft.Term()
 	if leader != "" && f.cfg.StartElection() {

@@ -53,8 +53,8 @@ func (m *Manager) exclusively(ctx context.Context, request func() error) error {
 	return request()
 }
 
-// Remove removes the given members, which all have the same node id. It keeps a member that is replacing
-// another.
+// Remove removes the given members, which all have the same node id. If one of them has joined as the
+// replacement for another, Remove does not remove the replacement.
 func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 	return m.exclusively(ctx, func() error {
 		if ids = m.withoutReplacements(ids); len(ids) == 0 {
@@ -69,9 +69,10 @@ func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 	})
 }
 
-// withoutReplacements selects which of several members with the same name to remove. If one of them is
-// unreachable, the result omits the reachable member, because that member is the replacement. The result
-// is empty until this leader can tell which member is gone.
+// withoutReplacements selects which of several members with the same node id to remove. If all of them are
+// reachable, it selects all. Otherwise a reachable member is the replacement for an unreachable one, so it
+// selects only the members that have left or are [Manager.Gone]. The result is empty while no member has
+// been unreachable for long enough.
 func (m *Manager) withoutReplacements(ids []member.ID) []member.ID {
 	current := m.cfg.Raft.Leadership()
 	if len(ids) < 2 || current == nil || !slices.ContainsFunc(ids, func(id member.ID) bool { return !m.cfg.Mesh.Alive(id) }) {

@@ -24,7 +24,7 @@ type Checker struct {
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // the value of EverApplied when this node first saw a stale copy in a working quorum, or 0
+	bypassedAt atomic.Uint64 // this node's EverApplied index when it first detected a stale copy in a working quorum; 0 if it never has
 }
 
 // raftGateTimeout is how long a Raft connection waits for the stale-copy check.
@@ -52,7 +52,7 @@ type CopyStatus struct {
 	Standing  stalecopy.Standing `json:",omitempty"`
 	HasLeader bool               `json:",omitempty"`
 
-	Probe     bool  `json:",omitempty"` // In a ping: the sender wants only the status and no verdict.
+	Probe     bool  `json:",omitempty"` // In a ping: the sender asks only for the receiver's status, and not for a verdict on itself.
 	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
 	Undecided bool  `json:",omitempty"` // In a pong: the verdict is stalecopy.Wait. Earlier releases treat it as acceptance.
 }
@@ -113,8 +113,8 @@ func (v *Status) report(id member.ID) stalecopy.Report {
 	return r
 }
 
-// IsAccepted reports whether v comes from the accepted process of a member. Checking such a
-// process needs no probe and so does not block.
+// IsAccepted reports whether the status v comes from the process that this node has already accepted as
+// the member id. If so, checking that process needs no probe and does not block.
 func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	start, _, ok := c.copies.Accepted(id)
 	return ok && start == v.start()
@@ -183,9 +183,9 @@ func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict
 	}
 }
 
-// checkAnnounced pings and checks a second process that has announced itself under a member's id. Without
-// this ping, copies that form a quorum of their own would never be reported, because they never connect to
-// this node.
+// checkAnnounced pings and checks a second process that has announced itself under a member's id. Copies
+// of members that form a separate quorum never connect to this node, so without this ping the node would
+// never report them.
 func (c *Checker) checkAnnounced(id member.ID, address string) {
 	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
 	if err == nil {
@@ -197,9 +197,9 @@ func (c *Checker) checkAnnounced(id member.ID, address string) {
 	}
 }
 
-// dropDisplaced notes which process is currently accepted as a member, and returns a function to call
+// dropDisplaced records which process is currently accepted as a member, and returns a function to call
 // after the next check. If that check has accepted a different process, the function closes the
-// connections to the previous one.
+// connections to the previous process.
 func (c *Checker) dropDisplaced(id member.ID) func() {
 	before, _, known := c.copies.Accepted(id)
 	return func() {
@@ -232,8 +232,8 @@ func (c *Checker) probe(id member.ID) stalecopy.Probe {
 	}
 }
 
-// noProbe is a probe that finds nothing. It serves to check a process that is already accepted, because
-// there is then no other process to look for.
+// noProbe is a probe that finds no process. Use it to check a process that is already accepted, because
+// that check has no competing process to look for.
 func noProbe(string) (stalecopy.Report, bool) { return stalecopy.Report{}, false }
 
 // AcceptsRaft reports whether a process that has connected to this node may exchange Raft traffic with it.
@@ -242,10 +242,12 @@ func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
 }
 
-// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state, and retires the node
-// if not. A quorum that includes a stale copy may have lost entries that this node has applied. Raft would
-// notice the loss as a conflict between log entries, but installing a snapshot would hide it. After this
-// node has seen such a quorum, it therefore rejects snapshots until it has applied a further entry.
+// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state. If not, it also
+// retires this node, which stops it.
+//
+// A quorum that includes a stale copy may have lost entries that this node has applied. Raft would notice
+// the loss as a conflict between log entries, but installing a snapshot would hide it. After this node has
+// detected such a quorum, it therefore rejects snapshots until it has applied a further entry.
 func (c *Checker) AcceptsSnapshot() bool {
 	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
 		return true
@@ -254,9 +256,10 @@ func (c *Checker) AcceptsSnapshot() bool {
 	return false
 }
 
-// CheckLeader retires this node if the leader's log ends before entries that this node had applied.
-// That can happen after a stale copy has joined a quorum. Raft sees no conflict if this node has
-// compacted those entries, so the node would count as healthy although it stores no new entries.
+// CheckLeader retires this node, which stops it, if the leader's log lacks entries that this node had
+// applied. That can happen after a stale copy has joined a quorum. Raft detects no conflict if this node
+// has already compacted those entries. Without this check, the node would therefore appear healthy
+// although it stores no new entries.
 func (c *Checker) CheckLeader(id member.ID, v *Status) {
 	if id == c.cfg.Raft.LeaderID() && v.HasLeader && v.Last < c.bypassedAt.Load() {
 		c.cfg.Identity.Retire(storage.RetiredAhead, id)
@@ -272,7 +275,7 @@ func (c *Checker) RaftAddress(id member.ID) (address string, err error) {
 		if !slices.Contains(config.Members, id) {
 			address, _ = c.cfg.Discovery.Address(id.Node(), id.Instance())
 		} else if start, address, _ = c.copies.Accepted(id); c.mesh.Link(id) == nil {
-			return false // Only a live link shows which process is at the address.
+			return false // Without an open link, this node cannot tell which process is at the address.
 		}
 		return c.copies.MayUseRaft(id, start, config, time.Now())
 	})
@@ -338,8 +341,8 @@ func objectionText(node string) string {
 		"Keep every data directory, and compare them with: spoolraft cluster recover --data DIR"
 }
 
-// Record returns what this node remembers of a member. The second result is false if no process of that
-// member has taken part in the cluster.
+// Record returns this node's stale-copy record of a member. The second result is false if no process of
+// that member has taken part in the cluster.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 
 // MemoryLimit returns the limit that a member last reported, or 0.

@@ -8,9 +8,9 @@ import (
 
 // This file decides whether a member keeps up with the log, and names the reason if it does not.
 
-// maxDelay is how much later than the leader a healthy member may apply an entry. A limit on the
-// number of entries would not work alone. A few hundred entries can be gigabytes, and a quiet cluster
-// adds too few entries to reach such a limit.
+// maxDelay is how much later than the leader a healthy member may apply an entry. A limit on how many
+// entries the member is behind would not be enough. A few hundred entries can amount to gigabytes, and in
+// a quiet cluster a stuck member would never fall far enough behind to reach the limit.
 const maxDelay = 5 * time.Second
 
 // Progress remembers how far the leader had applied the log in the last few seconds. The zero
@@ -67,7 +67,7 @@ const (
 	ReasonNotReceived    = "entries_not_received"
 )
 
-// JudgeProgress returns the reason why a member has not applied the log up to the index due, or the zero
+// JudgeProgress returns the reason why a member has not applied the log up to the given index, or the zero
 // Obstacle if it has. A stalled disk is an obstacle even if the member is up to date, because the member
 // could not store the next entry.
 func JudgeProgress(v *Status, due uint64) Obstacle {

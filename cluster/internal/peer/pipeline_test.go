@@ -135,8 +135,8 @@ func TestRequestsThatWaitShareAnFsync(t *testing.T) {
 	}
 }
 
-// TestARejectionEndsThePipeline stops reading responses after a rejection, as Raft does. The sender must
-// not block, whereas the library's pipeline would block it forever.
+// TestARejectionEndsThePipeline stops reading responses after a rejection, as Raft does. Further sends
+// must then fail instead of blocking. In the Raft library's own pipeline, they would block forever.
 func TestARejectionEndsThePipeline(t *testing.T) {
 	s := newTestStream(t, time.Hour)
 	s.mustSend(t, appendAfter(1, 1))

@@ -16,7 +16,7 @@ const MaxAppendBytes = 1 << 20
 
 const appendRetryInterval = 100 * time.Millisecond
 
-// maxPooled is how many idle connections the library keeps for each member.
+// maxPooled is how many idle connections the Raft library keeps for each member.
 const maxPooled = 4
 
 // TransportConfig is what a [Transport] needs.
@@ -37,7 +37,8 @@ type TransportConfig struct {
 	Snapshot func() (index, term uint64)
 	// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state.
 	AcceptsSnapshot func() bool
-	// NeedsSnapshot reports whether a member that rejects entries should get the snapshot instead.
+	// NeedsSnapshot reports whether a member that has rejected an AppendEntries request should get the
+	// snapshot instead of earlier entries.
 	NeedsSnapshot func(member.ID) bool
 	// MayOutline reports whether this node may send a member a snapshot without its payloads.
 	MayOutline func(member.ID) bool
@@ -45,7 +46,7 @@ type TransportConfig struct {
 	AwaitFsync func()
 	// FsyncedUpTo returns the last fsynced index that does not exceed the given one.
 	FsyncedUpTo func(index uint64) uint64
-	// Log is the local log, from which a pipeline sends what a follower lacks.
+	// Log is the local log. A pipeline reads from it the entries that a follower lacks.
 	Log raft.LogStore
 	// AcceptsPipeline reports whether a member is known to understand append streams.
 	AcceptsPipeline func(member.ID) bool
@@ -216,9 +217,9 @@ func (t *Transport) IsCalledBy(id member.ID) bool {
 	return len(t.stream.where(func(c *raftConn) bool { return c.incoming && c.peer == id })) > 0
 }
 
-// Suspend cuts Raft off from its peers if the argument is true, and otherwise lets Raft connect again. It
-// is needed because Raft sends heartbeats from separate goroutines, so the followers would never replace a
-// leader whose main goroutine is stalled.
+// Suspend closes and blocks Raft's connections to its peers if the argument is true, and otherwise lets
+// Raft connect again. Raft sends heartbeats from separate goroutines, even while its main goroutine is
+// stalled. Without Suspend, the followers would therefore never replace a stalled leader.
 func (t *Transport) Suspend(on bool) {
 	t.stream.mu.Lock()
 	t.stream.suspended = on

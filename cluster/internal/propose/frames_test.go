@@ -98,7 +98,7 @@ func TestProposals(t *testing.T) {
 	}
 }
 
-// This version must read the frames of earlier ones, and write them in the same way.
+// This version must read the frames of earlier versions, and encode the same contents to the same bytes.
 func TestFramesOfEarlierVersions(t *testing.T) {
 	for _, typ := range []peer.FrameType{peer.FramePropose, peer.FrameTracedPropose, peer.FrameResults, peer.FrameConfirm, peer.FrameTerm} {
 		f := parttest.GoldenFrame(t, typ)

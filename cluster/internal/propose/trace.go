@@ -37,8 +37,8 @@ func (i *Item) endSpan(err error) {
 	i.span.End()
 }
 
-// describe adds the entry's details to the item's span, if it has one. The argument a is nil if
-// the entry may not have been applied.
+// describe adds the details of the log entry to the item's span, if the item has one. The last argument is
+// nil if it is not known whether the entry was applied.
 func (p *proposal) describe(i *Item, a *replica.Applied) {
 	if i.span == nil {
 		return

@@ -8,8 +8,8 @@ import (
 
 // This file looks for other local copies of a payload that the node cannot read from its file.
 
-// NeedsEntries reports whether old entries must stay in the log, because they may have the last
-// good copy of a payload.
+// NeedsEntries reports whether the entries from first to last must stay in the log, because they may
+// contain the last good copy of a payload.
 func (r *Repairer) NeedsEntries(first, last uint64) bool {
 	if r.cfg.Replica.Shared().PayloadSizes().Placed == 0 {
 		return false

@@ -14,9 +14,9 @@ import (
 // quorumSurvey describes the voters, including the leader but excluding the voter that needs a snapshot.
 type quorumSurvey struct {
 	quorum        int
-	working       int  // voters that are reachable and keep up with the log
-	complete      int  // voters that have not reported an incomplete payload file
-	allReachable  bool // if set, the leader can fetch its missing payloads from the others
+	working       int  // the number of voters that are reachable and keep up with the log
+	complete      int  // the number of voters that have not reported an incomplete payload file
+	allReachable  bool // if set, the leader can fetch any payloads that it lacks from the other voters
 	leaderPartial bool
 }
 
@@ -42,9 +42,10 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 	return s
 }
 
-// outlinesOldVoter reports whether a voter whose release predates [fsm.PayloadIdentity] may be sent an
-// outline. Sending an outline is risky, because such a voter then discards the copies of payloads in its
-// log. The leader therefore sends it only if both conditions hold:
+// outlinesOldVoter reports whether the leader may send an outline (a snapshot without the payloads that
+// are in files) to a voter whose release predates [fsm.PayloadIdentity]. That is risky, because such a
+// voter then discards the copies of payloads in its log. The leader therefore sends an outline only if
+// both conditions hold:
 //   - Nothing can be committed without that voter.
 //   - A leader that ran the voter's release would also send an outline.
 func (s quorumSurvey) outlinesOldVoter() bool {
@@ -67,7 +68,8 @@ func (r *Repairer) MayOutline(to member.ID) bool {
 	return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()
 }
 
-// findStranded returns a voter that this node cannot bring up to date as the leader, or nil.
+// findStranded returns a voter that needs a snapshot which this leader cannot send, because the leader
+// lacks some payloads. It returns nil if there is no such voter, or if this node is not the leader.
 func (r *Repairer) findStranded() *mesh.StrandedVoter {
 	if h := r.cfg.Replica.Payloads().Health(); h.Unavailable.Count+h.Lost.Count == 0 || !r.cfg.Raft.IsLeader() {
 		return nil
@@ -80,7 +82,7 @@ func (r *Repairer) findStranded() *mesh.StrandedVoter {
 		first = r.cfg.Store.Log.Snapshot().Index + 1
 	}
 	for _, id := range r.cfg.Raft.PeerVoters() {
-		// The voter's snapshot may be ahead of its log.
+		// Consider the voter's applied index too, because its snapshot may be ahead of its log.
 		if v, ok := r.cfg.Mesh.View(id); ok && max(v.Last, v.Applied)+1 < first && !r.MayOutline(id) {
 			s := r.surveyWithout(id)
 			return &mesh.StrandedVoter{Name: id.Node(), StopsWrites: s.working < s.quorum}

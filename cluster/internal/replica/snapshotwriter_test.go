@@ -53,7 +53,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Errorf("%d bytes arrived of %d, and %d were counted", sink.Len(), len(want), w.written)
 	}
 	close(stop)
-	for range 100 { // Repeat, because the pause may end before the writer sees the stop.
+	for range 100 { // Repeat, because a write can finish its pause before it notices that stop is closed.
 		if _, err := w.Write(want[:pieceBytes]); err != nil {
 			if !errors.Is(err, lifecycle.ErrClosing) {
 				t.Error(err)

@@ -10,8 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PayloadsPart limits payloads to 1/PayloadsPart of the node's memory. Beyond that, the oldest payloads
-// spill to disk. While a snapshot is being written, its image can hold the same amount again.
+// PayloadsPart limits payloads to 1/PayloadsPart of the node's memory. Beyond that limit, the oldest
+// payloads spill to disk. While a snapshot is being written, the snapshot's copy of the state can keep the
+// same amount of payloads in memory in addition.
 const PayloadsPart = 8
 
 // overheadBytes is the memory that a busy node of any size needs for the Go runtime, the log's buffers and

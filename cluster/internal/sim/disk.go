@@ -128,7 +128,8 @@ func losePower(logDir string, unsynced []*write, d *dice) error {
 	return nil
 }
 
-// gate is a lock that lets virtual time pass while a goroutine waits for it, unlike a mutex.
+// gate is a lock for use in a synctest bubble. Virtual time can advance while a goroutine waits for a
+// gate, but not while it waits for a mutex.
 type gate chan struct{}
 
 func newGate() gate   { return make(gate, 1) }

@@ -16,15 +16,15 @@ import (
 type rule string
 
 const (
-	ruleMessages rule = "messages" // Acknowledged messages are delivered intact, and refused ones never.
+	ruleMessages rule = "messages" // Acknowledged messages are delivered intact. Refused messages are never delivered.
 	ruleFsync    rule = "fsync"    // A message is fsynced on a quorum before it is acknowledged.
-	ruleKeys     rule = "keys"     // A key is stored once, and keeps its id.
-	ruleFanout   rule = "fanout"   // A publish reaches all its queues or none, once and in one order.
+	ruleKeys     rule = "keys"     // A deduplication key stores only one message, and always returns the same message id.
+	ruleFanout   rule = "fanout"   // A publish reaches either all its queues exactly once, or none. All queues get the publishes in the same order.
 	ruleRouting  rule = "routing"  // A publish obeys the subscriptions and filters that are in force.
-	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and none follows its ack.
+	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and a message is never leased after its ack.
 	ruleReads    rule = "reads"    // Reads and sends are linearizable.
 	ruleSlots    rule = "slots"    // No tenant has more leases than its limit.
-	ruleWakes    rule = "wakes"    // A long poll is served when its tenant's slot becomes free.
+	ruleWakes    rule = "wakes"    // A long poll is served as soon as its tenant falls below the lease limit.
 	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
 	ruleTime     rule = "time"     // Log time stays near the true time.
 	ruleStates   rule = "states"   // Nodes have the same state at the same index.
@@ -36,7 +36,7 @@ const (
 	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and never fails permanently.
 	ruleCrash    rule = "crash"    // No node panics.
 	ruleHang     rule = "hang"     // Virtual time passes, and every step ends.
-	ruleSchedule rule = "schedule" // The run can do what its schedule says.
+	ruleSchedule rule = "schedule" // Every step of the schedule can be carried out.
 )
 
 // Report is the result of a run.
@@ -46,7 +46,7 @@ type Report struct {
 
 	Simulated    time.Duration
 	Acknowledged int            // the number of acknowledged messages
-	Events       map[string]int // how often each awaited event happened, and each kind of damage was done
+	Events       map[string]int // counts each event that a step waited for, and each kind of injected damage
 
 	CPU time.Duration `json:"-"`
 	Log string        `json:"-"` // the log of the schedule and all nodes, if a rule was broken
@@ -76,7 +76,7 @@ type run struct {
 	// Only the current step of the schedule uses these fields.
 	clients *clients
 	blocked *blockedPoll
-	it      *machine // the machine that the target "it" refers to: the subject of the latest step
+	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
 	tenure  *tenure  // nil if a fault since the last check justifies an election

@@ -137,7 +137,8 @@ func parseKeyLine(line string) (l keyLine, err error) {
 		}
 	}
 	l.digest = DigestOf(l.text)
-	// A digest must not be used as a key, because any client that may list keys can read it.
+	// Flag a key that looks like a digest. A digest must not serve as a key, because any client that may list
+	// the keys can read their digests.
 	if _, ok := ParseDigest(l.text); ok {
 		l.mistake = fmt.Errorf("64 hexadecimal digits could be either a key or its digest, which is not secret: write %s before a digest; if it really is the key, write %[1]s%x instead", hashPrefix, l.digest)
 	}

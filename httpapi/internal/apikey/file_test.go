@@ -103,8 +103,8 @@ func TestValidFiles(t *testing.T) {
 	}
 }
 
-// TestReload checks that an error leaves the keys unchanged, and that a line that was accepted
-// as a key stays one.
+// TestReload checks that an error leaves the keys unchanged. It also checks that a questionable line, once
+// loaded as a key, is still accepted by later reloads.
 func TestReload(t *testing.T) {
 	const long, digits, other = "a-key-nobody-guesses\n", someDigest + "\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" + "\n"
 	keys := new(File)

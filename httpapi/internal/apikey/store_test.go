@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// testCluster is a state machine whose local documents are always empty, as on a follower that
-// has fallen behind.
+// testCluster is a fake cluster with one state machine. Its local list of documents is always empty, as on
+// a follower that has fallen behind.
 type testCluster struct {
 	machine *fsm.Machine
 	index   uint64

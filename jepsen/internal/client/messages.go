@@ -16,7 +16,7 @@ type SendRequest struct {
 	Queue, Key, Payload string
 	DelaySeconds        int
 	WantHandle          bool
-	Expect              string // set if the request is invalid on purpose
+	Expect              string // if the request is invalid on purpose, the expected error kind
 	history.Envelope
 }
 

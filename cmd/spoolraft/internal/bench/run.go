@@ -113,8 +113,8 @@ func (r *run) awaitReceived() {
 	r.missed.Add(r.sent.Load() - r.received.Load())
 }
 
-// loop performs operations until the run ends: back to back in a closed loop, and on schedule
-// in an open loop.
+// loop performs operations until the run ends. Without a target rate (a closed loop), it performs them
+// back to back. With a target rate (an open loop), it starts each one at its scheduled time.
 func (c *client) loop(turn, clients int) {
 	do := operations[c.run.config.Mode]
 	if c.run.config.RatePerSecond == 0 {

@@ -25,7 +25,8 @@ func (m *importFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
 }
 
-// check rejects incompatible flags. The template holds the flags that apply to each message.
+// check rejects incompatible flags. The parameter template holds the values of the flags that apply to
+// every message.
 func (m importFlags) check(args []string, template client.Message, asJSON bool) error {
 	switch {
 	case m.raw && !m.lines:
@@ -134,8 +135,8 @@ func nextRequest(entries []entry) []client.Message {
 }
 
 // affectsOnly reports whether the rejection err affects only the message m, so that the import can
-// continue. That is never true of a message in a group, because later messages of the group would overtake
-// it.
+// continue. It reports false for a message in a group, because continuing would store later messages of
+// the group ahead of m.
 func affectsOnly(m client.Message, err error) bool {
 	return m.Group == "" && errors.Is(err, client.PayloadTooLarge)
 }

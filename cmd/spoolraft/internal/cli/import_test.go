@@ -62,7 +62,8 @@ func TestSendMany(t *testing.T) {
 		}
 	}
 
-	// After a partial failure, the exit code must not be one that means that nothing changed.
+	// After a partial failure, the exit code must be ExitUnknown, because ExitRefused would mean that nothing
+	// was stored.
 	large := strings.Repeat("x", 2_000_000)
 	for _, tt := range []struct {
 		queue, input, stderr string

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// settleCommands returns the commands that take a lease.
+// settleCommands returns the CLI commands whose argument is a lease token.
 func settleCommands() []*cobra.Command {
 	return []*cobra.Command{ackCommand(), nackCommand(), releaseCommand(), failCommand(), discardCommand(), renewCommand()}
 }

@@ -86,7 +86,8 @@ func awaitTwoRequests(signals <-chan os.Signal, cancel context.CancelCauseFunc, 
 	return interruption{second}, ok
 }
 
-// outlive returns a context that is canceled later than parent. The parameter grace is the delay.
+// outlive returns a context that is canceled after parent is canceled, with the given grace period as the
+// delay.
 func outlive(parent context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
 	detach := context.AfterFunc(parent, func() { time.AfterFunc(grace, cancel) })

@@ -69,7 +69,7 @@ func noQueue(ctx context.Context, api *client.Client, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(completionTime))
 	defer cancel()
 	name := e.Details.Queue
-	third := len(name) / 3 // Two typos leave at least one third of the name intact, so list the queues that contain any third.
+	third := len(name) / 3 // Split the name into three parts. Two typos leave at least one part intact, so list the queues that contain any part.
 	list := client.List{Match: fmt.Sprintf("(?i)%s|%s|%s", name[:third], name[third:2*third], name[2*third:]), Limit: 1000}
 	// cobra can only suggest command names, so each queue is added as a command.
 	there := cobra.Command{SuggestionsMinimumDistance: wrongLetters}

@@ -13,7 +13,7 @@ type system struct {
 	table
 	leader   int          // the command's pid, which is also its process group id and its session id
 	sessions map[int]bool // the sessions that the command and its descendants are known to have started
-	filters  map[int]bool // the pids of known output filters, remembered because a filter may close its input before it has finished
+	filters  map[int]bool // the pids of processes known to filter the command's output; remembered because a filter may close its input before it exits
 }
 
 func (s *system) start(cmd *exec.Cmd) error {

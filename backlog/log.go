@@ -18,9 +18,10 @@ const reorderMs = 250
 
 // Log is a range of a node's log entries, applied or not.
 //
-// An entry does not say which ids its messages get, so payloads cannot be found by id. However, the
-// entry's log time is the birth time of its messages. A payload is therefore identified by its birth time,
-// length and checksum. If two different payloads share all three, neither is used.
+// An entry does not record the ids of its messages, so payloads cannot be found by id. However, the
+// entry's log time is the time at which its messages were created, called their birth time. A payload is
+// therefore identified by its birth time, length and checksum. If two different payloads share all three,
+// neither is used.
 type Log struct {
 	First, Last uint64
 	// Read returns the batch of an entry, or nil if the entry has none, is damaged or is gone.
@@ -45,9 +46,9 @@ func (a Identity) compare(b Identity) int {
 // the function returns.
 type visitText func(bornMs int64, text []byte) error
 
-// texts visits the payloads in the log's entries, up to the log time untilMs. It computes birth times as
-// the state machine does, so the time never decreases. In particular, an entry after state.Index gets a
-// time of at least state.NowMs.
+// texts calls visit for each payload in the log's entries, up to the log time untilMs. It computes birth
+// times as the state machine does: the time never decreases, and an entry after state.Index gets a time of
+// at least state.NowMs.
 func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
 	var nowMs int64
 	var b []byte
@@ -128,11 +129,11 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 }
 
 // Needed reports whether the log's entries hold a payload that the state refers to, but that cannot be
-// read from its file. In that case Needed notifies the [Repairer], and the caller must keep the entries
-// until the file is repaired.
+// read from its payload file. In that case Needed notifies the [Repairer], and the caller must keep the
+// entries until the file is repaired.
 //
-// Needed reads from the files every payload that the entries may hold, so that it also finds damage that
-// was not detected before. An entry that cannot be read from the disk does not count as needed.
+// To detect new damage as well, Needed reads every payload that the entries may hold from its payload
+// file. A log entry that is itself unreadable is never needed.
 func (l Log) Needed(state *fsm.Image) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)

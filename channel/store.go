@@ -41,7 +41,7 @@ type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
 	Holder     fsm.Owner // the owner of a Duplicate or InFlight key; zero if the store does not report it
-	Lapsed     bool      // a lookup found another owner's lapsed claim; not every store reports it
+	Lapsed     bool      // whether a lookup found a lapsed claim of another owner; not every store reports this
 }
 
 // ErrClaimLost means that a settlement or release changed nothing, because the owner does not
@@ -62,8 +62,8 @@ type Store interface {
 	Release(ctx context.Context, c Claim) error
 }
 
-// ReadableStore is a store that can look up a key without changing it. A channel needs this to
-// check its previous stores.
+// ReadableStore is a store that can look up a key without changing it. A channel that has switched stores
+// uses this ability to look for keys in its previous stores.
 type ReadableStore interface {
 	Store
 	// Lookup returns the decision that a claim would get.

@@ -52,7 +52,7 @@ func TestClientFollowsTheLeader(t *testing.T) {
 
 	next := (slices.Index(nodes, last.Load()) + 2) % len(nodes)
 	wait.Until(t, "leadership moves", func() bool {
-		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // The error is ignored, because the next line checks who leads.
+		_, _ = nodes[next].member.Transfer(t.Context(), fmt.Sprint("n", next+1)) // The error is ignored, because the next line checks which node is the leader.
 		return nodes[next].member.Leads()
 	})
 	reachLeader("the client follows a transfer")

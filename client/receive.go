@@ -24,7 +24,7 @@ type Delivery struct {
 
 	// Only a [Consumer] sets the following fields.
 	left         time.Duration // the lease's remaining time on arrival; 0 if it never expires
-	legacy       bool          // whether the cluster did not support the receive key
+	legacy       bool          // whether the message came from an older cluster that does not support receive keys
 	queueBackoff bool          // whether the queue has its own retry backoff
 }
 
@@ -150,8 +150,8 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	if c.config.RetryFor > 0 { // Ask the server to wait for the rate limit, because the client would retry a 429 anyway.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
-	// Each attempt gets the full timeout. If the client gave up early on a receive without a receive key, a
-	// message could stay leased although no consumer has it.
+	// Each attempt gets the full timeout. If the client gave up early on a receive that has no receive key,
+	// the server could lease a message that never reaches a consumer.
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 

@@ -136,8 +136,9 @@ func TestLogCannotBeWritten(t *testing.T) {
 	c.stop(name(leader))
 }
 
-// The disk stores an entry, but has no space for the mark that records the log's end. Raft must
-// not treat the entry as rejected, so the node stops. It has the entry after a restart.
+// The disk stores an entry, but has no space for the mark file that records the log's end. The node must
+// stop, because an error would make Raft treat the stored entry as rejected. After a restart, the node has
+// the entry.
 func TestNoSpaceForTheLogMark(t *testing.T) {
 	t.Parallel()
 	const full = "/dev/full"
@@ -198,8 +199,8 @@ func TestNoSpaceForAnotherSegment(t *testing.T) {
 	c.settled()
 }
 
-// If a write fails for lack of space right after a truncation, the node stops, because Raft
-// would still rely on the truncated entries. Without a truncation, Raft may retry.
+// If a write fails for lack of space right after a truncation, the node stops, because Raft would still
+// assume that the truncated entries exist. If there was no truncation, Raft may retry the write.
 func TestNoSpaceAfterALogTruncation(t *testing.T) {
 	t.Parallel()
 	full := error(syscall.ENOSPC)
@@ -246,7 +247,7 @@ func TestDiskFailsAtStart(t *testing.T) {
 	if d := (storage.DiskError{}); !errors.As(err, &d) || strings.Contains(err.Error(), "empty") || !strings.Contains(err.Error(), "log.db") {
 		t.Errorf("it says %v", err)
 	}
-	// The same must hold if Raft is the first to encounter the error.
+	// The I/O error must also be reported as such if Raft is the first to encounter it.
 	cfg = alone(dir, storage.Bolt)
 	cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return &failingLater{LogStore: s} }
 	n, err = Start(t.Context(), cfg)

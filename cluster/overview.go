@@ -22,7 +22,7 @@ type Overview struct {
 	ClusterID string
 	Term      uint64
 	Leader    string // "" if no leader is known
-	SeenBy    string // the node whose view this is: the leader, if it was reachable
+	SeenBy    string // the node that reported this overview; normally the leader, unless it was unreachable
 	Voters    int
 	Well      int      // the number of healthy voters: reachable, up to date, compatible and with disk space
 	Healthy   bool     // whether there is a leader and a quorum of healthy voters
@@ -53,21 +53,21 @@ type Member struct {
 
 	AppliedIndex  uint64 // the last log entry that the member has applied
 	CommitIndex   uint64
-	LagEntries    uint64 // how far the member is behind the reporting node
-	ClockOffsetMs int64  // how far its clock is ahead of the reporting node's
+	LagEntries    uint64 // how many log entries the member is behind the reporting node
+	ClockOffsetMs int64  // how far the member's clock is ahead of the reporting node's clock
 	StateIndex    uint64 // the log index that StateHash belongs to
 	StateHash     string // the state's digest, in hexadecimal
-	Diverged      bool   // its state differs from the reporting node's at the same index, which is a bug
+	Diverged      bool   // the member's state differs from the reporting node's at the same index, which is a bug
 	DiskFull      bool
-	Outdated      bool // how far the member's clock is ahead of the reporting node's clock
+	Outdated      bool // the member's version cannot read the log, so the member receives no entries
 
-	Full            string // the resource that it has exhausted: "memory", "disk" or ""
-	MemoryBytes     int64  // its memory limit, or 0 if that is unknown
-	MemoryUsedBytes int64  // the member's state differs from the reporting node's at the same index, which is a bug
-	DiskBytes       uint64 // the size of its data disk
+	Full            string // the resource that the member has exhausted: "memory", "disk" or ""
+	MemoryBytes     int64  // the member's memory limit, or 0 if it is unknown
+	MemoryUsedBytes int64  // the memory that the member uses
+	DiskBytes       uint64 // the size of the member's data disk
 	DiskFreeBytes   uint64
 
-	MissingPayloadBytes int64 `json:",omitempty"` // payload bytes that it has yet to fetch from other members
+	MissingPayloadBytes int64 `json:",omitempty"` // payload bytes that the member has yet to fetch from other members
 
 	// Behind is a one-word reason why the member does not keep up with the log, and
 	// BehindDetail is a human-readable one. Both are empty if the member keeps up.
@@ -109,8 +109,8 @@ func (n *Node) addProgress(ctx context.Context, o *Overview) {
 // reportsProgress is the log version of the first release whose overview has [Member.Behind].
 const reportsProgress fsm.Version = 28
 
-// countVoters computes the overview's voter counts and health from its members. led says whether a leader
-// is serving.
+// countVoters computes the overview's voter counts and health from its members. The parameter led is true
+// if a leader is serving.
 func (o *Overview) countVoters(led bool) {
 	o.Voters, o.Well, o.MayFail = 0, 0, 0
 	for _, m := range o.Members {

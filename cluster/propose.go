@@ -20,8 +20,8 @@ func (n *Node) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	return n.do(ctx, c, nil)
 }
 
-// do implements Do. If late is not nil, it receives a result that arrives after the caller has
-// given up.
+// do implements [Node.Do]. If the result arrives after the caller has given up, it is passed to the
+// function late, which may be nil.
 func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (fsm.Result, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
@@ -30,9 +30,9 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 	return out.Result, out.Err
 }
 
-// DoAll proposes several commands and waits for all of them. Each has its own outcome, as with
-// Do. They are applied in order, but not atomically. If two have the same deduplication key,
-// the second is reported as a duplicate of the first and not as in flight.
+// DoAll proposes several commands and waits for all of them. Each has its own outcome, as with [Node.Do].
+// They are applied in order, but not atomically. If two commands have the same deduplication key, the
+// second is reported as a duplicate of the first, instead of being rejected because the key is in flight.
 func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	if publish.Concerns(cs) {
 		return n.route(ctx, cs)
@@ -61,7 +61,7 @@ func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 		n.admission.Accept(items...)
 	case leader == "" || leader == n.self:
 		propose.RefuseAll(items, fsm.ErrNoLeader)
-	default: // The follower checks versions too, because the leader may be too old to know the commands.
+	default: // A follower also checks the commands' versions, because the leader may be too old to recognize the commands.
 		if items = n.versions.Filter(items); len(items) > 0 {
 			items[0].Trace(ctx, n.cfg.Tracer, "forward", trace.SpanKindClient)
 			n.forwarder.Submit(items...)

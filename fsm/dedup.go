@@ -2,7 +2,7 @@ package fsm
 
 import "slices"
 
-// claim is a remembered deduplication key, with its message's number and the time of the send.
+// claim records the use of a deduplication key, with the number of the message and the time of the send.
 type claim struct {
 	key     Fingerprint
 	message uint64
@@ -28,8 +28,8 @@ func newClaims() claims {
 	return claims{log: claimLog{chunks: newTreeMap[uint64, *claimChunk]()}, places: newPlaces(0)}
 }
 
-// fork returns a copy that can be changed without affecting the original. If image is true, the copy has
-// no index.
+// fork returns a copy whose log can be changed without affecting the original. If image is true, the copy
+// has no index. Otherwise it shares the original's index.
 func (c *claims) fork(image bool) claims {
 	d := *c
 	d.log.chunks = c.log.chunks.Copy()

@@ -1,15 +1,16 @@
 package fsm
 
-// groups tracks the ordered groups of a queue. Only the head of a group, its lowest-numbered
-// message, can start a delivery, so receives never look at blocked messages.
+// groups tracks the ordered groups of a queue. The head of a group is its lowest-numbered message. Only a
+// head can start a delivery, so receives never examine the blocked messages behind it.
 type groups struct {
 	members members
 	ready   timeline // visible and delayed heads, by the time from which they are ready
 	failed  int      // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
-	// removed. When a message is removed, its successor gets the maximum of the removal time and the two
-	// messages' entries. The result therefore does not depend on the order in which expiries are applied.
+	// removed. When a message is removed, its successor's entry becomes the latest of three times: the removal
+	// time, the removed message's entry and the successor's own entry. The result therefore does not depend on
+	// the order in which expiries are applied.
 	unblocked treeMap[uint64, int64]
 	content   uint64 // sum of the digests of the entries in the unblocked map
 }
@@ -27,7 +28,8 @@ func (g *groups) fork(epoch uint64) groups {
 
 func (g *groups) len() int { return g.members.groups }
 
-// add appends a message to its group and gives it the group's shared fingerprint.
+// add appends a message to its group. It sets x.group to the fingerprint pointer that the group's messages
+// share.
 func (g *groups) add(number uint64, x *message) {
 	var head bool
 	if x.group, head = g.members.add(x.group, number); head {

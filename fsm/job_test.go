@@ -105,8 +105,8 @@ func TestJobsSelectMessagesByRange(t *testing.T) {
 	r.wantStates("q", "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 ")
 }
 
-// A job handles the messages that were in the selected state at the job's point. It does not matter how
-// much later the job is opened, or when the job reaches a message.
+// A job handles the messages that were in the selected state at the moment given by its AsOf point. It
+// does not matter how much later the job is opened, or when the job reaches a message.
 func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()
@@ -324,7 +324,8 @@ func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	}
 }
 
-// A new leader whose clock is behind can open a job whose point is ahead of log time.
+// If a new leader's clock is behind, a job's AsOf point can be later than the log time at which the job is
+// opened.
 func TestACountAheadOfLogTime(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	for _, seconds := range []uint32{1, 60} {

@@ -153,8 +153,8 @@ func (p *places) remove(key Fingerprint, place uint64, log *claimLog) {
 		}
 		return
 	}
-	// Fill the freed slot with a later entry, so that lookups do not stop at the gap. An entry may not move before
-	// the slot at which its lookup starts.
+	// Move a later entry into the freed slot, so that lookups do not stop at the gap. An entry must never move
+	// to a slot before the one where its lookup starts.
 	n := len(s.slots)
 	*at = 0
 	for i, gap := hole, 1; gap < maxProbes; gap++ {

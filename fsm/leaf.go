@@ -13,8 +13,8 @@ const (
 	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
-// row is a row of a [table]. Rows of two or three columns are ordered by all their columns. Longer rows
-// are ordered by their first column only.
+// row is a row of a [table]. If rows have two or three columns, all columns form the sort key. If they
+// have more, only the first column does.
 type row interface {
 	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[maxColumns]uint64
 }
@@ -148,8 +148,8 @@ func (l *leaf[R, V]) restart(r *R, ref V) {
 	}
 }
 
-// open makes space for a row at index i. If the array is full and filling is set, the capacity doubles,
-// because the leaf is being filled at its end. Otherwise the array grows in small steps.
+// open makes space for a row at index i. The caller sets filling if it is appending rows at the leaf's
+// end. A full array then doubles its capacity. Otherwise the array grows in small steps.
 func (l *leaf[R, V]) open(i int, filling bool) {
 	if l.offset(l.len()+1)+wordBytes > len(l.data) {
 		room := l.len() + 1 + l.len()/16
@@ -219,8 +219,8 @@ func (u *unpacked[R, V]) add(l *leaf[R, V], from, to int) {
 	}
 }
 
-// pack replaces the leaf's rows. It never narrows a column, so that alternating values do not
-// cause repeated packing.
+// pack replaces the leaf's rows. It never narrows a column, because values that alternate between wide and
+// narrow would then cause repeated packing.
 func (l *leaf[R, V]) pack(rows []R, refs []V) {
 	l.stride = 0
 	for c := range len(l.base) {

@@ -1,7 +1,8 @@
 package fsm
 
-// queue holds a queue's settings, messages and indexes. An image may share a queue of an earlier epoch, so the
-// machine copies such a queue before it changes it (see Machine.own). A [topic] is also stored as a queue.
+// queue holds a queue's settings, messages and indexes. A queue from an earlier epoch may be shared with
+// an [Image], so the machine copies it before changing it (see Machine.own). A [topic] is also stored as a
+// queue.
 type queue struct {
 	epoch       uint64
 	number      uint64
@@ -45,9 +46,9 @@ type queue struct {
 	failures   timeline // the other failed messages that can be dead-lettered now, ordered by failure time
 	failedKept timeline // failed messages, ordered by the start of their retention
 
-	changes        uint64 // see [Point]
+	changes        uint64 // the sequence number of the latest change to a message; see [Point]
 	lastReceiveMs  int64
-	unnamedGrantMs int64 // when a message without a tenant was last leased; set since [Tenants]
+	unnamedGrantMs int64 // when a message without a tenant was last leased; set only from version [Tenants] on
 	gaps           []Gap // the message numbers that restores skipped; the slice is replaced, never modified
 
 	metadata       Metadata
@@ -58,15 +59,15 @@ type queue struct {
 	counted queueCounts
 }
 
-// queueCounts is what a queue last contributed to the sums and indexes of its spool and the
-// machine.
+// queueCounts holds the values that a queue last contributed to the totals and indexes of its spool and of
+// the machine.
 type queueCounts struct {
 	usage
 	digest    uint64
 	dueMs     int64
 	payloads  PayloadSizes
 	reserve   int64
-	works     bool  // it has a running job, or dead letters to move
+	works     bool  // whether the queue has a running job, or dead letters to move
 	expiresMs int64 // when the next message expires, if that may unblock a group or let a tenant get another lease
 }
 
@@ -171,8 +172,8 @@ func (q *queue) digest() uint64 {
 // Every change of a message goes through [queue.insert], [queue.replace] or [queue.remove]. These methods
 // maintain the indexes, the counts and the content digest.
 
-// insert adds a message with its stored text. If placed is not nil, it records the location of the text
-// instead. The tenant is empty for a message without a tenant.
+// insert adds a message with its stored text. If placed is not nil, the text is already on disk, and
+// insert records only its location. The tenant is empty for a message without a tenant.
 func (q *queue) insert(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
 	if tenant != "" {
 		x.tenant = q.tenants.add(tenant, number, &x)
@@ -299,9 +300,9 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
-// remember claims an unused deduplication key for a message. If the key still has an expired claim, that
-// claim stays until the sweep reaches it. Before [SparingSweeps], this method first removes the expired
-// claim and all older claims, of which there can be millions.
+// remember claims an unused deduplication key for a message. The key may still have an expired claim. From
+// version [SparingSweeps] on, that claim stays until the sweep reaches it. Under earlier rules, this
+// method first removes that claim and all older claims, of which there can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
 		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {

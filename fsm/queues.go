@@ -1,6 +1,7 @@
 package fsm
 
-// retentionMs returns the smaller of a queue's setting and its spool's limit.
+// retentionMs returns the effective retention: the queue's setting or the spool's limit, whichever is
+// lower.
 func retentionMs(sp *spool, s *Settings) int64 {
 	seconds := s.RetentionSeconds
 	if limit := sp.caps.MaxRetentionSeconds; limit > 0 {
@@ -99,8 +100,8 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 }
 
 // purge discards a queue's messages and keys. It first applies the overdue expiries, so that the totals
-// count those messages as expired and not as discarded, however far the sweep has got. It does not visit
-// the other messages.
+// count those messages as expired rather than discarded, even if the sweep has not reached them. It then
+// drops the remaining messages without iterating over them.
 func (m *Machine) purge(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {

@@ -53,8 +53,8 @@ func (c *churn) settleAll(command func() fsm.Command) {
 	}
 }
 
-// This test takes a backlog through every message state. The sum of the heap size and the reserve must
-// never exceed its value from when the messages were accepted.
+// This test takes a backlog through every message state. The heap size plus the memory reserve must never
+// be higher than it was right after the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)

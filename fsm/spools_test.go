@@ -72,7 +72,8 @@ func TestSpoolsAreBounded(t *testing.T) {
 	}
 }
 
-// This test uses the token of a drained queue's message in a different spool.
+// A token for a message of a drained queue is used in a different spool. The result must be
+// CodeStaleToken, and the drained queue must no longer be listed.
 func TestTokenOfAnotherSpool(t *testing.T) {
 	m := started(t)
 	apply := func(nowMs int64, c fsm.Command) fsm.Result {

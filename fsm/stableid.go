@@ -8,13 +8,13 @@ import (
 )
 
 // StableID identifies a message uniquely across clusters, and does not change when the message is moved.
-// It is the id of the message's [Birth] plus the cluster's offset. Its Queue field fits into 60 bits, and
-// its Message field into 62 bits.
+// It is the id that the message got when it was sent (see [Birth]), plus an offset that is specific to the
+// cluster. Its Queue field fits into 60 bits, and its Message field into 62 bits.
 //
-// A message that was stored before [StableIDs] keeps its [EarlierID] instead.
+// A message that was stored before the cluster adopted [StableIDs] keeps its [EarlierID] instead.
 type StableID MessageID
 
-// EarlierID returns the id that SQS clients knew a message by before [StableIDs].
+// EarlierID returns the id that SQS clients saw for a message before the cluster adopted [StableIDs].
 func EarlierID(id MessageID, o *Origin) StableID {
 	if o != nil && o.DeadLettered {
 		return StableID(o.ID)
@@ -29,7 +29,7 @@ type IDSpace struct {
 	From   uint64 // the lowest message number whose stable id includes the offset
 }
 
-// Of returns the stable id of the message that was given id when it was sent.
+// Of returns a message's stable id. The parameter id is the id that the message got when it was sent.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)
@@ -102,7 +102,8 @@ func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 		return ok
 	}
 	if q, ok := m.queues.Get(sent.Queue); ok && q.ids.Of(sent) == want {
-		// Report the message as gone from its original queue, unless the search below finds it.
+		// The message was sent to q. If it has left q, report it as gone, unless the search below finds it in
+		// another queue.
 		m.findMessage(nowMs, &Query{Spool: query.Spool, Message: sent}, a)
 		if len(a.Found) > 0 && a.Found[0].State != AnyState {
 			a.Found = nil

@@ -11,8 +11,8 @@ type TenantInfo struct {
 	Waiting        uint64 // visible and delayed messages
 	Pending        uint64
 	Failed         uint64
-	Limited        bool  // it has reached [Settings.TenantConcurrency]
-	WaitingSinceMs int64 // when its next message became visible, or 0 if none is visible
+	Limited        bool  // whether the tenant has reached [Settings.TenantConcurrency]
+	WaitingSinceMs int64 // when the tenant's next message became visible, or 0 if none is visible
 }
 
 // readTenants serves QueryTenants.

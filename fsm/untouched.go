@@ -2,11 +2,11 @@ package fsm
 
 // untouched holds the messages of a queue that were sent without a delay and have not changed since.
 // Nearly all messages of a backlog are untouched. Their times ascend with their numbers, and the rest of
-// their state is identical. They are therefore stored in columns, and need no index besides their number
-// order.
+// their state is identical. They are therefore stored in columns, sorted by number, and need no other
+// index.
 //
-// The columns are divided into chunks. An image may share a chunk of an earlier epoch, so such a chunk is
-// copied before it changes.
+// The columns are divided into chunks. A chunk from an earlier epoch may be shared with an [Image], so it
+// is copied before it changes.
 type untouched struct {
 	epoch uint64
 	count int
@@ -34,7 +34,7 @@ func (u *untouched) fork(epoch uint64) untouched {
 // push adds a message after all others.
 func (u *untouched) push(number uint64, x *message) {
 	k := u.last
-	room := min(max(2*k.len(), minCapacity), chunkMessages) // The chunk after a full one starts at full capacity.
+	room := min(max(2*k.len(), minCapacity), chunkMessages) // Double the capacity. If k is full, its successor thus starts at the maximum capacity.
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
 		u.full.set(k.number, k)
@@ -132,8 +132,8 @@ func (u *untouched) ceiling(from uint64) (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// merge is like [untouched.ascend], but also yields the messages of a second iterator, all in number
-// order. The second iterator must start at the same message number.
+// merge is like [untouched.ascend], but also yields the messages of the iterator rest, all in number
+// order. That iterator must also start at the message number from.
 func (u *untouched) merge(from uint64, yield func(uint64, message) bool, rest func(func(uint64, message) bool) bool) bool {
 	next, y, more := u.ceiling(from)
 	on := rest(func(number uint64, x message) bool {

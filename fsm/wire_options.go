@@ -2,10 +2,10 @@ package fsm
 
 import "encoding/binary"
 
-// optionSet names the optional fields that [DeliveryOptions] added to existing commands. A command without
-// options keeps its earlier encoding. For a command with options, the encoder adds the constant
-// withOptions to the op number, and appends the set and the options' values. Earlier versions therefore
-// see an unknown command instead of misreading it.
+// optionSet is a set of the optional fields that version [DeliveryOptions] and later versions added to
+// existing commands. A command without options keeps its earlier encoding. For a command with options, the
+// encoder adds the constant withOptions to the op number, and appends the set and the options' values.
+// Earlier versions therefore see an unknown command instead of misreading it.
 type optionSet uint32
 
 const withOptions = 0x80
@@ -146,7 +146,7 @@ func (d *decoder) options(c *Command) {
 		c.HasDelay, c.DelaySeconds = true, d.uint32()
 	}
 	if set&optReason != 0 {
-		c.Reason = d.string(MaxPayloadBytes) // The machine, not the decoder, rejects a reason that is too long.
+		c.Reason = d.string(MaxPayloadBytes) // Decode even a reason that is too long, because rejecting it is the state machine's job.
 	}
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
@@ -163,13 +163,13 @@ func (d *decoder) options(c *Command) {
 		c.Attempt = d.byte()
 	}
 	if set&optMetadata != 0 {
-		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // The machine, not the decoder, rejects a text that is too long.
+		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // Decode even a text that is too long, because rejecting it is the state machine's job.
 	}
 	if set&optTopic != 0 {
 		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()
 	}
 	if set&optTenant != 0 && c.JobOrder != nil {
-		c.Tenant = d.string(MaxPayloadBytes) // The machine, not the decoder, rejects a name that is too long.
+		c.Tenant = d.string(MaxPayloadBytes) // Decode even a name that is too long, because rejecting it is the state machine's job.
 	}
 	if set&optRange != 0 && c.JobOrder != nil {
 		c.Range = IDRange{d.uvarint(), d.uvarint(), d.uvarint()}

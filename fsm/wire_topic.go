@@ -42,7 +42,7 @@ func (d *decoder) topicFields(c *Command, has fieldSet) {
 		c.Version = d.uvarint()
 	}
 	if has&hasSubscription != 0 && d.bool() {
-		// The machine, not the decoder, rejects a filter that is too long.
+		// Decode even a filter that is too long, because rejecting it is the state machine's job.
 		c.Subscription = &Subscription{Filter: d.string(MaxPayloadBytes), FilterOnPayload: d.bool(), SNSEnvelope: d.bool()}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// audited reports whether the request is an administrative change, a backup, the start or stop
-// of a job, or a change to a message by its handle.
+// audited reports whether the request belongs in the audit log. That is true of an administrative change,
+// a backup, the start or stop of a job, and a change to a message by its handle.
 func (c *request) audited() bool {
 	switch op := c.op; {
 	case c.sqs != nil && c.sqs.Action != nil && strings.HasPrefix(c.sqs.Action.Native, "job_"):

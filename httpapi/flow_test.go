@@ -149,7 +149,8 @@ func TestLeaseFlow(t *testing.T) {
 	if m.expires != "" || post("/renew", 204, headerLease, m.lease) != "" {
 		t.Fatalf("an endless lease ends: %+v", m)
 	}
-	// If a client has lost its lease token, the handle from the message listing can take the message back.
+	// A client that has lost its lease token can return the message to the queue with the handle from the
+	// message listing.
 	named := func() string {
 		var page struct{ Items []struct{ Handle string } }
 		if err := json.Unmarshal(do(s, "GET", testQueue+"/messages?handle=true", "").Body.Bytes(), &page); err != nil || len(page.Items) != 1 {

@@ -2,8 +2,8 @@ package snapshot
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// This file has what version 4 added: fields of queue and message records, and
-// the record of a receipt.
+// This file encodes the data that format version 4 added: new fields in queue and message records, and the
+// receipt record.
 
 // maxGapBytes is the longest encoding of an [fsm.Gap].
 const maxGapBytes = 20

@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// The failure must be reported even if the channel has no deliveries.
+// A store that stops keeping keys must be reported even if the channel has no deliveries.
 func TestAStoreThatStopsKeepingKeysIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -54,12 +54,12 @@ func parseHistory(document string) (s storeHistory) {
 	return s
 }
 
-// using returns the history after recording that the channel now keeps its keys in l, each for at most the
-// given retention.
+// using returns the history, updated to say that the channel now stores its keys at location l. The
+// parameter retention is the longest time for which a key stays there.
 func (s storeHistory) using(l location, retention time.Duration, now time.Time) storeHistory {
 	if s.Current != (location{}) && !s.Current.same(l) {
 		s.Previous = slices.DeleteFunc(slices.Clone(s.Previous), func(p retiredStore) bool { return p.same(l) || p.until().Before(now) })
-		if s.Current.Backend != channel.BackendMemory { // Keys in memory are copied to the new store, so they need no entry here.
+		if s.Current.Backend != channel.BackendMemory { // The keys of a memory store are copied to the new store, so a memory store is not listed in Previous.
 			s.Previous = append(s.Previous, retiredStore{s.Current, now.UnixMilli() + s.RetentionMs})
 		}
 		s.Generation++
@@ -129,8 +129,8 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	// Histories cannot be stored until the cluster has adopted KeyStores. The adoption does not trigger a
-	// reload, so set r.failed, which makes [Host.load] schedule a retry.
+	// Histories cannot be stored until the cluster has adopted the version fsm.KeyStores. That adoption does
+	// not trigger a reload, so set r.failed, which makes [Host.load] schedule a retry.
 	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}

@@ -54,7 +54,7 @@ func (i *ingress) check() {
 	switch {
 	case err == nil:
 		last.reported = false
-	case last.reported, i.working.Err() != nil, kerr.IsRetriable(err) && !last.failed: // do not log the first retriable failure, because a leader election causes one
+	case last.reported, i.working.Err() != nil, kerr.IsRetriable(err) && !last.failed: // The first retriable failure is not logged, because a Kafka leader election routinely causes one.
 	default:
 		i.warn(err, "cannot measure the lag in Kafka, so records may be waiting", "group", i.config.Group)
 		last.reported = true

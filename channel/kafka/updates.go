@@ -14,8 +14,8 @@ import (
 const updatesLogged = time.Minute
 
 // updates detects updates that were wrongly skipped as duplicates. Most topics use an entity's ID as the
-// record key, so a second record with that key is an update and not a repeat. The array in the last field
-// is a hash table that holds a hash of the last processed body for each key. Keys that share a slot
+// record key, so a second record with that key is an update and not a repeat. The field "last" is a hash
+// table that holds a hash of the most recently processed body for each key. Keys that share a slot
 // overwrite each other.
 type updates struct {
 	seed maphash.Seed

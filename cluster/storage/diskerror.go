@@ -80,7 +80,7 @@ type diskFault struct {
 	stop  <-chan struct{} // closed when the node stops
 
 	once   sync.Once
-	Struck chan struct{} // closed once err is set
+	Struck chan struct{} // closed once Err is set
 	Err    error
 }
 

@@ -25,8 +25,8 @@ const (
 
 // Scrub checks the data that a restart would need: the newest snapshot, and the log from that snapshot up
 // to the applied index. If a file is damaged or missing, Scrub requests a new snapshot. The new snapshot
-// is written from the state in memory, and replaces both the old snapshot and that part of the log. Scrub
-// calls pause after each block of data, and stops if pause returns false.
+// is written from the state in memory, and replaces both the old snapshot and the log entries after it.
+// Scrub calls pause after each block of data, and stops if pause returns false.
 func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
 	s.Snapshots.scrub(s.Log.Snapshot(), pause)
 	scrubLog, irreplaceable := s.scrubSegments, []string{IdentityFile, votesFile}
@@ -100,8 +100,8 @@ func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) 
 	return nil
 }
 
-// scrub checks the newest snapshot on disk. It requests a new snapshot if that snapshot is damaged, or is
-// older than stored, the last snapshot that this node wrote.
+// scrub checks the newest snapshot on disk. The parameter stored describes the last snapshot that this
+// node wrote. If the snapshot on disk is missing, damaged or older than that, scrub requests a new one.
 func (s *snapshotStore) scrub(stored *raft.SnapshotMeta, pause func(bytes int64) bool) {
 	metas, err := s.List()
 	if err != nil || stored.Index == 0 {

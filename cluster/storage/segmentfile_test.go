@@ -84,8 +84,8 @@ func (f *nearlyFullFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, diskFull
 }
 
-// If a partial write were not erased and a shorter write followed, the next start would read the
-// remains as entries.
+// A partial write must be erased. Otherwise, if a shorter write followed, the next start would read the
+// leftover bytes as entries.
 func TestAPartialWriteIsErased(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "segment"))
 	f, err := newSegmentFile(&nearlyFullFile{file, 2*smallWriteBytes + 1}, err)

@@ -124,8 +124,8 @@ func (r *kafkaRig) newBacklog(topic string, partitions int32) *backlog {
 	return b
 }
 
-// produce writes count records. It uses a new client, which has no producer state from before a
-// truncation.
+// produce writes count records. It uses a new client, because an existing client could still have producer
+// state from before the topic was truncated.
 func (b *backlog) produce(prefix string, count int) (values []string) {
 	b.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.brokers[0].Plain), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))

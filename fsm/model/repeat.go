@@ -17,7 +17,7 @@ type grant struct {
 
 // receipt records a repeatable settlement that took effect.
 type receipt struct {
-	of   fsm.Command // see [request]
+	of   fsm.Command // the settlement's command, reduced by the function [request]
 	atMs int64
 	sent fsm.MessageID
 }
@@ -34,7 +34,8 @@ func (q *queue) liveLeases(g grant) (live []*message) {
 	return live
 }
 
-// forgetRepeats drops the receipts and receive keys whose time is over.
+// forgetRepeats drops the receipts that are older than repeatWindowMs. It also drops the receive keys of
+// that age that have no live lease.
 func (m *Model) forgetRepeats() {
 	m.receipts = slices.DeleteFunc(m.receipts, func(r receipt) bool { return r.atMs+repeatWindowMs <= m.nowMs })
 	for _, s := range m.spools {
@@ -55,7 +56,8 @@ func request(c *fsm.Command) fsm.Command {
 	return r
 }
 
-// repeatable applies a settlement, unless a receipt shows that it has been applied already.
+// repeatable applies a settlement by calling settle. If the settlement is repeatable and a receipt shows
+// that it has been applied already, the result is CodeDuplicate instead.
 func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result) fsm.Result {
 	if !c.Repeatable || c.Token.Sort != fsm.Lease || c.Op == fsm.OpRenew {
 		return settle(c)

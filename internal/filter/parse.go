@@ -125,7 +125,8 @@ func (p *parser) member(name string, value any, level int) (m member, err error)
 		}
 		m.nested, err = p.object(value, level+1)
 	case []any:
-		// As in Amazon SNS, "$or" is an ordinary name if its list holds conditions.
+		// "$or" introduces alternatives only if its list contains a filter. Otherwise it is an ordinary name, as
+		// in Amazon SNS.
 		if name == "$or" && slices.ContainsFunc(value, isFilter) {
 			m.alternatives, err = p.alternatives(value, level)
 		} else {

@@ -43,8 +43,8 @@ type Config struct {
 	SuspendRaft     func(bool)            // see [peer.Transport.Suspend]
 }
 
-// Role opens this node for service when it is elected, closes it when it is deposed, and
-// transfers leadership to another voter.
+// Role makes this node serve requests as the leader when it is elected, and stop when it loses leadership.
+// Role also transfers leadership to another voter.
 type Role struct {
 	cfg Config
 
@@ -120,7 +120,7 @@ func (l *Role) SetDiskStalled(stalled bool) {
 	}
 }
 
-// begin prepares a leadership and then opens the node for service.
+// begin prepares a newly elected leader, and then lets it serve requests.
 func (l *Role) begin(next *tenure) {
 	for {
 		err := l.prepare(next)
@@ -157,8 +157,8 @@ func (l *Role) begin(next *tenure) {
 // prepare applies an entry of the new term, which proves that all earlier entries are applied
 // too. In a new cluster it then initializes the state machine.
 func (l *Role) prepare(next *tenure) error {
-	// Check the clocks first, because the cluster's log time will continue from this node's. If this node's
-	// log time lagged, new messages would expire early.
+	// Check the clocks first, because the cluster's log time will continue from this node's log time. If that
+	// time lagged, new messages would get old timestamps and expire early.
 	if _, err := l.cfg.Clock.Compare(); err == logtime.ErrClocksUnknown {
 		return err
 	}
@@ -190,7 +190,7 @@ func (l *Role) prepare(next *tenure) error {
 	return nil
 }
 
-// end closes the node for service.
+// end stops this node from serving requests as the leader.
 func (l *Role) end(current *tenure) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,10 +27,10 @@ type Acceptor struct {
 	Credentials Credentials // nil if connections are not encrypted
 	Log         *slog.Logger
 
-	Cluster        func() string                            // returns "" while the node accepts no connections
-	AcceptsVersion func(Preamble) bool                      // checks the preamble's version
+	Cluster        func() string                            // returns this node's cluster id, or "" while the node accepts no connections
+	AcceptsVersion func(Preamble) bool                      // reports whether the preamble's version is acceptable
 	OnAdmitted     func(Preamble, net.Addr)                 // is called for every admitted connection
-	AcceptsRaft    func(from member.ID, started int64) bool // reports whether that process may use Raft; it may block
+	AcceptsRaft    func(from member.ID, started int64) bool // reports whether the peer's process, identified by its start time, may use Raft; it may block
 	ServeLink      func(*Session)                           // must not block
 
 	ln         net.Listener

@@ -21,10 +21,10 @@ func NewSession(peer member.ID, conn net.Conn) *Session {
 	return &Session{Peer: peer, conn: conn, w: newFrameWriter(conn)}
 }
 
-// Serve passes each request to the function handle, which must not block. It returns when the connection
-// ends or that function fails. Once the peer has sent a ping, the session also ends if the peer is silent
-// for longer than timeout. Otherwise the long polls of a dead node would keep their places ahead of the
-// long polls of live nodes.
+// Serve passes each request to the function handle, which must not block. Serve returns when the
+// connection ends or handle fails. Once the peer has sent a ping, Serve also returns if the peer is silent
+// for longer than timeout. Without that timeout, the long polls of a dead node would stay in line ahead of
+// the long polls of live nodes.
 func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 	written := make(chan struct{})
 	go func() {

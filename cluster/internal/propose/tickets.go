@@ -62,8 +62,8 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket, which is safe
-// because the leader's response settles those commands anyway.
+// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket. That is safe,
+// because the leader's response also carries the results of the ticket's commands.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

@@ -27,7 +27,8 @@ type Router struct {
 // Reader runs a query.
 type Reader func(context.Context, fsm.Query) (fsm.Answer, error)
 
-// Concerns reports whether any of the commands names a topic, and so must pass through a [Router].
+// Concerns reports whether any of the commands names a topic. If so, the commands must pass through a
+// [Router].
 func Concerns(cs []fsm.Command) bool {
 	for i := range cs {
 		if cs[i].Topic != "" {

@@ -36,9 +36,9 @@ func tenantSettlement(op fsm.Op, id fsm.MessageID, moves uint32) fsm.Command {
 	return fsm.Command{Op: op, Spool: tenantSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: id.Queue, Message: id.Message, Moves: moves}}
 }
 
-// slots records the leases that workers hold. It counts a lease from the receive's response until the
-// worker sends the settlement or the deadline passes. The cluster must count the lease for at least
-// that long.
+// slots records the leases that workers hold. It treats a lease as live from the receive's response until
+// the worker sends the settlement or the lease's deadline passes. The cluster must count the lease toward
+// the tenant's limit for at least that long.
 type slots struct {
 	mu   sync.Mutex
 	held map[string][]*slot // by tenant
@@ -130,7 +130,8 @@ func (r *run) blockPoll() error {
 	return nil
 }
 
-// poll waits until it is granted a message. It has no timeout, so it notices a lost wake-up.
+// poll waits until it is granted a message. It has no timeout, because a timeout would hide a lost
+// wake-up.
 func (c *client) poll(p *blockedPoll) {
 	for leave := func() {}; ; {
 		out := c.do(fsm.Command{Op: fsm.OpReceive, Spool: tenantSpool, Queue: blockedQueue})[0]

@@ -25,8 +25,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// These constants bound how many log entries a node keeps although a snapshot covers them. A node with a
-// nearly full disk keeps fewer than MinTrailing.
+// These constants bound how many log entries a node keeps after a snapshot has made them redundant. A node
+// with a nearly full disk may keep fewer than MinTrailing.
 const (
 	MinTrailing = 128
 	MaxTrailing = 1 << 20
@@ -35,11 +35,11 @@ const (
 const (
 	snapshotCheckInterval = time.Second
 	snapshotRetry         = 10 * time.Second
-	// snapshotRests spaces out the snapshots that free little on a nearly full disk. The pause before such a
-	// snapshot is snapshotRetry plus this many times as long as the previous snapshot took.
+	// snapshotRests spaces out the snapshots that would free little space on a nearly full disk. The pause
+	// before such a snapshot is snapshotRetry plus snapshotRests times the duration of the previous snapshot.
 	snapshotRests = 10
-	// surveyPauseFactor spaces out the surveys of the payload files. The pause after a survey is this many
-	// times as long as the survey took.
+	// surveyPauseFactor spaces out the surveys that measure the unused space in the payload files. The pause
+	// after a survey is surveyPauseFactor times the survey's duration.
 	surveyPauseFactor = 200
 )
 
@@ -81,8 +81,8 @@ func (s *Scheduler) Saving() bool { return s.saving.Load() }
 
 // lastSnapshot describes the last snapshot that this node took, or loaded at startup.
 type lastSnapshot struct {
-	log      int64 // bytes ever appended to the log at that time
-	entries  int64 // entries ever appended to the log at that time
+	log      int64 // the total of bytes appended to the log up to the snapshot
+	entries  int64 // the total of entries appended to the log up to the snapshot
 	payloads replica.PayloadMark
 	size     int64
 	index    uint64
@@ -104,7 +104,7 @@ type idleDetector struct {
 }
 
 const (
-	restBytes  = 512 // the log counts as idle if it grows by less between two checks
+	restBytes  = 512 // the log is idle if it grows by fewer bytes than this between two checks
 	restChecks = 30
 )
 
@@ -156,7 +156,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			rested := time.Now().After(again)
 			needed = needed || g.Bytes >= g.Limit/4 || g.Any && rested
 			if rested && !needed {
-				runtime.GC() // Collecting deletes the payload files that a finished backup or transfer was still holding.
+				runtime.GC() // A finished backup or transfer may have left payload files that only a garbage collection deletes.
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
@@ -188,17 +188,21 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 
 // Measure returns the growth since the last snapshot, and updates the disk reserve for the next snapshot.
 //
-// A snapshot is due when the log has grown by the size of the last snapshot, or when the payload files
-// have that many unused bytes. Unless disk space is short, the unused bytes must also reach a quarter of
-// the payload bytes on disk. This delay gives files time to become entirely unused, which saves copying. A
-// snapshot would write the new payloads in memory again, so it is due only if it also frees at least their
-// size.
+// A snapshot is due in either of two cases:
+//   - The log has grown by the size of the last snapshot.
+//   - The unused bytes in the payload files have reached that size. Unless disk space is short, they must
+//     also be at least a quarter of the payload bytes on disk. Waiting for that share gives files time to
+//     become entirely unused, which saves copying.
+//
+// A snapshot writes the new payloads that are still in memory to disk a second time. It is therefore due
+// only if it frees at least as many bytes as those payloads take.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// Each compaction step is followed by a snapshot. Reserve space for steps of half a snapshot's
-	// size, so that the cost of those snapshots stays linear in the bytes copied.
+	// Each compaction step is followed by a snapshot, so small steps would be expensive. Reserve enough space
+	// for a step to copy half of a snapshot's size. The cost of the snapshots is then proportional to the
+	// bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
@@ -264,16 +268,17 @@ func (s *Scheduler) Compact() error {
 	return nil
 }
 
-// reclaim frees the payloads that only the last snapshot still needs, so that the next snapshot can fit.
-// It lists that snapshot's files before it takes the image of the state. In the opposite order, the list
-// could belong to a snapshot from the leader that is newer than the image.
+// reclaim frees the payloads that the last snapshot refers to but the current state does not, to make
+// space for the next snapshot. It lists the last snapshot's files first, and takes the image of the state
+// second. In the opposite order, a newer snapshot could arrive from the leader in between, and reclaim
+// would free payloads that the newer snapshot needs.
 func (s *Scheduler) reclaim() {
 	kept := s.cfg.Replica.Payloads().Kept()
 	newest, err := s.cfg.Store.Snapshots.List()
 	if now := s.cfg.Replica.Payloads().Image(s.cfg.Replica.Shared()); err == nil && len(newest) > 0 && newest[0].Index <= now.Header().Index {
 		kept.Reclaim(now)
 	}
-	runtime.GC() // Raft leaves a failed snapshot's file open, so its space is freed only when it is collected.
+	runtime.GC() // Raft leaves a failed snapshot's file open, so only a garbage collection frees that file's space.
 }
 
 func (s *Scheduler) copySparse(step backlog.Step) {
@@ -298,18 +303,17 @@ func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 	}
 }
 
-// keep returns how much of the log to keep for followers after a snapshot. Normally that is as much as the
-// log grows between two snapshots. While a member lags, the amount is increased by the size of the
-// payloads on disk, as far as the disk has space. On a nearly full disk, the amount is only enough for
-// followers that are up to date.
+// keep returns how much of the log to keep for followers after a snapshot. Normally it returns the amount
+// by which the log grows between two snapshots. While a member lags, keep adds the size of the payloads on
+// disk, or as much of that size as fits. On a nearly full disk, it returns only enough for followers that
+// are up to date.
 func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	if s.cfg.Disk.Low() {
 		return s.cfg.MinBytes / 4, 1
 	}
 	bytes = s.limit()
 	if s.peerLags(bytes) {
-		// Leave space for the log to grow until the next snapshot. It grows by the snapshot limit, and by up to
-		// half of that limit more.
+		// Leave space for the log to grow until the next snapshot, which can take up to 1.5 times s.limit().
 		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
 	}
 	if s.cfg.Disk.Spare() < 0 {
@@ -368,11 +372,11 @@ func (s *Scheduler) peerLags(bytes int64) bool {
 	})
 }
 
-// snapshotTurn reports whether it is this node's turn to take a snapshot. The nodes take turns because
-// their snapshots fall due together and would slow down the whole cluster. free counts the consecutive
-// checks at which a snapshot was due and no peer was writing one. A node waits two such checks for each
-// lower-ranked node, so that node has time to report that it has begun. The wait ends early once the
-// node's own snapshot is well overdue.
+// snapshotTurn reports whether it is this node's turn to take a snapshot. The nodes take turns, because
+// their snapshots become due together and would slow down the whole cluster. The parameter free counts the
+// consecutive checks at which a snapshot was due and no peer was writing one. A node waits two such checks
+// for each lower-ranked node, which gives those nodes time to report that they have begun. The wait ends
+// early once grown reaches 1.5 times limit.
 func snapshotTurn(free, rank int, grown, limit int64) bool {
 	return free > 2*rank || grown >= limit+limit/2
 }
@@ -394,7 +398,7 @@ func (s *Scheduler) peerSaving() bool {
 	})
 }
 
-// Take takes a snapshot, and keeps the newest keepBytes of the log but at least keepEntries.
+// Take takes a snapshot. It keeps the newest keepBytes bytes of the log, but at least keepEntries entries.
 func (s *Scheduler) Take(keepBytes int64, keepEntries uint64) error {
 	s.saving.Store(true)
 	defer s.saving.Store(false)

@@ -25,8 +25,8 @@ func errNeedsAdmin(missing string) *wire.Error {
 	return wire.AccessDenied.Errorf("The %s does not exist, and this API key lacks the scope admin to create it. Nothing was changed. Create it beforehand with another API key.", missing)
 }
 
-// invalid returns an InvalidParameterValue error. The parameter fact is the format string of a sentence
-// without its final period.
+// invalid returns an InvalidParameterValue error. The parameter fact is a format string that describes the
+// mistake in one sentence, without the final period.
 func invalid(fact string, args ...any) *wire.Error {
 	return wire.InvalidParameterValue.Errorf(fact+". Nothing was changed.", args...)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after the
-// claiming node dies. It is less than the margin that a channel adds to its timeout.
+// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after a run has
+// started, even if the claiming node dies. It equals the margin that a channel adds to its timeout.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.
@@ -84,9 +84,9 @@ func checkDone(r *report, k *channelKey) {
 	}
 }
 
-// checkNoOverlap verifies that no other run of the key starts during the given run. It skips a
-// run that sent no response, because the channel may have stopped waiting for that run before
-// it ended.
+// checkNoOverlap verifies that no other run of the key starts while the given run is in progress and its
+// claim cannot have lapsed yet. It skips a run that sent no response, because the channel may have stopped
+// waiting for that run before it ended.
 func checkNoOverlap(x *index, r *report, k *channelKey, run *history.Op, later []*history.Op) {
 	if run.Status == 0 {
 		return

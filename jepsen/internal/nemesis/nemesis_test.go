@@ -129,7 +129,7 @@ func (b *recordingCluster) LeaveFree(node string, n int64) error {
 // that choose damages.
 func (b *recordingCluster) RotPayloads(node string, choose func([]byte) []fusefs.Flip) (int, error) {
 	var file []byte
-	var lengths []int // the length of the payload at each offset
+	var lengths []int // for each byte of the file, the length of the payload that the byte belongs to
 	for n := range 300 {
 		file = append(file, history.Wire(fmt.Sprint("m~", n))...)
 		lengths = append(lengths, slices.Repeat([]int{n}, len(file)-len(lengths))...)

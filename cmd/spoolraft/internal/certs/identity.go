@@ -52,11 +52,11 @@ func (i *Identity) Files() []string {
 	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.keyDir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }
 
-// Reload reads the files again. If a file is invalid, Reload returns an error and keeps the
-// previous certificate.
+// Reload reads the files again. If a file is invalid, Reload returns an error and keeps the previous
+// certificate.
 //
-// A certificate that would fail verification is normally rejected in the same way. It is accepted
-// with a warning if lenient is set, or if the previous certificate would fail verification too.
+// Reload normally also rejects a certificate that would fail verification. It accepts such a certificate
+// with a warning if lenient is set, or if the previous certificate had failed verification too.
 func (i *Identity) Reload(lenient bool) (warning string, err error) {
 	next, err := i.read()
 	if err != nil {

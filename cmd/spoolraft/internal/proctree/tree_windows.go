@@ -58,8 +58,9 @@ func (s *system) members() (all []process) {
 	return all
 }
 
-// queryJob is invoked through its Call method instead of the wrapper in package windows. Only Call keeps
-// Go from moving a buffer while the buffer's address is passed as a uintptr.
+// queryJob is invoked through its Call method, and not through the wrapper in package windows. The
+// buffer's address is passed as a uintptr, and only Call keeps the Go runtime from moving the buffer
+// meanwhile.
 var queryJob = windows.NewLazySystemDLL("kernel32.dll").NewProc("QueryInformationJobObject")
 
 func (s *system) descendants() []process { return s.members() }
@@ -67,8 +68,8 @@ func (s *system) descendants() []process { return s.members() }
 // signalAll kills all processes of the job immediately, because Windows has no SIGTERM.
 func (s *system) signalAll([]process, bool) { _ = windows.TerminateJobObject(s.job, 1) }
 
-// signalEach kills all processes of the job. None has to be spared, because output filters are not
-// detected on Windows.
+// signalEach kills all processes of the job. It does not spare output filters (processes that read from a
+// pipe), because they cannot be detected on Windows.
 func (s *system) signalEach(all []process, kill bool) { s.signalAll(all, kill) }
 
 // RunAsInit does nothing, because Windows has no zombies.

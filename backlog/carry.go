@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// ambiguousMask is XORed into the first byte of a copy if two different payloads have the same [Identity].
-	// The copy then fails its checksum, so the repairer fetches the right payload.
+	// ambiguousMask is XORed into the first byte of a copied payload if two different payloads have the same
+	// [Identity]. The copy may be the wrong one, and the mask makes it fail its checksum, so that the repairer
+	// fetches the right payload.
 	ambiguousMask = 0x55
 	// maxCarryFiles is the maximum number of files that a [carry] keeps open.
 	maxCarryFiles = 32
@@ -44,8 +45,8 @@ func (c *carry) search(id Identity) (int, bool) {
 	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
 }
 
-// copy looks up each payload that the texts function yields in c.wanted. It writes each match to its
-// planned position, and fsyncs the files.
+// copy takes each payload that the function texts yields, and searches for it in c.wanted. It writes each
+// match to its planned position, and fsyncs the files.
 func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil

@@ -13,9 +13,9 @@ type Limit struct {
 	From string // the source of the limit, for the log
 }
 
-// Find returns the memory limit. It uses asked if that is not 0, and otherwise GOMEMLIMIT. If neither is
-// set, the limit is a fraction of the memory of the control group or the machine. The remainder is left
-// for memory that Go does not count: kernel buffers, dirty pages and other processes.
+// Find returns the memory limit. It uses its argument if that is not 0, and otherwise GOMEMLIMIT. If
+// neither is set, the limit is a fraction of the memory of the control group or the machine. The remainder
+// is left for memory that Go does not count: kernel buffers, dirty pages and other processes.
 func Find(asked Size) Limit {
 	set := debug.SetMemoryLimit(-1)
 	group, err := memlimit.FromCgroup()

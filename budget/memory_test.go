@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Once a process is full, its usage must fall below resumePercent before it stops being full.
+// Once a process's memory counts as full, it stays full until the usage falls below resumePercent.
 func TestFullUntilBelowTheLowerLevel(t *testing.T) {
 	used := int64(0)
 	m := New(1000, func() int64 { return used })
@@ -33,7 +33,7 @@ func TestFullUntilBelowTheLowerLevel(t *testing.T) {
 	}
 }
 
-// TestNoLimit: a nil Memory is never full.
+// Without a limit, the Memory is nil, and a nil Memory is never full.
 func TestNoLimit(t *testing.T) {
 	m := Start(Limit{})
 	m.Add(math.MaxInt64)
@@ -45,8 +45,8 @@ func TestNoLimit(t *testing.T) {
 	}
 }
 
-// Once enough bytes have been added, Add forces a garbage collection instead of waiting for the next
-// one.
+// Once enough bytes have been added, Add forces a garbage collection instead of waiting for the runtime to
+// start one.
 func TestAddForcesACollection(t *testing.T) {
 	m := New(1000, func() int64 { return 600 })
 	m.Add(99)

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A transfer that grows in steps is stalled once a step has taken stalledAfter. Any transfer
-	// is slow once it has taken slowAfter in all.
+	// A transfer is stalled if its reservation grows in steps and has not grown for stalledAfter. Any transfer
+	// is slow once its total duration reaches slowAfter.
 	stalledAfter = time.Second
 	slowAfter    = 3 * time.Second
 	// reclaimInterval is how often the pool looks for stalled or slow transfers while requests wait.
@@ -35,10 +35,12 @@ type transfer struct {
 }
 
 // BeginTransfer declares that the request is about to read from its client or write to it. Until the next
-// call of Set, the pool may interrupt the client and take the memory back for a waiting request. The pool
-// interrupts a stalled transfer for any request. It interrupts a slow transfer only for a request whose
-// owner holds less memory than the transfer's owner. Transfers of the owner that holds the most memory are
-// interrupted first.
+// call of Set, the pool may interrupt the transfer and give its memory to a waiting request:
+//   - A stalled transfer may be interrupted for any request.
+//   - A slow transfer may be interrupted only for a request whose owner holds less memory than the
+//     transfer's owner.
+//
+// The pool first interrupts the transfers of the owner that holds the most memory.
 func (r *Reservation) BeginTransfer(client Client) {
 	p := r.Pool
 	if p == nil || r.transferring {
@@ -51,7 +53,7 @@ func (r *Reservation) BeginTransfer(client Client) {
 	p.transfers[r] = struct{}{}
 }
 
-// reclaim interrupts the transfers that keep requests waiting.
+// reclaim interrupts stalled or slow transfers whose memory is needed by waiting requests.
 func (p *Pool) reclaim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,8 +91,10 @@ func (p *Pool) scheduleReclaim() {
 	}
 }
 
-// givesWay reports whether holder's stalled or slow transfer must be interrupted for the first waiting
-// request of account a. The transfer is interrupted only if freeing its memory would help that request.
+// givesWay reports whether holder's stalled or slow transfer must be interrupted for the account's first
+// waiting request. The transfer is interrupted only if freeing its memory would help that request. A
+// transfer that is merely slow is interrupted only if its own account holds more memory than the waiting
+// account.
 func (p *Pool) givesWay(holder *Reservation, a *account, now time.Time) bool {
 	t, r := &holder.transfer, a.waiting[0]
 	switch {

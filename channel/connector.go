@@ -48,7 +48,7 @@ func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
 		return // the whole URL is a reference
 	}
-	secret := "x" // stands in for each reference during parsing; the loop extends it until text does not contain it
+	secret := "x" // This placeholder replaces each secret reference during parsing. The loop extends it until it does not occur in text.
 	for strings.Contains(text, secret) {
 		secret += "x"
 	}

@@ -207,8 +207,8 @@ func TestInitialQuotasComeFromTheConfiguration(t *testing.T) {
 		}
 	}
 
-	// After the first start, the replicated quotas apply, whatever the next leader's
-	// configuration says.
+	// After the cluster's first start, the quotas in the replicated state apply. The quotas in a new leader's
+	// configuration are ignored.
 	update := fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, CapFields: fsm.FieldMaxMessages, Caps: fsm.Caps{MaxMessages: 3}}
 	if r := mustDo(t, c.nodes["c"], update); r.Code != fsm.CodeOK {
 		t.Fatalf("update: %+v", r)
@@ -280,7 +280,7 @@ func TestReadAfterWrite(t *testing.T) {
 	}
 }
 
-// The test appends a log entry that this version cannot decode.
+// The test appends a log entry that this version cannot decode. The node must stop.
 func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

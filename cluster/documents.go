@@ -20,8 +20,9 @@ func (n *Node) Alone() bool { return len(n.raft.Committed().Servers) == 1 }
 // cluster.
 func (n *Node) ClusterID() string { return n.identity.ClusterID() }
 
-// Rules returns the version that the cluster has adopted, as far as this node knows.
+// Rules returns the log version that the cluster has adopted, according to this node's own state.
 func (n *Node) Rules() fsm.Version { return n.replica.Rules() }
 
-// Upgraded reports whether the first release created the cluster.
+// Upgraded reports whether the cluster was bootstrapped before the log version [fsm.LaterDefaults], and so
+// still uses the first release's default settings.
 func (n *Node) Upgraded() bool { return n.replica.Upgraded() }

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Once a leader has responded to the heartbeat of a newer leader, it must append nothing to its log.
-// Raft would give such an entry the newer leader's term.
+// Once a leader has responded to the heartbeat of a newer leader, it must append nothing more to its log.
+// If it did, Raft would label the entry with the newer leader's term.
 func TestAHeartbeatEndsALeadership(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -33,7 +33,7 @@ func TestAHeartbeatEndsALeadership(t *testing.T) {
 	c.settled()
 }
 
-// A leader keeps its followers even if their disk writes take longer than an election timeout.
+// Followers do not start an election, even if their disk writes take longer than an election timeout.
 func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
@@ -74,8 +74,8 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	}
 }
 
-// TestQuorumWithAnOutdatedConfiguration grows the cluster while c is down, and then leaves only
-// c and the two new voters running. c must vote for a candidate that it has never heard of.
+// TestQuorumWithAnOutdatedConfiguration grows the cluster while node c is down, and then leaves only c and
+// the two new voters running. Node c must vote for a candidate that is not in its own configuration.
 func TestQuorumWithAnOutdatedConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -58,8 +58,9 @@ func suspectAll(n *Node) {
 	}
 }
 
-// A payload that is damaged in every file is repaired from the log of any node that has its
-// entry. That entry must not be removed first, even though no node has noticed the damage.
+// If a payload is damaged in the payload files of all nodes, it is repaired from the log of any node that
+// still has its log entry. The node must not remove that entry before the repair, even though no node has
+// noticed the damage yet.
 func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
@@ -121,7 +122,7 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 			c.stop("a")
 			segments, _ := filepath.Glob(filepath.Join(n.store.Log.Path, "*.wal"))
 			if last, _ := marks(n.cfg.DataDir); last > n.store.Log.Snapshot().Index {
-				fromEnd = 2 // A timer has added an entry after the snapshot, so the node cannot start without the last segment.
+				fromEnd = 2 // Remove a sealed segment instead. A timer has added an entry after the snapshot, so the node could not start without the last segment.
 			}
 			if err := os.Remove(segments[len(segments)-fromEnd]); err != nil {
 				t.Fatal(err)
@@ -138,7 +139,8 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 	}
 }
 
-// A message that failed as lost can be recovered once any node has a copy of its payload again.
+// A message that was marked as failed because its payload was lost can be recovered once any node has a
+// copy of the payload again.
 func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -201,8 +203,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 				moveAll(t, c.leader(), "parked", "final")
 			}
 			cutAllLogs(t, c)
-			// Stop all nodes. A running leader would retry its last request, and the node with the
-			// last copy would then apply its log.
+			// Stop all nodes. Otherwise the leader would retry its last replication request, which would make the node
+			// with the last copy apply its log when it returns.
 			c.stopAll()
 			c.change = smallMemory
 			for _, other := range c.otherNames(name(holder)) {
@@ -216,8 +218,9 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 			for _, n := range c.nodes {
 				awaitComplete(t, n)
 			}
-			// A guess (bytes that match only in length and checksum) may be used only for the payload that the other
-			// nodes lack. In the upgrade cases, the returning node must therefore fetch its other payloads.
+			// In the upgrade cases, the returning node's local copies are only guesses: they match in length and
+			// checksum, but may belong to another message. A guess may be used only for the payload that the other
+			// nodes lack, so the node must fetch its other payloads.
 			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}
@@ -306,8 +309,8 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	awaitWrites(t, a)
 }
 
-// A node must assume that an unreachable voter runs an earlier release, until the cluster has adopted
-// a later version.
+// A node must assume that an unreachable voter runs an earlier release, until the cluster has adopted the
+// log version [fsm.PayloadIdentity].
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
@@ -355,8 +358,8 @@ func (fullSnapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Confi
 	return nil, syscall.ENOSPC
 }
 
-// A node with a full disk frees the payloads that the leader's snapshot no longer has, although
-// it cannot store that snapshot.
+// A node with a full disk cannot store the leader's snapshot. It must still free the payloads that the
+// snapshot no longer contains.
 func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	t.Parallel()
 	if !storage.IsNoSpace(syscall.ENOSPC) {

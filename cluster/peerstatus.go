@@ -86,7 +86,8 @@ func (n *Node) payloadsOf(id member.ID) mesh.PayloadStatus {
 	return v.PayloadStatus
 }
 
-// onPeerStatus passes the status of an accepted process to the parts that act on it.
+// onPeerStatus passes a peer's status to the components that act on it. The peer's process must have
+// passed the stale-copy check.
 func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
 	n.versions.Follow(&v.Status)
 	v.Differs = n.compareHashes(id, v.Hashes)
@@ -100,7 +101,7 @@ func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
 	}
 }
 
-// retireIfDiverged retires this node if its state differs from that of a quorum.
+// retireIfDiverged retires this node, which stops it, if its state differs from that of a quorum.
 func (n *Node) retireIfDiverged() {
 	voters, differ := n.raft.PeerVoters(), 0
 	for _, id := range voters {
@@ -135,9 +136,10 @@ func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (diff
 	return false
 }
 
-// dueIndex returns the index that a healthy member must have applied by now. A node that has just started
-// has no earlier samples of the leader's progress. Such a node uses the entries that were already in its
-// log at startup instead, because those entries cannot be recent.
+// dueIndex returns the index that a healthy member must have applied by now. It normally comes from
+// earlier samples of the leader's progress. A node that has just started has no such samples. It instead
+// uses the last index that it has applied among the entries that were in its log at startup, because those
+// entries are not recent.
 func (n *Node) dueIndex(now time.Time) uint64 {
 	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
 }

@@ -51,7 +51,8 @@ func sampleTopics(image *fsm.Image, nowMs int64) (topics []*topicSample) {
 	return topics
 }
 
-// reportTopics reports at most limit topics and at most limit subscriptions.
+// reportTopics emits the metrics of topics and their subscriptions. The parameter limit caps the number of
+// topics, and separately the number of subscriptions.
 func reportTopics(topics []*topicSample, limit int, ch series) {
 	slices.SortFunc(topics, func(a, b *topicSample) int {
 		return cmp.Or(cmp.Compare(b.Published, a.Published), cmp.Compare(a.Number, b.Number))
@@ -73,8 +74,8 @@ func reportTopics(topics []*topicSample, limit int, ch series) {
 
 // subscriptionsByUrgency returns the subscriptions of all topics. Those that are currently skipping
 // publishes come first, followed by those that have skipped publishes in the past. Within each class, the
-// order of the topics is kept. reportTopics omits subscriptions from the end of this list, so the alert on
-// skipped publishes still works if the list is too long.
+// order of the topics is kept. If the list is too long, reportTopics drops its end. This order thus
+// preserves the series that the alert on skipped publishes needs.
 func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	var skipping, skipped, others []subscriptionSample
 	for _, t := range topics {

@@ -25,9 +25,10 @@ func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attem
 // shorter.
 type invocations struct {
 	claims claims
-	// seen holds the set of attempts that were applied under each key. It is indexed by the number of the
-	// message that was stored under the key. A key that has seen only attempt 1 has no entry. The sets cannot
-	// be stored in the claim chunks, because the sets change and the chunks are shared with images.
+	// seen holds the set of attempt numbers that were applied under each key. It is indexed by the number of
+	// the message that was stored under the key. A key under which only attempt 1 was applied has no entry.
+	// The sets cannot be stored in the chunks of the claims field, because the sets change and those chunks
+	// are shared with images of the machine.
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }
@@ -102,8 +103,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		return Result{Code: CodeDuplicate, ID: MessageID{q.number, first}}
 	}
 	if first != 0 {
-		// Record the collision even if this send is rejected below. Otherwise a retry of this send would look like
-		// a retry of the first call.
+		// A different call has already used this key. Record the collision even if this send is rejected below.
+		// Otherwise a retry of this send would look like a retry of the first call.
 		q.invocations.set(first, q.invocations.get(first)|collided)
 		m.done(sp, q)
 	}

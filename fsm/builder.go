@@ -178,7 +178,7 @@ func (b *Builder) AddClaim(r ClaimRecord) error {
 	if r.Attempts != 0 {
 		list = &q.invocations.claims
 	}
-	list.places = nil // endQueue builds the index once its size is known.
+	list.places = nil // Skip indexing for now. endQueue builds the index once the number of keys is known.
 	if q.windowMs() == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
 		r.ClaimedAtMs < list.newestMs || r.ClaimedAtMs > b.m.nowMs {
 		return errBadKey(q)
@@ -195,7 +195,7 @@ func errBadKey(q *queue) error {
 	return fmt.Errorf("a deduplication key of queue %d is invalid, repeated or out of order", q.number)
 }
 
-// Relieve calls f with the partly built machine, so that f can spill its payloads to disk.
+// Relieve calls f with the partly built machine, so that f can spill the machine's payloads to disk.
 func (b *Builder) Relieve(f func(*Machine)) {
 	if q := b.queue; q != nil {
 		b.countQueue(q)
@@ -236,8 +236,8 @@ func (b *Builder) endQueue() error {
 	b.countQueue(q)
 	windowMs := q.windowMs()
 	if q.rules < SparingSweeps {
-		// Before the log version SparingSweeps, an expired key was always removed before it was claimed again. No
-		// key may therefore appear twice, however far apart its claims are.
+		// Before the log version SparingSweeps, an expired key was always removed before it was used again. Use an
+		// endless window, so that the check below rejects any key that appears twice.
 		windowMs = never
 	}
 	if !q.claims.index(windowMs) || !q.invocations.claims.index(q.attemptWindowMs()) {

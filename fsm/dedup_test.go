@@ -43,8 +43,9 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// This test claims keys weeks apart, so that their times do not fit into the offsets of one chunk. In
-// production, that happens only if nothing is swept for weeks.
+// This test stores deduplication keys weeks apart. A chunk of keys encodes their times as offsets, and
+// these times do not fit into the offsets of one chunk. In production, that happens only if no expired key
+// is removed for weeks.
 func TestKeysFarApart(t *testing.T) {
 	m := started(t)
 	fsm.SetSweepLimit(m, -1_000)
@@ -85,7 +86,7 @@ func TestKeysWithACommonPrefix(t *testing.T) {
 			t.Fatalf("key %d: %+v", i, r)
 		}
 	}
-	// The windows end one after the other, in the order of the sends.
+	// The keys' deduplication windows end one after the other, in the order of the sends.
 	const windowMs = fsm.MaxDedupWindowSeconds * 1000
 	for i := range byte(n - 1) {
 		nowMs := 1 + int64(i)*apartMs + windowMs
@@ -124,7 +125,7 @@ func TestASweepAfterANewClaimLeavesIt(t *testing.T) {
 		r.ok(keyedSend("q", key))
 	}
 	r.nowMs += 10_000
-	holder := r.ok(keyedSend("q", "k")) // The key is claimed again before a sweep has removed its expired claim.
+	holder := r.ok(keyedSend("q", "k")) // The key has expired, and is used again before a sweep has removed it.
 	fsm.SetSweepLimit(r.m, 1000)
 	if hit := r.want(fsm.CodeDuplicate, keyedSend("q", "k")); hit.ID != holder.ID {
 		t.Fatalf("hit names %v, holder is %v", hit.ID, holder.ID)
@@ -160,7 +161,7 @@ func TestAChangedWindowForgetsAllKeys(t *testing.T) {
 		r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds = 10 })
 		r.ok(keyedSend("q", "k"))
 		r.patch("q", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: 10})
-		r.want(fsm.CodeDuplicate, keyedSend("q", "k")) // Setting the same window again forgets nothing.
+		r.want(fsm.CodeDuplicate, keyedSend("q", "k")) // Setting the window to its current value keeps the stored keys.
 		r.patch("q", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: seconds})
 		if seconds == 0 {
 			r.want(fsm.CodeDedupDisabled, keyedSend("q", "k"))

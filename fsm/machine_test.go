@@ -40,7 +40,7 @@ func TestLifeOfALease(t *testing.T) {
 	if second.Retries != 1 {
 		t.Fatalf("an expired lease counts a retry: %+v", second)
 	}
-	r.ok(withLease(fsm.OpNack, second)) // The message has reached maxRetries, so it fails and its retry count does not change.
+	r.ok(withLease(fsm.OpNack, second)) // The message has reached maxRetries, so the nack fails it without increasing its retry count.
 	if s := r.states("q"); s != "1:failed/1 " {
 		t.Fatalf("states %q", s)
 	}
@@ -158,7 +158,7 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 5}})
-	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // "y" would replace "x", but together with "taken" it needs 6 bytes.
+	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // The new payload "y" would replace "x", but "y" and the stored payload "taken" need 6 bytes together.
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // The ack frees enough quota for the send.
 	if s := r.states("in"); s != "1:pending/0 " {
 		t.Fatalf("refusals moved the message: %q", s)
@@ -207,7 +207,7 @@ func TestADrainingQueueIsDeletedWhenItsLastMessageExpires(t *testing.T) {
 func TestDeliveryLimit(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.RecvRateLimit = fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 2} })
-	r.want(fsm.CodeEmpty, recv("q")) // An empty receive takes no token.
+	r.want(fsm.CodeEmpty, recv("q")) // An empty receive uses no rate limit token.
 	for range 4 {
 		r.ok(send("q", "x"))
 	}

@@ -51,7 +51,7 @@ type Placed struct {
 	Bytes uint32
 	Sum   uint32 // its checksum, CRC-32C
 
-	layout stored // says what is stored in front of the payload
+	layout stored // says whether a trace context or an envelope precedes the payload
 }
 
 // Matches reports whether b has the length and checksum of the payload.
@@ -59,7 +59,7 @@ func (p *Placed) Matches(b []byte) bool {
 	return len(b) == int(p.Bytes) && crc32.Checksum(b, castagnoli) == p.Sum
 }
 
-// check verifies the bytes and the error of a read that started at the payload's offset. It returns an
+// check verifies the result (b, err) of a read that started at the payload's offset. It returns an
 // [*UnreadError] unless b begins with the intact payload.
 func (p *Placed) check(b []byte, err error) error {
 	switch {
@@ -207,10 +207,10 @@ func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Pla
 	}
 }
 
-// Withhold removes the messages whose payloads could not be read from a receive's result, and returns
-// their leases as the first list. It also removes the messages that may follow such a message in an
-// ordered group, and returns their leases as the second list. If no message is left, the result becomes
-// [CodeEmpty].
+// Withhold removes from a receive's result each message whose payload could not be read, and returns the
+// leases of those messages as the first list. To preserve the order within groups, it also removes each
+// later message that may belong to the same group as an unread one. It returns those leases as the second
+// list. If no message is left, the result becomes [CodeEmpty].
 func (r *Result) Withhold() (unread, behind []Token) {
 	lease := func(id MessageID, moves uint32) Token {
 		return Token{Sort: Lease, Queue: id.Queue, Message: id.Message, Moves: moves}
@@ -248,7 +248,7 @@ const firstRead = 32 << 10
 type PlaceReader struct {
 	in   Place
 	at   int64
-	data []byte // the buffered bytes; the field above is their offset in the place
+	data []byte // the buffered bytes, which start at offset "at" in the place
 }
 
 // Read returns a payload. The error is an [*UnreadError].

@@ -50,24 +50,24 @@ type Stats struct {
 	Total, DataBytes                               uint64
 	Delayed, Visible, Pending, Failed, Unavailable uint64
 	Totals                                         Totals
-	DedupKeys                                      uint64 // keys remembered now
-	OldestMs                                       int64  // when the oldest stored message was created, or 0; a sum has the earliest
+	DedupKeys                                      uint64 // the number of deduplication keys that are currently stored
+	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
-	StartedAtMs                                    int64  // when the queue was created and Totals started; a sum has the earliest
-	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, for opening a job; not set in a sum
+	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
+	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, which a job can use as its cutoff; not set in a sum over queues
 
-	// The following fields are set since [DeliveryOptions]. A time is 0 if it does not apply. A sum over
-	// several queues has the latest LastReceiveMs, and the earliest value of each other time.
+	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
+	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.
 	Groups             uint64 `json:",omitempty"` // groups with a stored message
-	ReadyGroups        uint64 `json:",omitempty"` // groups whose head is visible
-	FailedGroups       uint64 `json:",omitempty"` // groups whose head has failed
+	ReadyGroups        uint64 `json:",omitempty"` // groups whose first message is visible
+	FailedGroups       uint64 `json:",omitempty"` // groups whose first message has failed
 	DeliverableSinceMs int64  `json:",omitempty"` // when the next message to deliver became ready
 	OldestActiveMs     int64  `json:",omitempty"` // when the oldest visible or leased message became visible
 	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
-	LastReceiveMs      int64  `json:",omitempty"` // when a message was last granted
+	LastReceiveMs      int64  `json:",omitempty"` // when a message was last leased
 
-	// Exhausted counts the messages that failed because their last lease expired. It is set since
-	// [VisibilityTimeouts].
+	// Exhausted counts the messages that failed because their last lease expired. It is set from log version
+	// [VisibilityTimeouts] on.
 	Exhausted uint64 `json:",omitempty"`
 
 	// Tenants counts the named tenants that have a message. QuietSinceMs is when the longest-waiting quiet
@@ -99,7 +99,7 @@ type MessageInfo struct {
 	VisibleAtMs      int64 // if delayed or visible
 	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
 	ExpiresAtMs      int64
-	FailedAtMs       int64        `json:",omitempty"` // if the message has failed; set since [FailureCauses]
+	FailedAtMs       int64        `json:",omitempty"` // if the message has failed; set from log version [FailureCauses] on
 	Failure          Failure      `json:",omitempty"`
 	Origin           *Origin      `json:",omitempty"`
 	Reason           string       `json:",omitempty"` // the latest failure reason
@@ -109,10 +109,10 @@ type MessageInfo struct {
 // Failure is why a message has failed. The numeric values are part of the snapshot format.
 type Failure uint8
 
-// The reasons for a failure. A message that failed before the cluster adopted [FailureCauses] has no
-// reason.
+// The causes of a failure. The value is 0 for a message that failed before the cluster adopted the log
+// version [FailureCauses].
 const (
-	FailedByCall  Failure = 1 // its consumer failed it
+	FailedByCall  Failure = 1 // its consumer explicitly marked it as failed
 	FailedByNack  Failure = 2 // it was nacked, and had no retry left
 	FailedByLease Failure = 3 // its lease ended, and it had no retry left
 
@@ -214,9 +214,9 @@ type Answer struct {
 	QueueCount   uint64
 	Sum          Stats
 	Queues       []QueueStats
-	QueueNumber  uint64   // QueryMessages, and QueryQueue since [DeliveryOptions]
-	IDs          IDSpace  `json:",omitzero"` // QueryQueue
-	StableID     StableID `json:",omitzero"` // QueryInspect, since [StableIDs]
+	QueueNumber  uint64   // set by QueryMessages, and from log version [DeliveryOptions] on also by QueryQueue
+	IDs          IDSpace  `json:",omitzero"` // set by QueryQueue
+	StableID     StableID `json:",omitzero"` // set by QueryInspect, from log version [StableIDs] on
 	Messages     []MessageInfo
 	Trace        TraceContext `json:",omitzero"` // loaded together with Payload
 	Envelope     Envelope     `json:",omitzero"` // loaded together with Payload

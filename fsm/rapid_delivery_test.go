@@ -25,7 +25,7 @@ func anEnvelope(t *rapid.T) fsm.Envelope {
 	return e.WithProtocolData(oneOf(t, "protocol data", "", "", "", "\x02\xff"))
 }
 
-// addOptions adds some of the options of version 27 that the command takes.
+// addOptions adds to c a random selection of the options that log version 27 introduced for its operation.
 func addOptions(t *rapid.T, c *fsm.Command) {
 	switch c.Op {
 	case fsm.OpSend, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
@@ -148,8 +148,8 @@ func addJobOptions(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// deliveryCommand draws a command that sends, receives or settles messages. It seldom changes
-// settings or queues, so that groups, retries and moves reach deep states.
+// deliveryCommand draws a command that sends, receives or settles messages. It seldom changes settings or
+// queues, so that long sequences of retries and moves can build up, also within groups.
 func (a *author) deliveryCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b")}
 	if a.adapter && oneOf(t, "of an adapter", true, false) || seldom(t, "of an adapter", 20) {
@@ -205,7 +205,8 @@ func aSend(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// repeat draws an earlier repeatable settlement, sometimes with a difference.
+// repeat draws a repeat of an earlier repeatable settlement. It sometimes alters the repeat, so that it no
+// longer matches the original.
 func (a *author) repeat(t *rapid.T) fsm.Command {
 	if len(a.settled) == 0 {
 		return fsm.Command{Op: fsm.OpResume, AtMs: a.preview.NowMs() + 1_000}

@@ -17,7 +17,8 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 	return r
 }
 
-// prefetchCommands is about how many loads from memory a processor can wait for at once.
+// prefetchCommands is the number of commands whose keys are prefetched together. It is roughly how many
+// memory loads a processor can have in flight.
 const prefetchCommands = 32
 
 // prefetchKeys loads the index entries of the commands' deduplication keys into the processor's
@@ -38,10 +39,15 @@ func (m *Machine) prefetchKeys(commands []Command) {
 	}
 }
 
-// accept checks everything that can reject a send. Callers may rely on the order of the checks: the queue
-// or topic exists, deduplication is enabled, the key is new, the queue is not draining, the topic's limits
-// allow the copies, and the spool's quotas are not exceeded. A retry of a stored send is therefore
-// reported as a duplicate, even if the queue has since filled up or started to drain.
+// accept checks everything that can reject a send. Callers may rely on the order of the checks:
+//   - The queue or topic exists.
+//   - If the send has a key, deduplication is enabled and the key is new.
+//   - The queue is not draining.
+//   - The topic's limits allow the copies.
+//   - The spool's quotas are not exceeded.
+//
+// A retry of a stored send is therefore reported as a duplicate, even if the queue has since filled up or
+// started to drain.
 func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {

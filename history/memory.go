@@ -25,8 +25,8 @@ var resolutions = [...]struct{ length, step time.Duration }{
 // Step returns the time between two samples.
 func (p Period) Step() time.Duration { return resolutions[p].step }
 
-// These constants limit the changes that are recorded per step. With these limits, the two periods
-// together use at most about 8 MB.
+// These constants limit how many changed queues and spools are recorded in each sample. With these limits,
+// the histories of the hour and the day together use at most about 8 MB.
 const (
 	maxQueueChanges = 200
 	maxSpoolChanges = 50
@@ -53,8 +53,8 @@ func New() *Memory {
 	return m
 }
 
-// MaxQueues is the number of queues that a query may name. It limits the response to a few megabytes, so
-// that one node can still send it to another.
+// MaxQueues is the number of queues that a query may name. It limits the response to a few megabytes,
+// which is small enough to send between nodes.
 const MaxQueues = 100
 
 // Query asks for the history of a spool and of some of its queues.
@@ -73,7 +73,7 @@ type Answer struct {
 	Whole   bool        // whether the history is complete, so that no other node can have an older sample
 }
 
-// Beyond reports whether the receiver's samples start earlier than the samples of b.
+// Beyond reports whether this answer's samples start earlier than the samples of b.
 func (a *Answer) Beyond(b *Answer) bool {
 	return len(a.TimesMs) > 0 && (len(b.TimesMs) == 0 || a.TimesMs[0] < b.TimesMs[0])
 }

@@ -13,8 +13,8 @@ import (
 // response.
 const statusClientGone = 499
 
-// logAccess writes one line about a finished request. It includes text from the client only if
-// that text was validated as a name.
+// logAccess writes one log line about a finished request. The line includes text from the client only if
+// that text is a valid name.
 func (s *Server) logAccess(c *request, d time.Duration) {
 	if !s.accessLog {
 		return

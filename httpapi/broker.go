@@ -57,7 +57,7 @@ type DeliveryBroker interface {
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	// AwaitKey is like Await, but also calls wake when messages are leased under the receive key.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
-	// Rules returns the version that the cluster has adopted, as far as this node knows.
+	// Rules returns the log version that the cluster has adopted, according to this node's own state.
 	Rules() fsm.Version
 }
 

@@ -139,8 +139,8 @@ func TestLeaseLength(t *testing.T) {
 	})
 }
 
-// TestLeaseRemainingOnALaggingNode uses a broker whose log time is zero, as on a node that has
-// just started.
+// TestLeaseRemainingOnALaggingNode checks that the remaining lease time is correct even if the node's own
+// log time is still zero, as on a node that has just started.
 func TestLeaseRemainingOnALaggingNode(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{result: fsm.Result{AtMs: 1e12, LeaseExpiresAtMs: 1e12 + 3000}})
 	if got := do(s, "POST", testQueue+"/recv", "").Header().Get(headerLeaseRemaining); got != "3000" {
@@ -349,8 +349,8 @@ func TestStatsShowWaitingReceives(t *testing.T) {
 	}
 }
 
-// TestJobTakesOnlyWhatWasCounted checks that a job with asOf skips a message that failed after the
-// statistics were read, even within the same millisecond.
+// TestJobTakesOnlyWhatWasCounted opens a job with the asOf value from the queue's statistics. The job must
+// skip a message that failed after the statistics were read, even within the same millisecond.
 func TestJobTakesOnlyWhatWasCounted(t *testing.T) {
 	s, b := newDeliveryServer(t, "")
 	counted, later := leaseOne(t, s), leaseOne(t, s)
@@ -483,8 +483,8 @@ func TestFeaturesWaitForTheUpgrade(t *testing.T) {
 	}
 }
 
-// TestBrokerWithoutDeliveryMethods checks that a Broker written for an earlier release still
-// works.
+// TestBrokerWithoutDeliveryMethods checks that the server works with a Broker that does not implement
+// DeliveryBroker, such as one written for an earlier release.
 func TestBrokerWithoutDeliveryMethods(t *testing.T) {
 	b := &fakeBroker{}
 	wantStatus(t, do(newTestServer(t, b), "POST", testQueue+"/recv?leaseSeconds=5", ""), 200)

@@ -38,7 +38,7 @@ func stall(t *testing.T, h http.Handler, r *http.Request, sent int) <-chan int {
 func TestStalledKeysGiveWay(t *testing.T) {
 	const share = 1 << 20
 	for name, test := range map[string]struct {
-		stalled []int // how many bytes each key sends before it stalls; the first value is the largest
+		stalled []int // for each API key, how many bytes its upload sends before it stalls; the first value is the largest
 		payload int
 	}{
 		"a full pool":            {[]int{share, 400_000}, 400_000},
@@ -75,9 +75,9 @@ func (webhooks) Deliver(_ context.Context, _ string, d *channel.Delivery) ([]byt
 	return nil, d.Read(maxBatchBytes)
 }
 
-// A client that lacks the secret starts an upload for an API key or a channel, and stalls. Clients at
-// other addresses must not be delayed. Clients at the same address, for example behind one proxy, must
-// wait but still succeed.
+// A client without the right secret starts an upload in the name of an API key or a channel, and then
+// stalls. Clients at other addresses must not be delayed. Clients at the same address, for example behind
+// one proxy, must wait but still succeed.
 func TestUnverifiedBodiesHaveTheirOwnShare(t *testing.T) {
 	const share = 1 << 20
 	members := toQueue + `,"MessageBody":"` + strings.Repeat("x", 200_000) + `"`
@@ -326,8 +326,8 @@ func TestActiveRequestKeepsItsConnection(t *testing.T) {
 	idle.wantClosed()
 }
 
-// A verified webhook owns its connection just as an API key does, so the server does not close it in favor
-// of newer connections.
+// The server protects the connection of a webhook with a verified signature, as it does for a request with
+// an API key. It does not close that connection to admit newer ones.
 func TestVerifiedWebhookKeepsItsConnection(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t, func(c *Config) { c.MaxConnections = 1 })

@@ -108,7 +108,7 @@ func TestMetricsPageIsShared(t *testing.T) {
 	}
 }
 
-// TestMetricsWithoutNames checks that Nameless hides the names of spools, queues and channels.
+// TestMetricsWithoutNames checks that [Config.Nameless] hides the names of spools, queues and channels.
 func TestMetricsWithoutNames(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	for _, label := range []string{"queue", "state"} {
@@ -128,7 +128,8 @@ func TestMetricsWithoutNames(t *testing.T) {
 	}
 }
 
-// TestHiddenNamesKeepTheSeriesOfAlerts checks how the series of spools and channels are merged.
+// With [Config.Nameless], the series of different spools and channels are merged instead of dropped, so
+// that alerts still work. This test checks the merged values.
 func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	for name, help := range map[string]string{"messages": "Messages.", "waiting_seconds": "A time.", "used_ratio": "A fraction.", "degraded": "1 if it is."} {
@@ -147,7 +148,7 @@ func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Metrics, c.Nameless = registry, true })
 	want := func(lines ...string) {
 		t.Helper()
-		s.metricsPlain.begun = time.Time{} // The next page need not wait for metricsInterval.
+		s.metricsPlain.begun = time.Time{} // Reset the time of the last rendering, so that the next request does not wait for metricsInterval.
 		page := do(s, "GET", "/metrics", "").Body.String()
 		for _, line := range lines {
 			if !strings.Contains(page, "\n"+line+"\n") || strings.Contains(page, "secret-") {

@@ -9,7 +9,7 @@ import (
 // profilingPath is where Go's tools expect profiles.
 const profilingPath = "/debug/pprof/"
 
-// maxProfileSeconds keeps a profile well within the connection's write timeout.
+// maxProfileSeconds is the longest duration of a profile. It is well below the connection's write timeout.
 const maxProfileSeconds = maxWaitSeconds
 
 // opProfile is routed only if profiling is on. It is not part of the OpenAPI document.

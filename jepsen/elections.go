@@ -73,8 +73,8 @@ func settledTerm(ctx context.Context, c deploy.Cluster) (uint64, error) {
 	return deploy.Term(ctx, c)
 }
 
-// saturate runs the server's load generator, and a busy loop for each processor. The messages have no
-// keys and are acknowledged, so the state does not grow.
+// saturate runs the server's load generator, and a busy loop for each processor. The generated messages
+// have no deduplication keys and are all acked, so the cluster's state does not grow.
 func (o *options) saturate(ctx context.Context, c deploy.Cluster, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, o.duration+time.Minute)
 	defer cancel()

@@ -131,8 +131,8 @@ func (h *Host) called(name string) (*channel.Channel, bool) {
 	return x.channel, true
 }
 
-// unknownWebhook rejects a signed delivery to a channel that this node does not know. The channel may have
-// just been created, but the node does not ask the leader on behalf of an unauthenticated request. The
+// unknownWebhook rejects a signed delivery to a channel that this node has not loaded. The channel may
+// have just been created, but the node does not query the leader for an unauthenticated request. The
 // refusal therefore has status 503, which makes the sender retry.
 func unknownWebhook() *channel.Refusal {
 	r := quarantined()

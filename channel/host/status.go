@@ -28,7 +28,7 @@ type Status struct {
 	Warning string // a risk to the channel's keys, such as a Redis that can evict them
 }
 
-// Status returns a channel's status. It reports false if this node does not know the channel.
+// Status returns a channel's status. It reports false if this node has no channel with that name.
 func (h *Host) Status(name string) (s Status, ok bool) {
 	x := h.table.Load().channels[name]
 	if x == nil {

@@ -90,7 +90,8 @@ func (i *ingress) Stop(ctx context.Context) {
 	i.client.Close()
 }
 
-// run keeps this node in the group, with one session after another, until the ingress stops.
+// run keeps this node in the Kafka consumer group until the ingress stops. Whenever a session ends, it
+// starts a new one.
 func (i *ingress) run() {
 	for i.awaitQuorum() {
 		m, ok := i.identify()
@@ -104,7 +105,7 @@ func (i *ingress) run() {
 		}
 		i.session.Store(s)
 		if s.poll(); i.working.Err() != nil {
-			return // [ingress.Stop] leaves the group
+			return // Do not leave the consumer group here, because [ingress.Stop] does that.
 		}
 		graceCtx, cancel := context.WithTimeout(i.working, grace)
 		s.leave(graceCtx)

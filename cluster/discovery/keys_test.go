@@ -30,7 +30,7 @@ func TestRenewKeys(t *testing.T) {
 	}
 }
 
-// One of three nodes has a different key. The others ignore it until it gets their key.
+// One of three nodes has a different gossip key. The other two ignore that node until it gets their key.
 func TestGossipWithOtherKeysIsIgnored(t *testing.T) {
 	t.Parallel()
 	one, other := slices.Repeat([]byte{1}, 32), slices.Repeat([]byte{2}, 32)

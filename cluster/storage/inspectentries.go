@@ -37,13 +37,13 @@ type LogEntry struct {
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
-	Damage  string       // for EntryDamaged and EntryLater: why the entries from this one up to the next yielded entry are unreadable
+	Damage  string       // for EntryDamaged and EntryLater: why this entry is unreadable, along with any entries before the next one that is yielded
 
 	Replayed bool
 }
 
-// Entries yields the entries in an inclusive range of indexes. A damaged entry is yielded as
-// EntryDamaged and added to Damages. The last entries of a log may be uncommitted.
+// Entries yields the entries in an inclusive range of indexes. A damaged entry is yielded with the kind
+// EntryDamaged, and is added to [Inspection.Damages]. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		if i.log == nil {

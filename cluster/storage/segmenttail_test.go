@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// endedList is a segment list that simulates a crash when the first segment is full.
+// endedList is a WAL metadata store that simulates a crash when the first segment is full.
 type endedList struct{ metadb.BoltMetaDB }
 
 func (l *endedList) CommitState(s types.PersistentState) error {
@@ -39,8 +39,8 @@ func walEntries(from, to uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// logOfEarlierVersion writes entries as the first release does, and stops before a full segment
-// is listed as sealed. It returns the path of the segment.
+// logOfEarlierVersion writes log entries as the first release does. If the segment fills up, it stops
+// before the WAL's metadata records the segment as sealed. It returns the path of the segment.
 func logOfEarlierVersion(t *testing.T, dir string, entries uint64) string {
 	t.Helper()
 	storeAsEarlierVersion(t, dir, walEntries(1, entries)...)
@@ -64,7 +64,7 @@ func storeAsEarlierVersion(t *testing.T, dir string, logs ...*raft.Log) {
 	}
 }
 
-const fillsSegment = 16 // entries
+const fillsSegment = 16 // the number of entries that fill one segment
 
 func overwrite(t *testing.T, path string, data []byte, at int64) {
 	t.Helper()

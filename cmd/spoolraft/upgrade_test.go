@@ -17,10 +17,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. For every
-// release, it tests a cluster with one upgraded node and a cluster with two. For the latest release, it
-// tests every combination of old and new nodes. Once all nodes are upgraded, the new features must work
-// and a rollback must be refused.
+// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. Starting
+// from each earlier release, it tests a cluster with one upgraded node and a cluster with two. Starting
+// from the latest release, it tests every combination of old and new nodes. Once all nodes are upgraded,
+// the new features must work and a rollback must be refused.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, upgradeFrom)
@@ -380,7 +380,8 @@ func opens(j api.Job) func(*testing.T, *api.Client) error {
 	}
 }
 
-// keepsReceipts repeats a receive and a nack at every node of the upgraded cluster.
+// keepsReceipts sends the same keyed receive and the same nack to every node of the upgraded cluster. Each
+// must take effect only once.
 func (r *rollout) keepsReceipts() {
 	r.t.Helper()
 	ctx := r.t.Context()

@@ -32,9 +32,9 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay holds a request for d. If the request is a send and its client neither disconnects nor retries
-// meanwhile, the client's timeout must be longer than d. In that case, d is recorded in the longestWait of
-// each delay rule that fired.
+// delay pauses a request for d. If the request is a send and its client neither disconnects nor retries
+// meanwhile, the client's timeout must be longer than d. In that case, delay records d in the longestWait
+// of each delay rule that fired.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return

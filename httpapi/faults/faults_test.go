@@ -233,7 +233,7 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// A rule that could never match is rejected.
+// A rule that depends on deduplication keys is rejected if it could never match its operation.
 func TestRulesByKeysNeedKeys(t *testing.T) {
 	s := newServer(t)
 	for _, rule := range []string{`{"fault":"409","operation":"deliver"}`, `{"fault":"drop","firstOfKey":1,"operation":"send_batch"}`, `{"fault":"409","operation":"settlements"}`} {
@@ -298,7 +298,7 @@ func TestADelayOutlivesItsClient(t *testing.T) {
 	<-s.broker.did
 }
 
-// A receive whose response is dropped keeps its lease, as after a real network failure.
+// If the response to a receive is dropped, the message stays leased, as after a real network failure.
 func TestALostReceiveKeepsItsLease(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"drop","operation":"receive"}`)

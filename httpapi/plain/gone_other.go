@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// IsGone reports whether this machine has seen the client close its side of the connection.
+// IsGone reports whether the client has closed its side of the connection, as far as the local kernel can
+// tell.
 func (c *Conn) IsGone() bool {
 	raw, err := c.SyscallConn()
 	if err != nil {

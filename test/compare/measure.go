@@ -29,7 +29,7 @@ var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system
 type sample struct {
 	load.Result // PerSecond counts messages, and the other fields count operations
 	cost        cost
-	gap         time.Duration // the only result of a failover
+	gap         time.Duration // in a failover workload, the longest time without a successful send; such a workload has no other result
 	// In the mixed workload, Result describes the small sends, and these two fields describe the large sends:
 	// first one at a time, and then from all clients at once.
 	alone, saturating load.Result
@@ -66,8 +66,8 @@ func (s sample) String() string {
 func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 // measureAll measures every trial on every system. It runs one cluster at a time, because even an idle
-// cluster would take CPU time from the one being measured. The systems take turns at going first, so that
-// gradual changes in the machine's speed affect them equally.
+// cluster would take CPU time from the one being measured. The order of the systems rotates with each
+// round, so that gradual changes in the machine's speed affect all systems equally.
 func (o *options) measureAll(ctx context.Context, r *report) error {
 	for round := range o.rounds {
 		for _, group := range byCluster(o.trials) {
@@ -148,8 +148,8 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	return s, errors.Join(err, ctx.Err())
 }
 
-// runSingle measures operations on single messages, and then deletes the measurement's queues. The
-// halfLoad workload runs at half the rate of the sample full.
+// runSingle measures operations on single messages, and then deletes the measurement's queues. The last
+// argument is the result at full load. The halfLoad workload runs at half of that rate.
 func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {
@@ -249,7 +249,7 @@ func (m *measurement) connect(ctx context.Context, q system.Queue, count int, no
 }
 
 // runMixed first measures large sends, one at a time. It then measures small sends to another queue, while
-// all the clients in large send concurrently.
+// all the given clients make large sends concurrently.
 func (m *measurement) runMixed(ctx context.Context, large []load.Client) (s sample, err error) {
 	small, err := m.newQueue(ctx, openLoopClients)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	cycle    workload = "cycle"   // like send, with a receive and an ack after each send
 	atLeader workload = "leader"  // like send, with all clients at the leader
 	halfLoad workload = "latency" // an open loop at half of the rate measured with send
-	mixed    workload = "mixed"   // small sends beside clients that saturate the cluster
+	mixed    workload = "mixed"   // small sends, while other clients saturate the cluster with large ones
 	fill     workload = "fill"    // like send, with batches
 	drain    workload = "drain"   // batches of receives and acks, which empty the queue after fill
 	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
@@ -135,8 +135,8 @@ func complete(selected []trial) (all []trial) {
 }
 
 // shares reports whether two trials can use the same cluster. Trials with large payloads or batches leave
-// behind snapshot and compaction work, which would slow down an unrelated trial. A failover trial leaves
-// only two nodes running.
+// behind snapshot and compaction work, which would slow down an unrelated trial. A failover trial never
+// shares its cluster, because it leaves only two nodes running.
 func (t trial) shares(other trial) bool {
 	switch {
 	case t.workload.batched() || other.workload.batched():

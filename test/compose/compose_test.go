@@ -121,8 +121,8 @@ func (p *project) checkRemembered(ids map[string]string) {
 	}
 }
 
-// checkStored receives and acks messages until it has seen every expected id with the payload
-// of its key. If a response is lost, the message returns when its lease expires.
+// checkStored receives and acks messages until it has received every expected id. Each message's payload
+// must equal its key. If a response is lost, the message is redelivered when its lease expires.
 func (p *project) checkStored(ids map[string]string) {
 	p.t.Helper()
 	left := map[string]string{} // the key of each id that is still expected

@@ -98,8 +98,8 @@ func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	}
 }
 
-// manageChannels checks that the editor selects the part of a configuration that the server
-// rejects.
+// manageChannels checks that if the server rejects a channel's configuration, the editor highlights the
+// invalid part.
 func manageChannels(b *browser) {
 	b.press("Channels")
 	b.see("There are no channels")

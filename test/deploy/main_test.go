@@ -64,8 +64,8 @@ func withInput(input string, cmd *exec.Cmd) *exec.Cmd {
 	return cmd
 }
 
-// background starts a server, and returns a function that kills it. The test's end kills it too,
-// and shows the end of its log after a failure.
+// background starts a server, and returns a function that kills it. The server is also killed when the
+// test ends. If the test has failed, the end of the server's log is printed.
 func background(t *testing.T, cmd *exec.Cmd) (kill func()) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

@@ -60,9 +60,9 @@ func buildWithBug(t *testing.T) string {
 }
 
 // runOnOneNode creates a queue, and then restarts one of two nodes with the given binary. That binary
-// replays the queue's creation differently, so the node's state diverges. The cluster has two nodes
-// because in a cluster of three, the diverged node would exit, sometimes before another node had seen its
-// state.
+// replays the queue's creation differently, so the node's state diverges. The cluster has only two nodes.
+// With three, the diverged node would be outvoted and exit, sometimes before another node had detected the
+// difference.
 func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
 		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})

@@ -77,8 +77,8 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 	}
 }
 
-// brokenLinks returns the link targets in text that do not exist in the file system files. The argument
-// file is the path that text was read from.
+// brokenLinks returns the link targets in text that do not exist in the given file system. The parameter
+// "file" is the path that text was read from.
 func brokenLinks(files fs.FS, file, text string) []string {
 	return slices.DeleteFunc(targets(file, text), func(target string) bool {
 		name, anchor, hasAnchor := strings.Cut(target, "#")

@@ -125,7 +125,7 @@ func TestANewQueueHasTheDefaultsOfSQS(t *testing.T) {
 	}
 }
 
-// recent requires a time in milliseconds since the epoch that is within an hour of now.
+// recent checks that a time, given in milliseconds since the epoch, is within an hour of now.
 func recent(t testing.TB, what, milliseconds string) {
 	t.Helper()
 	if n, err := strconv.ParseInt(milliseconds, 10, 64); err != nil || time.Since(time.UnixMilli(n)).Abs() > time.Hour {

@@ -15,9 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// proxy puts a proxy between the site's workers and a node. The proxy passes each request to the callback
-// see, and each response to the observers. The returned counter holds the number of connections that the
-// workers have opened.
+// proxy puts a proxy between the site's workers and a node. The proxy passes each request to the first
+// callback, and each response to the observers. The returned counter holds the number of connections that
+// the workers have opened.
 func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
 	node, err := url.Parse(s.nodes[0])
 	must(s.t, err)
@@ -56,7 +56,7 @@ func invalidLease(t *testing.T, k kind, on target) {
 		if strings.HasSuffix(r.URL.Path, "/renew") && len(s.out.lines("start ")) < 2 {
 			r.Header.Set("Spooler-Lease", foreign)
 		}
-	}, func(r *http.Response) { // Count responses, because a renewal that timed out was not rejected.
+	}, func(r *http.Response) { // Count rejections in the responses and not in the requests, because a renewal may time out instead of being rejected.
 		if r.Request.Header.Get("Spooler-Lease") == foreign {
 			rejections.Add(1)
 		}
@@ -92,8 +92,8 @@ func idleSlots(t *testing.T, k kind, on target) {
 }
 
 // connectionsAreReused checks that a worker eventually processes messages without opening new connections.
-// The test does not limit the total number of connections, because each request that times out on a busy
-// machine costs a connection.
+// The test does not limit the total number of connections, because on a busy machine requests can time
+// out, and each timeout makes the worker open a new connection.
 func connectionsAreReused(t *testing.T, k kind, on target) {
 	const round, slots = 36, 12
 	s := newSite(t, k, on.nodes, client.Settings{})

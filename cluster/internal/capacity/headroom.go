@@ -12,17 +12,18 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// neededAfterStall is how long a follower assumes that the quorum needs it after the leader has failed to
-// commit in time. The follower accepts entries during that period.
+// neededAfterStall applies after the leader has failed to commit entries in time. For this long, a
+// follower assumes that the quorum needs it, and therefore accepts entries even if its disk is nearly
+// full.
 const neededAfterStall = time.Minute
 
 // ErrHeadroom is the error with which a follower rejects entries to keep space for a snapshot.
 var ErrHeadroom = fmt.Errorf("the rest of the disk is kept for a snapshot: %w", syscall.ENOSPC)
 
 // Headroom makes a follower reject log entries before they use up the disk space that its next snapshot
-// needs. The log can be truncated only after a snapshot. If the log filled the disk, the disk would
-// therefore stay full, even after the state had shrunk. If the cluster needs the follower for its quorum,
-// the follower keeps accepting entries.
+// needs. The log can be truncated only after a snapshot. If the log filled the disk, no snapshot could be
+// written, so the disk would stay full even after the state had shrunk. As an exception, a follower that
+// the cluster needs for its quorum keeps accepting entries.
 type Headroom struct {
 	disk *Disk
 	raft *raftview.View

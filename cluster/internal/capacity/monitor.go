@@ -47,8 +47,8 @@ func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
 
-// Exhausted is like [Monitor.Critical], but counts the memory that is reserved for the growth of stored
-// messages as free.
+// Exhausted is like [Monitor.Critical], but ignores the memory that is merely reserved for the future
+// growth of stored messages.
 func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -70,9 +70,9 @@ func (c *Monitor) Resources() mesh.Resources {
 	}
 }
 
-// Run calls Update periodically and whenever the memory budget changes. It pings the other members as soon
-// as this node becomes full. Under heavy load, the node would otherwise run out of capacity before the
-// next periodic ping.
+// Run calls Update periodically and whenever the memory budget changes. As soon as this node becomes full,
+// Run reports that to the other members with a ping. Under heavy load, the node would otherwise run out of
+// capacity before the next periodic ping.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	tick := time.NewTicker(c.cfg.Interval)
 	defer tick.Stop()
@@ -117,8 +117,8 @@ func (c *Monitor) isCritical(except int64) bool {
 	})
 }
 
-// fullNode returns a member that makes the cluster full, or nil. A single member that is out of memory is
-// enough, because every member has to apply whatever is committed.
+// fullNode returns a member whose lack of memory or disk space must stop all sends, or nil. A single
+// member that is out of memory is enough, because every member has to apply every committed entry.
 func (c *Monitor) fullNode() *fsm.FullNode {
 	if c.cfg.Memory.Full() {
 		return &fsm.FullNode{Name: c.cfg.Raft.Self().Node(), On: fsm.OnMemory}
@@ -142,8 +142,8 @@ func (c *Monitor) lacksMemory(id member.ID) bool {
 	return limit > 0 && budget.IsFull(c.cfg.Memory.Used(), limit, was != nil && was.Name == id.Node())
 }
 
-// fullDisk returns a voter with a low disk if the voters with free space are too few for a quorum. If they
-// form a quorum, it returns nil, because a voter whose disk fills up then merely falls behind.
+// fullDisk returns a voter that is low on disk space, but only if the voters with enough space are too few
+// for a quorum. Otherwise it returns nil, because a voter whose disk fills up then merely falls behind.
 func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	voters, withSpace := c.cfg.Raft.PeerVoters(), 0
 	count := func(id member.ID, low bool) {
@@ -180,7 +180,8 @@ func footprint(b *fsm.Batch, results []fsm.Result) (bytes int64) {
 	return bytes
 }
 
-// reserve updates the memory that the budget reserves for the growth of stored messages.
+// reserve updates how much memory the budget sets aside for the future growth of stored messages; see
+// [fsm.Machine.Reserve].
 func (c *Monitor) reserve() {
 	c.cfg.Replica.WithReserve(func(bytes int64) { c.cfg.Memory.Reserve(bytes - c.reserved.Swap(bytes)) })
 }

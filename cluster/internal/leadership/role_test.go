@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// elected returns the role of a single node, once that node serves.
+// elected starts a single node, waits until it is the serving leader, and returns its Role.
 func elected(t *testing.T, suspendRaft func(bool)) (*Role, *parttest.Node) {
 	var batcher *propose.Batcher
 	n, noticed := parttest.New(t, nil), propose.NewNoticed(func() uint64 { return 0 }, 0)

@@ -57,8 +57,8 @@ func (c *Monitor) Compare() (offset time.Duration, err error) {
 		if !ok || v.RTT+time.Since(v.At) >= c.cfg.PeerTimeout {
 			continue
 		}
-		// Skip a reading taken before this node's clock stepped, because it does not show
-		// whether the peer's clock stepped too.
+		// Skip a reading that was taken before this node's wall clock jumped, because the reading does not show
+		// whether the peer's clock jumped too.
 		if step := v.Now().Sub(now) - v.Offset; step.Abs() <= c.cfg.Clock.limit {
 			readings = append(readings, clockReading{name: id.Node(), wall: v.Now(), logTime: v.LogTime()})
 		}
@@ -89,8 +89,8 @@ func (c *Monitor) Check() error {
 
 const clockCheckInterval = 2 * time.Second
 
-// Run compares the clocks periodically. A leader whose clock is far from the quorum's transfers
-// leadership, because log time follows the leader.
+// Run compares the clocks periodically. If this node is the leader and its clock is far from the quorum's
+// clocks, it transfers leadership, because log time follows the leader's clock.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	disputed := false
 	for off := 0; ; {
@@ -124,8 +124,8 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 	}
 }
 
-// NowMs returns log time as far as this node knows it. A follower uses the time that the leader last
-// reported instead of its own estimate, because leases expire by the leader's time.
+// NowMs returns this node's best estimate of log time. A follower uses the time that the leader last
+// reported instead of its own clock, because leases expire by the leader's time.
 func (c *Monitor) NowMs() int64 {
 	trusted := c.Check() == nil
 	now := c.cfg.Clock.Now()

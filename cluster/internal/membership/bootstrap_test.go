@@ -54,7 +54,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Five nodes that each expect three start at once. Different groups of three could bootstrap
+// Five nodes start at once, and each expects a cluster of three. Different groups of three could bootstrap
 // separate clusters, so no node bootstraps.
 func TestTooManyNodesPreventBootstrap(t *testing.T) {
 	v := judge(announced("a", nil), []discovery.Peer{announced("b", nil), announced("c", nil), announced("d", nil), announced("e", nil)})
@@ -71,7 +71,7 @@ func TestRelevantPeers(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		others []discovery.Peer
-		want   string // the remaining nodes, or the reason for waiting
+		want   string // the ids of the peers that relevantPeers keeps, or its reason for waiting
 	}{
 		{"one cluster, not at the addresses", []discovery.Peer{announced("b", in("1", false)), announced("c", nil)}, "bc"},
 		{"one of two is meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", false))}, "bc"},

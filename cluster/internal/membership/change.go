@@ -9,7 +9,7 @@ import (
 
 // This file holds the rules for changing the membership. They are pure functions.
 
-// memberView is what the leader knows of a member, or of a node that has asked to join.
+// memberView is the leader's information about a member, or about a node that has asked to join.
 type memberView struct {
 	id       member.ID
 	voter    bool
@@ -45,8 +45,10 @@ type Change struct {
 // nextChange returns the next configuration change. It depends only on the configuration and on the
 // current state of the members, so a new leader continues where the previous leader stopped.
 //
-// A new node is added as a non-voter. Once it has caught up, any unreachable member with the same name is
-// removed, provided that the remaining healthy voters form a quorum. Then the new node is promoted.
+// A new node is added as a non-voter, and is promoted once it has caught up. If an old member has the same
+// name, the new node waits until that member is gone, and the old member is removed before the promotion.
+// An old voter is removed only after the new node has caught up, and only if the remaining healthy voters
+// form a quorum.
 func nextChange(servers []memberView) Change {
 	for _, s := range servers {
 		if s.voter || !s.alive {
@@ -63,7 +65,7 @@ func nextChange(servers []memberView) Change {
 			}
 			switch {
 			case !old.gone:
-				ready = false // Two running nodes have the same name.
+				ready = false // The old member with the same name may still be running.
 			case !old.voter:
 				return Change{ChangeRemove, old.id}
 			case s.joining: // The old voter stays until its replacement has caught up.

@@ -1,17 +1,17 @@
 // Package peer is the transport between the nodes of a cluster.
 //
-// Each node listens on one peer port. A connection starts with a [Preamble] and is then either
-// a Raft connection, which [Transport] hands to hashicorp/raft, or a [Link], which carries
-// frames: forwarded commands, reads, status reports and administrative requests. A Raft
-// connection that starts with a mark is an append stream, which replicates the log.
+// Each node listens on one peer port. A connection starts with a [Preamble] and is then either a Raft
+// connection, which [Transport] hands to hashicorp/raft, or a [Link], which carries frames: forwarded
+// commands, reads, status reports and administrative requests. A Raft connection that starts with a
+// special marker is an append stream, which replicates the log.
 //
 // These invariants hold:
 //
-//   - A connection reaches the intended member of the intended cluster, or nobody.
+//   - A connection either reaches the intended member of the intended cluster, or fails.
 //   - If dialing fails, the peer has received no request.
 //   - A frame is written at most once. [ErrNotSent] means that none of its bytes left this node.
 //   - Raft addresses are member ids, never network addresses.
 //   - Every Raft request, including a heartbeat, reaches Raft through its main goroutine.
 //
-// The package knows nothing of what frames contain. DESIGN.md gives the reasons.
+// The package does not interpret the contents of frames. DESIGN.md gives the reasons.
 package peer

@@ -2,8 +2,8 @@ package raftview
 
 import "time"
 
-// Leadership is one term in which this node is the serving leader. Callers compare leaderships by
-// their address.
+// Leadership is one term in which this node is the serving leader. Callers compare *Leadership pointers to
+// tell whether the leadership has changed.
 type Leadership struct {
 	Term  uint64
 	Since time.Time // when the node was elected
@@ -12,7 +12,7 @@ type Leadership struct {
 // BeginLeadership makes this node the serving leader. The caller must not change l afterwards.
 func (v *View) BeginLeadership(l *Leadership) { v.leadership.Store(l) }
 
-// EndLeadership ends l, and reports whether this node was serving under it.
+// EndLeadership ends l, and reports whether l was still this node's current leadership.
 func (v *View) EndLeadership(l *Leadership) bool { return v.leadership.CompareAndSwap(l, nil) }
 
 // Leadership returns the leadership under which this node serves, or nil.

@@ -15,7 +15,7 @@ import (
 const (
 	largeEntryBytes   = 64 << 10
 	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
-	largeEntryTimeout = 5 * time.Second // This bounds the wait, because entries without commands do not advance the applied index.
+	largeEntryTimeout = 5 * time.Second // the longest delay of a read; needed because entries without commands do not advance the applied index
 )
 
 // readAhead is the log store that Raft reads. It delays the read of a large entry until the state
@@ -27,8 +27,9 @@ type readAhead struct {
 	stop               <-chan struct{}
 }
 
-// ThrottleLog returns the log store for Raft to read, which keeps Raft from reading many large
-// entries ahead of the replica. committed returns Raft's commit index.
+// ThrottleLog returns the log store that Raft should read. That store keeps Raft from reading many large
+// entries before the replica has applied the earlier ones. The function committed returns Raft's commit
+// index.
 func (r *Replica) ThrottleLog(log *storage.Cache, committed func() uint64) raft.LogStore {
 	return &readAhead{log, committed, r.AppliedIndex, &r.moved, r.cfg.Stop}
 }
@@ -50,7 +51,7 @@ func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 		case <-moved:
 		case <-late.C:
 			return nil
-		case <-r.stop: // Stop waiting, or a shutdown would wait for the timeout once for each of thousands of entries.
+		case <-r.stop: // Stop waiting. Otherwise thousands of entries could each delay the shutdown by the full timeout.
 			return nil
 		}
 	}

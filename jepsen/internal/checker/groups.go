@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkGroups verifies that a grouped message is granted only when each of its predecessors
-// has left the queue or precedes it in the same response.
+// checkGroups verifies the order of deliveries within each message group. A message may be leased only if
+// each earlier message of its group has left the queue, or precedes it in the same response.
 func (l *ledger) checkGroups(r *report) {
 	groups := map[string][]*stay{}
 	for _, s := range l.stays {

@@ -42,7 +42,7 @@ type message struct {
 	generation int // the queue's number, which changes when the queue is recreated
 	number     int
 	queue      string
-	seen       []*history.Op // the operations whose responses named the message, in order
+	seen       []*history.Op // the operations whose responses contained the message's id, in order
 	sends      []*history.Op // the sends that returned 201
 	deliveries []*lease      // sorted in log order
 	byHandle   []*history.Op // the discards, recovers and inspects that used a handle
@@ -107,7 +107,7 @@ func newIndex(h *history.History) *index {
 }
 
 // setExistsBy computes the existsBy field of each message. A message must have been appended before the
-// first response that names that message or a later message of the same queue.
+// first response that contains its id, or the id of a later message of the same queue.
 func (x *index) setExistsBy() {
 	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {
@@ -229,8 +229,8 @@ func (x *index) addLease(o *history.Op) {
 	l.message.deliveries = append(l.message.deliveries, l)
 }
 
-// addObservation records the messages that a response names, and links a returned payload to
-// the attempt that sent it.
+// addObservation records the message ids that a response contains. If the response has a payload,
+// addObservation also links the message to the attempt that sent that payload.
 func (x *index) addObservation(o *history.Op) {
 	if o.MessageID != "" {
 		m := x.message(o.MessageID, o.Queue)

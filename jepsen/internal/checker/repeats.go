@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkReceiveKeys verifies that messages are leased only once under each receive key. A repeated request
-// with that key must return exactly the original leases that are still live.
+// checkReceiveKeys verifies that each receive key leases messages only once. A repeated request with the
+// same key must return exactly those of the original leases that have not ended yet.
 func (l *ledger) checkReceiveKeys(r *report) {
 	replays := 0
 	for _, attempts := range inOrder(l.receives) {

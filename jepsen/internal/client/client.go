@@ -120,7 +120,8 @@ func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, pa
 	c.exchange(ctx, u, o, r, readError, parse)
 }
 
-// exchange sends a request to the URL, in either API, and classifies the response.
+// exchange sends a request to the URL u, which may belong to the native API or the SQS API. It then sets
+// the outcome of o from the response.
 func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r request, readError func(*history.Op, []byte, http.Header), parse func(response) error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(o.WaitSeconds)*time.Second)
 	defer cancel()

@@ -32,7 +32,7 @@ var (
 	errUnavailable   = refuse(http.StatusServiceUnavailable, "")
 )
 
-// call is one request to one front end. The cluster's lock is held while it is processed.
+// call is one request to one fake node. The cluster's lock is held while the request is processed.
 type call struct {
 	c     *Cluster
 	n     *node

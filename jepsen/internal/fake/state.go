@@ -38,7 +38,7 @@ type queue struct {
 	acked                             []*message // the most recently acked messages, for the AckedReturns bug
 }
 
-// state is the state that all front ends share.
+// state is the state that all nodes of the fake cluster share.
 type state struct {
 	bug       Bug
 	dice      *rand.Rand
@@ -154,8 +154,8 @@ func (s *state) sweep(q *queue, nowMs int64) {
 	}
 }
 
-// giveBack counts a retry and makes the message visible, or fails the message if it has no
-// retries left.
+// giveBack increments the message's retry count and makes the message visible again. If the message has no
+// retries left, giveBack marks it as failed instead.
 func (s *state) giveBack(q *queue, m *message, nowMs int64) {
 	m.moves++
 	m.visibleMs = nowMs

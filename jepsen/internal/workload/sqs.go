@@ -25,7 +25,8 @@ const (
 	// dead-lettering it.
 	SQSMaxReceives = 3
 
-	// constantInvocation is the invocation id of a client that uses the same id for every SDK call.
+	// constantInvocation is the invocation id for simulating a client that reuses one id for all its SDK
+	// calls.
 	constantInvocation = "00000000-0000-4000-8000-000000000001"
 	// longestRetryAfter is the maximum time that SDKs wait when a response asks for a delay.
 	longestRetryAfter = 5 * time.Second
@@ -69,7 +70,7 @@ func sdkRetries(o *history.Op) bool {
 	return broken || o.Status >= http.StatusInternalServerError || o.Status == http.StatusForbidden && o.ErrorKind == history.Throttled
 }
 
-// insist makes new SDK calls until every entry has a definite outcome or the unit's time is up.
+// insist makes new SDK calls until every entry has a definite outcome or s.deadline has passed.
 func (s resolver) insist(attempt func(client.Attempt) []*history.Op) []*history.Op {
 	for {
 		items := s.invoke(s.invocationID(), attempt)

@@ -94,8 +94,8 @@ standard input if FILE is omitted. The output of get --json is also accepted.`,
 	})
 }
 
-// configIn returns the configuration that text contains if text is the output of "get --json". It returns
-// any other JSON unchanged.
+// configIn extracts the configuration from text, if text is the output of "get --json". It returns any
+// other JSON unchanged.
 func configIn(text json.RawMessage) json.RawMessage {
 	var printed struct {
 		Name, Version, Config json.RawMessage

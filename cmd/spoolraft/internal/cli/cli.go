@@ -44,12 +44,12 @@ func usagef(format string, args ...any) error {
 // errNothing means that no message was available.
 var errNothing = errors.New("nothing received")
 
-// Tree returns the root command. The parameter further holds the commands that run servers, which another
-// package implements.
+// Tree returns the root command. Its arguments are the commands that run servers, which another package
+// implements.
 func Tree(further ...*cobra.Command) *cobra.Command {
 	root := newRoot()
-	// Call rejectEmpty before adding the server commands. They accept an empty flag, which overrides the
-	// environment and the configuration file.
+	// Call rejectEmpty before adding the server commands, so that it does not apply to them. For those
+	// commands an empty flag is valid: it overrides the environment and the configuration file.
 	rejectEmpty(root)
 	for _, c := range further {
 		c.GroupID = groupServer

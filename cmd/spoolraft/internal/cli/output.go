@@ -133,7 +133,7 @@ func yesNo(is bool) string {
 
 func count[T int | int64 | uint32 | uint64](n T) string { return fmt.Sprint(n) }
 
-// instant formats t as the API does. If t is zero, it returns the placeholder in the parameter none.
+// instant formats t as the API does. If t is zero, it returns the given placeholder.
 func instant(t time.Time, none string) string {
 	if t.IsZero() {
 		return none

@@ -17,8 +17,8 @@ const (
 	flagRestartRetention  = "restart-retention"
 	restartRetentionUsage = "count retention from the recovery, also for the later messages of the same group"
 
-	// expiresSoon is the threshold for a warning: recovering a message warns if the message expires within
-	// this time.
+	// expiresSoon is the threshold for a warning. The CLI warns if a message that is being recovered will
+	// expire within this time.
 	expiresSoon = time.Hour
 )
 

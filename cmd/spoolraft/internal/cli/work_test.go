@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// After "spoolraft work q -- cat | head -n 1", the worker must stop. Otherwise every command
-// would fail and use up its message's retries.
+// In "spoolraft work q -- cat | head -n 1", the worker must stop once head has exited. Otherwise every
+// further run of cat would fail, and use up its message's retries.
 func TestWorkEndsWhenItsOutputIsClosed(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -63,8 +63,8 @@ func TestWorkDoesNotWaitForAStalledLog(t *testing.T) {
 	}
 }
 
-// After a second signal, the worker must be able to release a message within abortFor, even if one node
-// hangs.
+// After a second stop signal, the worker must be able to release its message within the time abortFor,
+// even if one node hangs.
 func TestWorkReleasesPastAHungNode(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

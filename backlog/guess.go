@@ -10,17 +10,20 @@ import (
 // This file recovers the payloads of messages that moved between queues before the cluster adopted
 // [fsm.PayloadIdentity].
 //
-// Such a move did not record the message's original id and time. A node that missed the move can
-// therefore recognize its own copy only by length and checksum, which is a guess. Among millions of
-// messages some guesses are wrong, so a guess is a last resort. The node stores it at the payload's
-// position with its first byte inverted. Ordinary reads then reject it, a copy from another member
-// overwrites it, and it needs no separate record that a restart could lose.
+// Such a move did not record the message's original id and time. A node that missed the move can therefore
+// recognize its own copy of the payload only by length and checksum. Such a match is called a guess. Among
+// millions of messages some guesses are wrong, so a guess is a last resort.
+//
+// The node stores a guessed payload at the payload's normal position, but with the first byte inverted.
+// Ordinary reads then fail the checksum, and a good copy from another member overwrites the guess. The
+// node also needs no separate record of its guesses, which a restart could lose.
 
 const guessMask = 0xff
 
 // Reread reads a payload's position again after a read has failed. If the payload has been repaired since,
-// Reread returns it. If the position holds a guess, Reread returns the guessed payload and true. Otherwise
-// it returns nil. The caller may use a guess only if no member has a good copy.
+// Reread returns it. If the position holds a guess, which is a payload that was matched only by length and
+// checksum, Reread returns that payload and true. Otherwise it returns nil. The caller may use a guess
+// only if no member has a good copy.
 func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	b = make([]byte, p.Bytes)
 	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller's earlier read has already reported the error.
@@ -65,8 +68,8 @@ func (s shapes) has(p *fsm.Placed) bool {
 	return ok && p.Bytes > 0
 }
 
-// guessable visits the payloads in the node's state and log. It passes 0 as their birth time,
-// because a guess compares only the length and checksum.
+// guessable visits the payloads in the node's state and log. It passes 0 as the creation time of each,
+// because these payloads are matched only by length and checksum.
 func (in *Intake) guessable(visit visitText) error {
 	var from fsm.PlaceReader
 	for q := range in.have.Queues() {

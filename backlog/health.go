@@ -11,8 +11,8 @@ const maxNamed = 10
 
 // Health says which payloads a node lacks.
 type Health struct {
-	// MissingBytes is the size of the payloads that incomplete files still lack, and that can probably be
-	// fetched.
+	// MissingBytes is the total size of the payloads that are absent from incomplete files and can probably be
+	// fetched from other members.
 	MissingBytes int64
 	// Partial is set while a file is incomplete, even if only an unreachable member has the missing payloads.
 	Partial bool
@@ -60,9 +60,9 @@ func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	}
 }
 
-// reconsider makes the file due for another repair immediately. It is called when the set of reachable
-// members changes, because a member that has the unavailable payloads may have returned. Those payloads
-// count as missing again.
+// reconsider makes the file due for another repair immediately, and counts its unavailable payloads as
+// missing again. It is called when the set of reachable members changes, because a member that has those
+// payloads may have returned.
 func (f *file) reconsider() {
 	if v := f.verdict.Load(); v != nil {
 		again := *v
@@ -105,8 +105,8 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.wake()
 }
 
-// survey updates the store's health, and returns the files that need repair, in the order of their
-// messages. It also counts the state's extents.
+// survey updates the store's health. It returns the files that need repair, in the order of their
+// messages, and the number of extents in the current state.
 func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

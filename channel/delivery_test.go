@@ -97,8 +97,9 @@ func TestARecordIsIdentifiedByItsKeyAndOwner(t *testing.T) {
 	r.ok(&channel.Delivery{Record: &channel.Record{}})
 }
 
-// All delivery attempts of a record use the same owner. A late release from one attempt would therefore
-// free the key while the next attempt runs.
+// A failed attempt to deliver a Kafka record must not release its deduplication claim. All attempts for a
+// record use the same claim owner, so a release that arrives late would free the key while the next
+// attempt runs.
 func TestARetriedRecordKeepsItsClaim(t *testing.T) {
 	record := func(owner byte) *channel.Delivery {
 		return &channel.Delivery{Record: &channel.Record{Key: []byte("k"), Owner: fsm.Owner{owner}}}

@@ -56,7 +56,7 @@ type load struct {
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
 
-	final  bool  // a server returned a final status, which ends the workflow
+	final  bool  // a server returned a status that the step's final_statuses lists, which ends the workflow
 	unread error // why the body of the last successful response could not be read
 }
 
@@ -164,8 +164,9 @@ func (l *load) forwardTo(r *http.Request) {
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)
-	// Queues cannot store attributes until the cluster has adopted ChannelOptions, so until then the message
-	// gets none. This case can occur because a webhook channel forwards headers by default.
+	// Queues cannot store attributes until the cluster has adopted the log version ChannelOptions, so until
+	// then the message gets none. A delivery can have headers before then, because a webhook channel forwards
+	// headers by default.
 	if len(l.headers) == 0 && l.group == "" && tenant == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}

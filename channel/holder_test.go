@@ -49,7 +49,7 @@ func TestAKeyThatIsReusedWithAnotherBodyIs422(t *testing.T) {
 		r.server = func(*http.Request) (int, string) { return 500, "" }
 		r.refused(withBody("failed", "12 EUR"), 502, "step_failed")
 		r.server = func(*http.Request) (int, string) { return 200, "" }
-		r.ok(withBody("failed", "900 EUR")) // a failure releases the key
+		r.ok(withBody("failed", "900 EUR")) // the failed delivery released the key, so a different body may use it
 	})
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Two senders that feed one queue may use the same key for different events. Neither event may be dropped
-// as a duplicate, however each of them reaches the queue.
+// Two senders that feed one queue may use the same deduplication key for different events. Neither event
+// may be dropped as a duplicate. The test covers direct sends and each way in which a channel enqueues.
 func TestEachChannelAndQueueHasItsOwnKeys(t *testing.T) {
 	m := newMachine(t, newClock())
 	do := func(c fsm.Command) {

@@ -27,8 +27,8 @@ type Signature struct {
 	Secrets []Secret // any of them is accepted, so that secrets can be rotated
 }
 
-// signed is a parsed signature. It is valid if one of its codes is the HMAC of the prefix field followed
-// by the body.
+// signed is a parsed signature. It is valid if one of its codes is the HMAC of the prefix followed by the
+// request body.
 type signed struct {
 	codes  [][]byte
 	prefix string    // "" if only the body is signed
@@ -125,8 +125,8 @@ func (s *Signature) Missing() error {
 }
 
 // expectSignature replaces d.Authenticate, so that the signature of the body authenticates the delivery in
-// place of an API key. It reads the body now, before the rate limit is applied, so that a slow
-// unauthenticated sender holds no rate limit token.
+// place of an API key. It reads the body now, before the rate limit is applied. Otherwise an
+// unauthenticated sender could hold a rate limit token by sending its body slowly.
 func (ch *Channel) expectSignature(d *Delivery) error {
 	got, err := ch.config.Signature.read(d.Header, ch.env.Now())
 	if err != nil {
@@ -179,8 +179,9 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 	return nil
 }
 
-// handshake returns the response to an authenticated delivery by which the provider tests
-// the URL. Such a delivery is not an event and runs no steps.
+// handshake reports whether d is a request by which a webhook provider tests the channel's URL, and
+// returns the response to it. The delivery must already be authenticated. Such a request is not an event
+// and runs no steps.
 func (ch *Channel) handshake(d *Delivery) (response []byte, ok bool) {
 	if ch.config.Signature == nil || d.Record != nil {
 		return nil, false

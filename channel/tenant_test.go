@@ -13,7 +13,8 @@ func enqueueFor(source string) string {
 	return `{"enqueue": {"queue": "q", "tenant_from": "` + source + `"}}`
 }
 
-// The tenant comes from the delivery as it arrived, although an http step replaces the body.
+// An enqueue step takes the tenant from the delivery as it arrived, even if an earlier http step has
+// replaced the body.
 func TestTenantFrom(t *testing.T) {
 	for _, test := range []struct {
 		source string

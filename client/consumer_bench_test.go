@@ -26,8 +26,8 @@ func BenchmarkConsumer(b *testing.B) {
 			queue := "bench-" + rand.Text()
 			_, err := c.CreateQueue(b.Context(), queue, client.Settings{})
 			if err == nil {
-				// Send more messages than the benchmark needs, so that no receive is waiting on an empty queue and delays
-				// the shutdown.
+				// Send more messages than the benchmark needs. Otherwise a receive could be waiting on the empty queue at
+				// the end, which would delay the consumer's shutdown.
 				_, err = c.SendBatch(b.Context(), queue, slices.Repeat([]client.Message{{Payload: make([]byte, 256)}}, b.N+2*slots))
 			}
 			if err != nil {

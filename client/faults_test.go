@@ -71,8 +71,8 @@ func TestBatchProducer(t *testing.T) {
 	wantOnce(t, c, queue, count)
 }
 
-// wantOnce checks that the queue holds count distinct payloads, each exactly once. It settles
-// the messages.
+// wantOnce receives and settles all messages of the queue. It checks that there are count distinct
+// payloads, and that each occurs exactly once.
 func wantOnce(t *testing.T, c *client.Client, queue string, count int) {
 	t.Helper()
 	times := map[string]int{}
@@ -156,7 +156,7 @@ func TestFaultyConsumer(t *testing.T) {
 	}
 }
 
-// consume runs the consumer until done accepts the queue's statistics.
+// consume runs the consumer until the "done" callback returns true for the queue's statistics.
 func consume(t *testing.T, consumer client.Consumer, done func(client.Stats) bool) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -170,7 +170,7 @@ func consume(t *testing.T, consumer client.Consumer, done func(client.Stats) boo
 	}
 }
 
-// await waits until done accepts the queue's statistics.
+// await waits until the "done" callback returns true for the queue's statistics.
 func await(t *testing.T, c *client.Client, queue string, done func(client.Stats) bool) {
 	t.Helper()
 	err := eventually(t.Context(), func() error {

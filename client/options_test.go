@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// TestSettleOptions combines every operation with every option, alone and in a batch. Either
-// the option takes effect, or the request fails and the lease is kept.
+// TestSettleOptions combines every settle operation with every option, alone and in a batch. Either the
+// option takes effect, or the request fails and the message stays leased.
 func TestSettleOptions(t *testing.T) {
 	t.Parallel()
 	delayed := func(m client.MessageInfo) bool { return m.VisibleAt.Sub(m.CreatedAt) >= time.Hour }

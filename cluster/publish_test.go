@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A publish at a follower is routed by the filters and wakes a long poll in each of its queues.
+// A message that is published at a follower is routed by the subscriptions' filters. It wakes a long poll
+// in each queue that gets a copy.
 func TestAPublishWakesEverySubscriber(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	leader, follower := c.leader(), c.followers()[0]

@@ -68,7 +68,8 @@ func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 					t.Fatalf("retry %d: %+v", i, r)
 				}
 			}
-			// The installed snapshot must support an inspection and a restart.
+			// The node's data directory, which now holds the installed snapshot, must pass an inspection and allow a
+			// restart.
 			c.stop(behind)
 			i := inspect(t, filepath.Join(c.dir, behind))
 			for range i.Replay(0, math.MaxUint64) {
@@ -147,8 +148,9 @@ func (noState) Apply(*raft.Log) any                 { return nil }
 func (noState) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
 func (noState) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A follower receives a snapshot while its log has later entries that were never committed. It
-// stops, and accepts the entries after the snapshot once it has restarted.
+// A follower receives a snapshot while its log has later entries that were never committed. The follower
+// must stop with ErrStaleLog. After a restart, it must accept the leader's entries that follow the
+// snapshot.
 func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
@@ -222,7 +224,7 @@ func TestASnapshotKeepsLaterMatchingEntries(t *testing.T) {
 	}
 }
 
-// The test writes far more log than a node keeps.
+// The test writes far more log entries than a node retains, so snapshots must keep the log's size bounded.
 func TestSnapshotsBoundTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.SnapshotBytes = 128 << 10 })
@@ -313,8 +315,8 @@ func TestLeaderWithABadClock(t *testing.T) {
 	}
 }
 
-// A single node follows a clock step immediately. It may have slept for hours, and a key that
-// is claimed now must last for its whole window.
+// A single node's log time follows a step of its clock immediately. The host may have been suspended for
+// hours. If log time lagged, a deduplication key that is claimed now would not last for its whole window.
 func TestLoneNodeFollowsItsClock(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -328,8 +330,8 @@ func TestLoneNodeFollowsItsClock(t *testing.T) {
 	}
 }
 
-// steadily returns a function that checks a node's log time. Since the call of steadily, log time must not
-// have gone back or advanced much more than real time.
+// steadily notes the current log time of n, and returns a function that checks a node's log time against
+// that value. Log time must not have gone back, or advanced much more than real time.
 func steadily(t *testing.T, n *Node) func(*Node) {
 	began, before := time.Now(), n.Status().NowMs
 	return func(n *Node) {

@@ -92,9 +92,9 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	})
 }
 
-// A node must reject a command at once if an older member does not support it. Workers try new options
-// first and fall back after a rejection, so their leases would expire if the node kept retrying. With this
-// test's settings, such retries would last an hour.
+// A node must reject a command at once if an older member does not support it, instead of retrying until
+// the member is upgraded. A worker tries a new option first and falls back after a rejection, so its
+// leases would expire during such retries. With this test's settings, the retries would last an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -160,7 +160,8 @@ func TestAdoption(t *testing.T) {
 	c.leader()
 	wantBehind("with that node down")
 
-	// After its upgrade, the node cannot record the version at first.
+	// Upgrade the node, but put a directory in the way of its identity file, so that it cannot record the new
+	// version yet.
 	old = false
 	c.fabric.isolate("c", "a", "b")
 	c.start("c")
@@ -226,8 +227,8 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 }
 
 // A node that is not a member connects to a member and announces a later log version. The member must not
-// record that version, because recording it would prevent a rollback. Only members know which version the
-// log needs.
+// record that version in its data directory, because an earlier release could then no longer start there.
+// Only a member can know which version the log needs.
 func TestANonMemberCannotPreventRollback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })

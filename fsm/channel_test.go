@@ -26,7 +26,7 @@ func newChannelRig(t *testing.T) *rig {
 	return r
 }
 
-// by returns a command from the given owner for the key "k".
+// by returns a command that the given owner issues for the key "k" of the channel "in".
 func by(owner fsm.Owner, op fsm.Op) fsm.Command {
 	return fsm.Command{
 		Op: op, Name: "in", Key: fsm.FingerprintOf("k"), Owner: owner, WindowSeconds: windowMs / 1000, LapseMs: lapseMs, MaxKeys: 100,
@@ -236,7 +236,7 @@ func TestAChannelEnforcesItsKeyLimit(t *testing.T) {
 	r.ok(claim("a", alice, fsm.OpClaim)) // A repeated claim needs no further capacity.
 	r.ok(claim("b", alice, fsm.OpSettleClaim))
 	r.want(fsm.CodeDuplicate, claim("b", bob, fsm.OpClaim))
-	r.nowMs += windowMs // Expired claims do not count, even before they are swept.
+	r.nowMs += windowMs // Expired claims do not count toward MaxKeys, even before they are swept.
 	r.ok(claim("c", bob, fsm.OpClaim))
 	r.ok(claim("d", bob, fsm.OpClaim))
 	r.want(fsm.CodeChannelFull, claim("e", bob, fsm.OpClaim))

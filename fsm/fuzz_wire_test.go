@@ -48,7 +48,7 @@ func FuzzDecodeBatch(f *testing.F) {
 		if err := room.Decode(data); err != nil || !bytes.Equal(fsm.AppendBatch(nil, room), data) || !slices.EqualFunc(room.Commands, b.Commands, func(x, y fsm.Command) bool { return reflect.DeepEqual(x, y) }) {
 			t.Fatalf("%x decodes into used room as %+v, %v", data, room, err)
 		}
-		// Any batch that decodes can also be applied.
+		// Applying a batch that decodes must not panic, and must give one result per command.
 		m := fsm.New()
 		m.Apply(1, fsm.Batch{Commands: []fsm.Command{
 			{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, false),
@@ -157,7 +157,7 @@ func checkAllocations(t *testing.T, name string, data []byte) {
 	}
 }
 
-// A batch without its last byte never decodes.
+// No proper prefix of an encoded batch decodes.
 func TestTruncatedBatches(t *testing.T) {
 	for _, named := range everyCommand() {
 		data := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1_000, Commands: []fsm.Command{named.c}})

@@ -17,7 +17,8 @@ func newMarkRig(t *testing.T) *rig {
 
 var source = fsm.FingerprintOf("a partition")
 
-// takeOver takes over the source, and expects its mark to be at next.
+// takeOver makes a new reader take over the source, and returns that reader's generation. It checks that
+// the source's stored position (its mark) equals next.
 func (r *rig) takeOver(next uint64) (generation uint64) {
 	r.t.Helper()
 	got := r.ok(fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: source})
@@ -27,8 +28,8 @@ func (r *rig) takeOver(next uint64) (generation uint64) {
 	return got.Version
 }
 
-// record returns the command that stores a record without a key. The record has the given offset, and the
-// parameter after is the position at which the reader expects the mark.
+// record returns the command that stores a record with the given offset and no key. The "after" argument
+// is the position that the reader expects the channel to have stored for the source.
 func record(generation, after, offset uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpMarkAndSend, Name: "in", Source: source, Generation: generation, After: after, Offset: offset, Queue: "q", Payload: "p"}
 }
@@ -93,7 +94,8 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 	r.messages(4)
 }
 
-// A record whose key is already settled advances the mark. A record whose key is still in flight does not.
+// A record whose key is already settled advances the source's stored position (its mark). A record whose
+// key is still in flight does not.
 func TestRecordsAreDeduplicatedByKey(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)
@@ -129,8 +131,8 @@ func TestDeletingAChannelDeletesItsMarks(t *testing.T) {
 	r.takeOver(0)
 }
 
-// The marks of deleted Kafka topics are never removed, so a channel at its limit must forget the oldest
-// source.
+// A channel stores a position for each source, and the positions of deleted Kafka topics are never
+// removed. A channel that reaches its limit of sources must therefore forget the oldest source.
 func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	r := newMarkRig(t)
 	take := func(n int) fsm.Result {

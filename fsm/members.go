@@ -14,8 +14,9 @@ type members struct {
 	count    int // the number of messages
 }
 
-// segment holds consecutive messages of one group. Images share the array of offsets with the machine, so
-// the machine never overwrites an element. Appending in place is safe, because images never append.
+// segment holds the numbers of consecutive messages of one group. An [Image] shares the offsets array with
+// the machine, so the machine never overwrites an element. The machine may append in place, because an
+// Image never appends.
 type segment struct {
 	prefix  uint64       // the first bytes of the group's fingerprint, so that most comparisons need no pointer dereference
 	group   *Fingerprint // all segments and messages of a group share this pointer

@@ -11,7 +11,7 @@ type message struct {
 	// change is the value that queue.changes had when this message last changed; see [Point].
 	change           uint64
 	tenant           tenantID // not hashed; see [tenants]
-	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in dueMs
+	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if delayed or visible, the backoff included in dueMs
 	moves            uint32
 	retries          uint16
 	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
@@ -45,7 +45,7 @@ func (x message) leaseOver(nowMs int64) bool {
 	return x.state == StatePending && x.dueMs != 0 && x.dueMs <= nowMs
 }
 
-// returned returns x as a waiting message that is visible from visibleAtMs.
+// returned returns x as an unleased message that becomes visible at visibleAtMs.
 func (x message) returned(visibleAtMs int64) message {
 	x.state, x.dueMs, x.leaseMaxRetries = StateVisible, visibleAtMs, 0
 	x.backoffMs, x.unlimitedRetries = 0, false
@@ -53,7 +53,8 @@ func (x message) returned(visibleAtMs int64) message {
 	return x
 }
 
-// recovered returns a failed message as a waiting one, with its retries reset.
+// recovered returns the failed message x as a message that becomes visible at visibleAtMs, with its
+// retries reset.
 func (x message) recovered(visibleAtMs int64) message {
 	x.retries = 0
 	return x.returned(visibleAtMs)
@@ -78,8 +79,7 @@ func (x message) delivered(untilMs int64) message {
 }
 
 // renewed returns x under a lease that ends at untilMs. If the message's last lease has already ended, the
-// new lease continues the same delivery. The retry that was counted when that lease ended is then
-// subtracted again.
+// new lease continues the same delivery, so renewed subtracts the retry that the end of that lease added.
 func (x message) renewed(untilMs int64) message {
 	if x.state == StatePending {
 		x.dueMs = untilMs

@@ -1,7 +1,8 @@
 package fsm
 
-// messages holds the messages of a queue by number, and indexes the waiting ones by the time at
-// which they become visible.
+// messages holds the messages of a queue by number. A message is "untouched" if it was sent without a
+// delay and has not changed since, and such messages are stored more compactly. The other visible or
+// delayed ("waiting") messages are indexed by the time at which they become visible.
 type messages struct {
 	untouched  untouched // untouched messages without a group or a tenant
 	grouped    untouched // untouched messages with a group
@@ -33,7 +34,7 @@ func (m *messages) len() int {
 	return m.untouched.count + m.grouped.count + m.named.count + m.others.Len()
 }
 
-// columnsOf returns where x is stored while it is untouched.
+// columnsOf returns the store that holds x while x is untouched (see [message.isUntouched]).
 func (m *messages) columnsOf(x *message) *untouched {
 	switch {
 	case x.group != nil:
@@ -44,7 +45,8 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns the index that lists x while it is waiting and no longer untouched.
+// waitingOf returns the index that lists x while x is visible or delayed, unless x is untouched (see
+// [message.isUntouched]).
 func (m *messages) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
@@ -65,7 +67,8 @@ func (m *messages) add(number uint64, x message) {
 	m.index(number, &x)
 }
 
-// replace stores x in place of the message's previous state.
+// replace overwrites a stored message. The "was" argument is the message's previous value, and x is its
+// new value.
 func (m *messages) replace(number uint64, was, x message) {
 	if !was.isUntouched() || !m.columnsOf(&was).remove(number) {
 		m.unindex(number, &was)
@@ -120,7 +123,7 @@ func (m *messages) has(number uint64) bool {
 	return ok
 }
 
-// minUntouched returns the first untouched message of any kind.
+// minUntouched returns the lowest-numbered message in the three stores of untouched messages.
 func (m *messages) minUntouched() (number uint64, x message, ok bool) {
 	number, x, ok = m.untouched.min()
 	for _, u := range [...]*untouched{&m.grouped, &m.named} {
@@ -174,8 +177,8 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	}
 }
 
-// ascendUntouched merges the untouched messages of all kinds. It reports whether it reached
-// the end.
+// ascendUntouched yields the messages of the three stores of untouched messages, merged in number order.
+// It reports whether it reached the end.
 func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
 	return m.named.merge(from, yield, func(yield func(uint64, message) bool) bool {
 		return m.grouped.merge(from, yield, func(yield func(uint64, message) bool) bool {
@@ -225,7 +228,8 @@ func (m *messages) visibleNamed(nowMs int64) int { return m.named.count + m.name
 // firstWaiting returns the message that becomes visible first among those without a group or a tenant.
 func (m *messages) firstWaiting() (timed, bool) { return firstOf(&m.untouched, &m.ready) }
 
-// firstQueued returns the grouped message that becomes visible first, whether or not it is blocked.
+// firstQueued returns the grouped message that becomes visible first, even if an earlier message of its
+// group blocks its delivery.
 func (m *messages) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
 
 // firstNamed returns the message that becomes visible first among those that have a tenant.

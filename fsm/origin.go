@@ -6,8 +6,8 @@ import (
 )
 
 // Origin records where and why a message failed before it was moved to its current queue. If the message
-// fails and is moved again, it gets a new origin. Since [FirstOrigins], a message that was dead-lettered
-// keeps its first origin instead. An Origin is never modified.
+// fails and is moved again, it gets a new origin. From the log version [FirstOrigins] on, a message that
+// was dead-lettered keeps its first origin instead. An Origin is never modified.
 type Origin struct {
 	Queue      string // the queue's name
 	FailedAtMs int64  // 0 if unknown

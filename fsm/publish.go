@@ -89,7 +89,7 @@ func (q *queue) filterVersion() FilterVersion {
 
 // routeIsStale reports whether the topic's filters have changed since the command's [Route] was computed.
 // The machine checks this before anything else, so that a stale command has no effect at all and can be
-// proposed again.
+// proposed again with a new route.
 func (m *Machine) routeIsStale(c *Command) bool {
 	t, ok := m.peekTopic(c.Spool, c.Topic)
 	if !ok {
@@ -116,8 +116,9 @@ func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last
 	return count, last
 }
 
-// checkCopies returns the number of copies that a publish to the topic t would store. The result is a
-// rejection if the topic does not allow those copies.
+// checkCopies returns the number of copies that a publish to the topic t would store. It returns a
+// rejection if the copies are too large in total, or if the topic requires a matching subscription and has
+// none.
 func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	copies, _ := m.targets(t, c, m.nowMs)
 	switch {

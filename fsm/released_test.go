@@ -21,8 +21,8 @@ type bound struct {
 	at, beyond fsm.Command
 }
 
-// releasedBounds returns all numeric limits of the first release, commit 72eb2f2. These limits never
-// change, because a command that exceeds them needs a later version.
+// releasedBounds returns all numeric limits of the first release, commit 72eb2f2. This list never changes.
+// A later release can raise a limit only by introducing a new log version.
 func releasedBounds() (bounds []bound) {
 	add := func(name string, base fsm.Command, at, beyond func(*fsm.Command)) {
 		b := bound{name, base, base}

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A restore of a cluster that never had documents must leave the revision at 0, because older nodes could not
-// read its snapshots otherwise.
+// Restoring a cluster that never had documents must leave the document revision at 0. Older nodes could
+// not read the new cluster's snapshots otherwise.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})
@@ -88,8 +88,8 @@ func TestTwoSuccessorsGiveDifferentNumbers(t *testing.T) {
 	}
 }
 
-// A restore skips a range of ids. A search must not report an id in that range as gone, because the old cluster
-// may have issued it for a message that the backup lacks.
+// A restore skips a range of message ids. A lookup must not report an id in that range as "gone", meaning
+// consumed or removed. The old cluster may have issued the id for a message that the backup lacks.
 func TestIDsInAGapAreNotReportedAsGone(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	var acked []fsm.MessageID

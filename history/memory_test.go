@@ -37,7 +37,7 @@ func TestPast(t *testing.T) {
 		if m.Due(nowMs + stepMs - 1) {
 			t.Errorf("another sample is due in step %d", i)
 		}
-		m.Note(nowMs+1, nil) // No step has begun, so this sample is ignored.
+		m.Note(nowMs+1, nil) // This sample is ignored, because the current step already has one.
 	}
 	a := m.Past(Hour, "a", old, []uint64{1, 2, 9})
 	if want := []int64{startMs, startMs + stepMs, startMs + 2*stepMs, startMs + 3*stepMs}; !slices.Equal(a.TimesMs, want) || a.Whole {

@@ -26,16 +26,17 @@ func (c *request) authorize(need Scope) *problem {
 	if p != nil {
 		return p
 	}
-	// Charge the request's memory to this key only at the first authorization. By the second authorization,
-	// the request has already reserved memory, so the owner must not change.
+	// Charge the request's memory to this key only the first time that the request is authorized. A request
+	// that has waited is authorized again, but it has reserved memory by then, so the memory's owner must not
+	// change.
 	if c.key == nil && !c.bodyRead {
 		c.chargeTo(ownerOf(digest))
 	}
 	return c.admit(k, digest, need)
 }
 
-// admit checks that an API key permits the request. It also assigns the connection to that key, and
-// rejects the request if the key cannot get another connection.
+// admit checks that an API key permits the request. It also counts the connection toward that key's share
+// of connections, and rejects the request if the key cannot get another connection.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
 	p := c.permit(k, need)
 	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest)) {
@@ -91,8 +92,8 @@ func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
 }
 
 // authorizeSpool checks that the API key may use the spool in the path. A request that names no spool
-// requires a key for all spools. Creating, changing or deleting a spool requires such a key too,
-// because a restricted key must not lift its own quotas.
+// requires a key that is valid for all spools. Creating, changing or deleting a spool requires such a key
+// too, because a key that is restricted to a spool must not be able to raise that spool's quotas.
 func (c *request) authorizeSpool() *problem {
 	changesSpool := c.op.spools && c.op.method != http.MethodGet
 	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !changesSpool) {

@@ -16,9 +16,9 @@ const hiddenName = "(hidden)"
 
 var (
 	nameLabels = []string{"spool", "channel", "queue", "topic"}
-	// A series with one of the partialLabels is omitted instead of merged, unless it belongs to one of the
-	// alertMetrics. Only some queues and topics have series of their own, so a sum over those series would be
-	// misleading.
+	// Series that have one of the partialLabels are omitted instead of merged. Only some queues and topics
+	// have series of their own, so a sum over those series would be misleading. The alertMetrics are the
+	// exception: their series are merged although they have such a label.
 	partialLabels = []string{"queue", "topic"}
 	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
 )
@@ -63,7 +63,7 @@ func hasLabel(f *dto.MetricFamily, names []string) bool {
 }
 
 // merge hides the names in a family of gauges or counters, and combines the series whose labels become
-// equal. The parameter named before holds the values that the counters had in the previous Gather.
+// equal. The "before" parameter holds the values that the counters had in the previous Gather.
 func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
 	parts, merged := f.Metric, make(map[string]*dto.Metric)
 	f.Metric = nil

@@ -15,9 +15,9 @@ import (
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// TestDocumentKeepsClients checks that clients generated from the latest release's document
-// still work, so every addition must be optional. Each release copies its document to
-// testdata/openapi.yaml.
+// TestDocumentKeepsClients checks that clients generated from the latest release's OpenAPI document still
+// work with the current API. Every addition to the document must therefore be optional. At each release,
+// the document is copied to testdata/openapi.yaml.
 func TestDocumentKeepsClients(t *testing.T) {
 	released, err := os.ReadFile("testdata/openapi.yaml")
 	if err != nil {
@@ -171,8 +171,8 @@ func (c *comparison) schema(at string, was, now object, response bool) {
 	}
 	if values, closed := narrow["enum"].([]any); closed {
 		all, listed := wide["enum"].([]any)
-		// The enum of signature formats is the one exception. It may be opened up, because a response contains a
-		// new format only after a user has configured that format.
+		// Removing an enum from a response is a breaking change, except for the enum of signature formats. A
+		// response contains a new signature format only after a user has configured that format.
 		if !listed && fmt.Sprint(values) != "[github shopify stripe]" {
 			c.breaks("%s: only one of both limits it to %v", at, values)
 		}

@@ -1,7 +1,7 @@
 package httpapi
 
-// park moves the rest of a long poll to a goroutine that needs very little memory. It reports
-// false if the connection cannot be parked.
+// park takes the long poll's connection from net/http, and continues the wait in a goroutine that needs
+// very little memory. It reports false if the connection cannot be taken.
 func (w *waiter) park() bool {
 	c := w.c
 	response := w.conn.Park(c.w, c.r)

@@ -39,8 +39,8 @@ const (
 	// writeTimeout starts at the end of the request headers. It must therefore cover reading the body, the
 	// longest long poll, the call to the Broker and writing the response.
 	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + brokerTimeout + 30*time.Second
-	// closingTimeout is how long a shutdown waits for clients that are reading the responses of
-	// parked requests.
+	// closingTimeout is how long a shutdown waits for clients to read the responses of long polls whose
+	// connections were taken from net/http (see [plain.Parked]).
 	closingTimeout = 5 * time.Second
 )
 
@@ -195,9 +195,8 @@ func New(config Config) (*Server, error) {
 
 // ServeHTTP serves one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// The router prefers RawPath, in which needlessly escaped characters would match no route, so
-	// RawPath is cleared. It is kept if it contains an escaped slash, which must not act as a
-	// separator.
+	// The router prefers RawPath to Path, but a RawPath with needlessly escaped characters would match no
+	// route. Clear RawPath, unless it contains an escaped slash, which must not act as a separator.
 	if raw := r.URL.RawPath; raw != "" && !strings.Contains(strings.ToLower(raw), "%2f") {
 		u := *r.URL
 		u.RawPath = ""

@@ -63,9 +63,10 @@ func (c *request) identifySQSCaller() (sqsSignature, *problem) {
 	return signature, problemOfSignature(wire.SignatureDoesNotMatch, claim.Check(c.r, c.start))
 }
 
-// fromBrowser reports whether a web page may have caused the request. Browsers send Origin with every
-// POST. After DNS rebinding, a page can send a GET without that header, so the host name of a GET is
-// checked instead.
+// fromBrowser reports whether a web page may have caused the request. It recognizes a browser by the
+// headers Origin and Sec-Fetch-Site. Browsers send Origin with every POST, but a page that uses DNS
+// rebinding can send a GET without it. If SQSConfig.LocalHost is set, a GET for a non-local host name
+// therefore also counts as coming from a browser.
 func (c *request) fromBrowser() bool {
 	site, local := c.r.Header.Get("Sec-Fetch-Site"), c.s.sqs.localHost
 	return c.r.Header["Origin"] != nil || site != "" && site != "none" || c.r.Method == http.MethodGet && local != nil && !local(c.r.Host)

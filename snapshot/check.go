@@ -26,8 +26,8 @@ func Check(r io.Reader) (s Summary, err error) {
 	return check(r, nil, func(*blockReader, []byte) error { return nil })
 }
 
-// Scan is like [Check], but also decodes the records, and returns the messages whose payloads
-// the snapshot left out. The snapshot may refer to payload files only if places is not nil.
+// Scan is like [Check], but also decodes the records, and returns the messages whose payloads the snapshot
+// left out. If the places argument is nil, a snapshot that refers to payload files is rejected.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
 		files numbered

@@ -482,7 +482,7 @@ func TestATopicIsConsumedWhileItsChannelIsLoaded(t *testing.T) {
 	}
 	for replayed, err := h.Replay(t.Context(), "in"); replayed.Processed != 2; replayed, err = h.Replay(t.Context(), "in") {
 		if t.Context().Err() != nil {
-			t.Fatal(err) // the loop waits until the channel is in the table
+			t.Fatal(err) // the test timed out while waiting for the host to load the channel
 		}
 	}
 	n.do(fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: "in"})

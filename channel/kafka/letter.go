@@ -123,8 +123,8 @@ func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped 
 func originOf(r *kgo.Record) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) }
 
 // makeTopic creates a dead-letter topic, unless it exists. The new topic's size limit fits the records of
-// the source topic, which the last argument names. A Kafka user without permission to create topics gets
-// an error even if the topic exists.
+// the source topic, which the "of" argument names. If the Kafka user lacks permission to create topics,
+// makeTopic returns an error even if the topic exists.
 func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
 	if _, made := i.made.Load(topic); made {
 		return nil

@@ -66,7 +66,7 @@ func TestEachMissingPermissionIsReportedBeforeADelivery(t *testing.T) {
 	admin, rules := open(t, server), documentedRules(t)
 	for i, rule := range rules {
 		command, isCommand := strings.CutPrefix(rule, "+")
-		if !isCommand || command == "info" { // see TestAUserWithoutINFOGetsAWarning
+		if !isCommand || command == "info" { // a missing INFO permission only causes a warning; see TestAUserWithoutINFOGetsAWarning
 			continue
 		}
 		s, err := openAs(t, server, admin, slices.Delete(slices.Clone(rules), i, i+1))

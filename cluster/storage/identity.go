@@ -19,8 +19,8 @@ const (
 	IdentityFile = "node.json"
 	lockFile     = "lock"
 
-	// A directory has FirstFormat until its log holds a command that the first release does not
-	// support. That release refuses to start on any other format.
+	// A data directory has FirstFormat until its log holds a command that the first release does not support.
+	// The format then changes, and the first release refuses to start on the directory.
 	FirstFormat = 1
 	LastFormat  = 2
 )
@@ -42,7 +42,7 @@ type Identity struct {
 	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
 	Successor    string      `json:"successor,omitempty"` // the cluster that was recovered from this directory
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
-	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the version that the log may need; second format only
+	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the version that a node may need to read the log; not set in FirstFormat
 }
 
 // ErrRemoved says that the node was removed from its cluster.
@@ -103,9 +103,10 @@ func (i *Identity) Ended(dir string) error {
 // Reinstate undoes the retirement of a stopped node's data directory. It returns the node's ID and the
 // retirement. If the node was not retired, the retirement is empty and nothing is changed.
 //
-// Reinstate also clears the directory's history of starts, so that peers no longer reject the node for not
-// knowing a start that a copy made. Peers still reject the node if its log lacks entries that it had
-// applied, or if another process is running in its place.
+// Reinstate also clears the directory's history of starts. If a copy of the directory was started, peers
+// remember that start, and would otherwise reject the node because its history lacks it. Peers still
+// reject the node if its log lacks entries that it had applied, or if another process is running in its
+// place.
 func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	path := filepath.Join(dir, IdentityFile)
 	if _, err := os.Stat(path); err != nil {
@@ -129,8 +130,8 @@ func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	return id.NodeID, was, id.saveForOwner(dir)
 }
 
-// startsKept is how many starts a directory records. A peer that has missed more starts than
-// this cannot detect that the directory is an older copy.
+// startsKept is how many of the node's latest starts a data directory records. Peers use this history to
+// detect that a directory is an older copy. A peer that has missed more starts than this cannot detect it.
 const startsKept = 32
 
 // start records a start of the node. The start number always increases. When possible, the number is the
@@ -244,8 +245,8 @@ func (i *Identity) Save(dir string) error {
 	return durable.WriteFile(filepath.Join(dir, IdentityFile), SealJSON(data))
 }
 
-// saveForOwner is like [Identity.Save], for commands that root may run on another user's
-// directory.
+// saveForOwner is like [Identity.Save], for commands that root may run on another user's directory. In
+// that case it also makes that user the owner of the file.
 func (i *Identity) saveForOwner(dir string) error {
 	if err := i.Save(dir); err != nil {
 		return err

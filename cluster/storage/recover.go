@@ -34,7 +34,8 @@ type Remains struct {
 // error, unless it affects only payloads.
 func Examine(dir string) (r *Remains, err error) { return ExamineWithProgress(dir, nil) }
 
-// ExamineWithProgress is like [Examine], but reports its progress and that of a later recovery.
+// ExamineWithProgress is like [Examine], but reports its progress. If the caller then recovers the
+// returned Remains, the recovery reports to the same Progress.
 func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) {
 	i, err := Inspect(dir)
 	if err != nil {
@@ -73,7 +74,7 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 	return r, nil
 }
 
-// unusable returns why the directory cannot be recovered, if anything found so far prevents it.
+// unusable returns an error if any damage found so far prevents the recovery of the directory.
 func (r *Remains) unusable() error {
 	switch d := r.i.Damages(); {
 	case len(d) == 0:
@@ -147,8 +148,8 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if err := ownerOf(r.i.dir).take(to.building, "."); err != nil {
 		return "", err
 	}
-	// Mark the old directory before the new one becomes usable, because nodes that ran on both directories
-	// would form two clusters.
+	// Mark the old directory as recovered before the new one becomes usable. Otherwise a node could start on
+	// each directory, and the two nodes would form separate clusters.
 	if err := r.succeededBy(clusterID); err != nil {
 		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
 	}

@@ -15,7 +15,7 @@ type Parked struct{ response }
 // deep stack for each request in progress. The caller completes the request with [Parked.Finish], in a new
 // goroutine with a small stack. Park returns nil if it cannot hijack the connection.
 func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
-	hijacker, ok := w.(http.Hijacker) // This fails if a fault rule is holding the response.
+	hijacker, ok := w.(http.Hijacker) // The assertion fails if fault injection has wrapped w to hold back the response.
 	if !ok || !c.from.hold() {
 		return nil
 	}
@@ -30,9 +30,9 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	return p
 }
 
-// Finish completes a parked request. The parameter until is the write deadline. Finish calls the function
-// respond, which writes the response. If the server shuts down in the meantime, Finish also calls the
-// function drained. After the response, the listener serves any further requests on the connection.
+// Finish completes a parked request. It sets the write deadline to "until" and calls the "respond"
+// callback, which writes the response. If the server shuts down in the meantime, Finish also calls the
+// "drained" callback. After the response, the listener serves any further requests on the connection.
 func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	c := p.conn
 	_ = c.SetWriteDeadline(until)

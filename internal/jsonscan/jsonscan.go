@@ -91,8 +91,9 @@ func (s *Scanner) skipWord() {
 	}
 }
 
-// Text decodes a JSON string. It reports false if the value is not a string, or if it contains invalid
-// UTF-8 or half of a surrogate pair, which could not be returned to a client unchanged.
+// Text decodes a JSON string. It reports false if the value is not a string. It also reports false for
+// invalid UTF-8 or half of a surrogate pair, because such text could not be returned to a client
+// unchanged.
 func Text(value string) (text string, ok bool) {
 	if value[0] != '"' {
 		return "", false

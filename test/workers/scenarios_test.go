@@ -77,9 +77,9 @@ func outage(t *testing.T, k kind, on target) {
 	worker := s.start("--concurrency", "8")
 	s.awaitLines("start ", 100)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
-	// Wait until the queue's counts show that messages are backing off or have failed. On a slow machine,
-	// three seconds may be too short for a worker without backoff to fail a message. On a legacy cluster, a
-	// message keeps its lease while it backs off, so it counts as pending.
+	// Three seconds may not be enough on a slow machine, so extend the outage until the queue's counts show
+	// that messages are backing off or have failed. On a legacy cluster, a message keeps its lease while it
+	// backs off. The sign of a backoff is then that more messages are pending than the 8 that can be running.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
@@ -113,8 +113,8 @@ func poison(t *testing.T, k kind, on target) {
 }
 
 // lostResponses checks that each message is processed once although responses are lost. On a legacy
-// cluster, the messages of a lost response return only when their leases expire. A current cluster must
-// not depend on that.
+// cluster, the messages of a lost receive response are delivered again only when their leases expire. On a
+// current cluster, the worker must get them without waiting for that expiry.
 func lostResponses(t *testing.T, k kind, on target) {
 	settings := client.Settings{MaxRetries: new(0)}
 	operations := []string{"receives", "settlements"}

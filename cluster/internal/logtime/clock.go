@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Clock is the source of log time. If log time is wrong in either direction, messages, keys and leases
-// expire early. If it runs ahead, the stored ones expire at once. If it lags, new ones get old timestamps,
-// and they expire when log time catches up.
+// Clock is the source of log time, which is the time that stamps log entries. An error in either direction
+// makes messages, keys and leases expire early. If log time runs ahead, those that are already stored
+// expire at once. If it lags, new ones get old timestamps and expire when log time catches up.
 //
 // Log time therefore follows the wall clocks if a quorum of the voters agrees on the time. Without such a
-// quorum, log time is the last agreed time plus the time that has elapsed on the monotonic clock. If no
-// running node remembers an agreement, or the wall clocks are far ahead of that estimate, log time is not
-// trusted and the leader proposes no commands.
+// quorum, log time is estimated as the last agreed time plus the time that has since elapsed on the
+// monotonic clock. Log time is not trusted if no running node remembers an agreement, or if the wall
+// clocks are far ahead of the estimate. While it is not trusted, the leader proposes no commands.
 type Clock struct {
 	read  func() time.Time
 	limit time.Duration
@@ -35,7 +35,7 @@ type comparison struct {
 	basis  basis
 
 	behind  bool     // the wall clocks suggest that log time has fallen behind
-	dispute *Dispute // set if a quorum of clocks is known and they disagree
+	dispute *Dispute // set if a quorum of voters has reported the time, but their clocks disagree
 }
 
 // basis says where log time comes from.
@@ -64,8 +64,8 @@ func NewClock(read func() time.Time, limit time.Duration) *Clock {
 	return c
 }
 
-// timeOfDay returns the wall clock without its monotonic reading. With that reading, the difference
-// between two times would not show a clock step.
+// timeOfDay returns the wall clock time with its monotonic reading stripped. Otherwise, subtracting two
+// such times would use the monotonic clock and hide a step of the wall clock.
 func (c *Clock) timeOfDay() time.Time { return c.read().Round(0) }
 
 // Now returns log time, whether or not it is trusted.
@@ -81,9 +81,9 @@ func (c *Clock) Now() time.Time {
 	return steady
 }
 
-// Trusted reports whether log time may be used as the timestamp of an entry. After a forward step of the
-// wall clock, it reports false until the next comparison. Such a step may mean that the host has slept,
-// and the monotonic clock does not count that time.
+// Trusted reports whether log time may be used as the timestamp of an entry. If the node has other voters
+// and its wall clock steps forward, Trusted reports false until the clocks are compared again. Such a step
+// may mean that the host was suspended, and the monotonic clock does not advance during a suspension.
 func (c *Clock) Trusted() bool {
 	switch last := c.last.Load(); last.basis {
 	case byNothing:
@@ -152,7 +152,7 @@ type Dispute struct {
 	blocking bool            // whether log time is untrusted as a result
 }
 
-// Error names the clocks, the effect and the remedy.
+// Error lists the offset of each clock, and explains the effect of the disagreement and how to fix it.
 func (d *Dispute) Error() string {
 	clocks := make([]string, len(d.names))
 	for i, name := range d.names {

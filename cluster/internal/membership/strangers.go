@@ -13,10 +13,10 @@ import (
 // This file handles nodes of other clusters. Gossip reports such nodes if a node of one cluster was ever
 // configured to join another cluster.
 
-// relevantPeers returns the peers that a node without a cluster should consider. If it finds several
-// clusters, it keeps only the members of the cluster at the node's --join addresses. If it finds any
-// cluster, it also drops the new nodes that have a different --expect. If it cannot tell which cluster the
-// node should join, it returns an explanation instead of peers.
+// relevantPeers filters the discovered peers for a node that has no cluster yet. If the peers belong to
+// several clusters, it keeps only the cluster that is at the node's --join addresses. If those addresses
+// do not select exactly one cluster, it returns an explanation instead of peers. If any cluster exists, it
+// also drops the peers that have no cluster and whose --expect differs from this node's.
 func relevantPeers(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
 	names, seeds := make(map[string][]string), make(map[string]bool)
 	for _, p := range others {
@@ -48,9 +48,9 @@ func describeClusters(names map[string][]string) string {
 	return strings.Join(texts, " and ")
 }
 
-// SplitBrain returns a warning if a peer belongs to another cluster although it seems to belong to this
-// one. A peer seems so if it is at one of this node's --join addresses, or has the name of one of the
-// members. Without such a peer, SplitBrain returns "".
+// SplitBrain returns a warning if a peer that should be in this node's cluster belongs to another cluster.
+// A peer should be in this cluster if it is at one of this node's --join addresses, or has the name of a
+// member. If there is no such peer, SplitBrain returns "".
 func SplitBrain(own string, members []member.ID, peers []discovery.Peer) string {
 	names := make(map[string][]string)
 	for _, p := range peers {

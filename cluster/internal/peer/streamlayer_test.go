@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// TestDialOfADisplacedProcess dials a paused process, which admits the connection only after this node has
-// accepted a clone of it. The dial must fail, or Raft would count the responses of both processes as those
-// of one member.
+// TestDialOfADisplacedProcess dials a paused process. Before that process admits the connection, this node
+// accepts a clone of the process as the same member. The dial must then fail, or Raft would treat the
+// responses of both processes as coming from one member.
 func TestDialOfADisplacedProcess(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

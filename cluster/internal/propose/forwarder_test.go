@@ -102,7 +102,8 @@ func TestASlowLinkGetsMoreFrames(t *testing.T) {
 	}
 }
 
-// A follower forwards a traced command to an older leader without its span context.
+// If the leader is too old to support traces, a follower forwards a traced command without the span
+// context.
 func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
 	t.Parallel()
 	here, there := net.Pipe()

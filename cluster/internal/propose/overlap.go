@@ -38,8 +38,9 @@ const (
 )
 
 // next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
-// entry. If large commands are backed up in the queue, entries of small commands alternate with the large
-// ones. Such entries of small commands do not count toward the window.
+// entry. If large commands are backed up in the queue, small commands may overtake them: next then
+// alternates between entries of small commands and entries in queue order. The overtaking entries do not
+// count toward the limit on the bytes in flight.
 func (b *Batcher) next() *proposal {
 	if !b.running || b.proposing {
 		return nil
@@ -73,19 +74,23 @@ func (b *Batcher) next() *proposal {
 	return p
 }
 
-// mayAddEntry reports whether the batcher may propose an entry while others are in flight. It reports
-// false during an fsync, because the new entry would block Raft's main goroutine, which also commits
-// entries. It also reports false if the oldest entry in flight is older than [fsm.MaxOverlapMs]. The
-// cluster may then be in an outage, and [fsm.OpResume] could not restart the deduplication windows of all
-// the entries afterwards.
+// mayAddEntry reports whether the batcher may propose an entry while others are in flight. The cluster's
+// version must allow this, and fewer than maxEntriesInFlight may be in flight. There are two further
+// conditions:
+//
+//   - No fsync is in progress. The new entry would otherwise block Raft's main goroutine, which also
+//     commits entries.
+//   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. An older entry suggests an outage.
+//     After an outage, [fsm.OpResume] restarts only the deduplication windows that began within that time
+//     before the last entry.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
 
-// yields reports whether the next command should wait because it is larger than MaxBatchBytes and small
-// commands have just overtaken it. Proposing the large command now would delay those small commands on
-// every node. On a slow network the command does not wait, because the network would be idle in the
-// meantime.
+// yields reports whether the next queued command should wait. It should if it is larger than MaxBatchBytes
+// and small commands that have just overtaken it are still in flight. Proposing the large command now
+// would delay those small commands on every node. On a slow network the command does not wait, because the
+// network would be idle in the meantime.
 func (b *Batcher) yields() bool {
 	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
@@ -106,7 +111,8 @@ func (b *Batcher) overtaking() (entries int) {
 	return entries
 }
 
-// windowFull reports whether the bytes in flight have reached the window's size.
+// windowFull reports whether the bytes in flight have reached their limit, which grows with the round-trip
+// time.
 func (b *Batcher) windowFull() bool {
 	bytes := 0
 	for _, p := range b.inFlight {
@@ -119,9 +125,9 @@ func (b *Batcher) windowFull() bool {
 }
 
 // worthAnEntry reports whether to propose the queued commands without waiting for the entries in flight.
-// The number of queued commands must exceed a fraction of the commands in flight, so that a busy cluster
-// makes larger entries instead of more entries. If too few are queued, the next command or the end of an
-// entry triggers another check.
+// On a fast network, at least overlapBytes must be queued. On any network, the number of queued commands
+// must exceed a fraction of the commands in flight, so that a busy cluster makes larger entries instead of
+// more entries. The batcher checks again when a command arrives or an entry completes.
 func (b *Batcher) worthAnEntry() bool {
 	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false
@@ -133,10 +139,10 @@ func (b *Batcher) worthAnEntry() bool {
 	return len(b.queue.items) > commands/(minEntryShares+int(b.networkDelay/entryShareTime))
 }
 
-// onEntryEnded notes that an entry with the given number of commands has ended. On a fast network, it
-// delays the next entry for up to holdTime, until about the same number of commands is queued. The same
-// callers can then share an entry again. There is no delay after an entry with a single command, so a lone
-// caller never waits.
+// onEntryEnded is called when an entry with the given number of commands has been applied or has failed.
+// If the network is fast and no other entry is in flight, it delays the next entry for up to holdTime,
+// until about the same number of commands is queued. The callers of the completed entry can then share an
+// entry again. There is no delay after an entry with a single command, so a lone caller never waits.
 func (b *Batcher) onEntryEnded(commands int) {
 	b.networkDelay = b.cfg.RoundTrip()
 	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {

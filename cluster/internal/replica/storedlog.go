@@ -10,22 +10,23 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// StoredLog reads the Raft log without stopping the node over a damaged entry.
+// StoredLog reads the Raft log. Its Read method returns an error for a damaged entry instead of stopping
+// the node.
 type StoredLog interface {
 	FirstIndex() (uint64, error)
 	LastIndex() (uint64, error)
 	Read(index uint64, l *raft.Log) error
 }
 
-// BatchesOf returns all entries that the log has now.
+// BatchesOf returns a reader for all entries that are currently in the log.
 func BatchesOf(log StoredLog) (backlog.Log, error) {
 	first, errFirst := log.FirstIndex()
 	last, errLast := log.LastIndex()
 	return BatchesBetween(log, first, last), errors.Join(errFirst, errLast)
 }
 
-// BatchesBetween returns the entries from first to last. An entry that is damaged or has no
-// commands reads as nil.
+// BatchesBetween returns a reader for the log entries from first to last. The reader returns a nil batch
+// for an entry that is damaged or has no commands.
 func BatchesBetween(log StoredLog, first, last uint64) backlog.Log {
 	return backlog.Log{First: first, Last: last, Read: func(index uint64) (*fsm.Batch, error) {
 		var l raft.Log

@@ -36,8 +36,9 @@ type trigger struct {
 	fired    chan *machine
 }
 
-// emit reports an event. If the schedule is waiting for that event, emit pauses its caller until the
-// schedule's next steps have run. The faults of those steps therefore occur exactly at the event.
+// emit reports an event. If the test's schedule is waiting for that event, emit pauses its caller until
+// the schedule has run its next steps. Any fault that those steps inject therefore occurs exactly at the
+// event.
 func (p *process) emit(e event) {
 	r := p.machine.run
 	t := r.trigger.Load()
@@ -155,8 +156,8 @@ func (v observedVotes) Set(key, value []byte) error {
 	return v.StableStore.Set(key, value)
 }
 
-// observedFSM wraps the state machine. It delays each applied entry as the machine's conditions require,
-// and emits eventSnapshot after each restore.
+// observedFSM wraps the state machine. It delays applying each entry if the simulated machine is set to be
+// slow, and emits eventSnapshot after each restore.
 type observedFSM struct {
 	raft.ConfigurationStore
 	process  *process

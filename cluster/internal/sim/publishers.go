@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The topic and its queues have their own spool, so that the other clients do not notice them.
+// The topic and its queues have their own spool, so that they do not affect the simulation's other
+// clients.
 const (
 	topicSpool = "fanout"
 	topicName  = "events"

@@ -49,8 +49,8 @@ func (r *run) settle() bool {
 	return ok
 }
 
-// checkWithout heals all faults but keeps one machine down. If the others are a quorum, they must
-// accept writes.
+// checkWithout heals all faults but keeps the machine m down. If the remaining voters form a quorum, they
+// must accept writes.
 func checkWithout(m *machine, _ Step) {
 	r := m.run
 	others := r.where(func(other *machine) bool { return other != m && other.role == voter && other != r.small })
@@ -64,7 +64,8 @@ func checkWithout(m *machine, _ Step) {
 	m.heldDown = false
 }
 
-// finish ends a run. Every message must be delivered, and every key must have kept its id.
+// finish ends a run with a final audit. Every message must be delivered, and repeating a send with the
+// same deduplication key must return the original message id.
 func (r *run) finish() {
 	if !r.settle() {
 		return
@@ -93,7 +94,8 @@ func (r *run) eventually(condition func() error) bool {
 	return false
 }
 
-// pauseClients lets the clients and operators finish their requests, with all retries.
+// pauseClients stops the clients and operators, and waits until they have finished their current requests,
+// including any retries.
 func (r *run) pauseClients() bool {
 	if r.clients == nil {
 		return true
@@ -133,7 +135,7 @@ func (r *run) finishRemovals() error {
 	return nil
 }
 
-// converged requires every machine to be a ready voter that has applied all that the leader has.
+// converged returns an error unless every machine is a ready voter that has caught up with the leader.
 func (r *run) converged() error {
 	leader := r.leader()
 	if leader == nil {
@@ -165,9 +167,9 @@ func (r *run) converged() error {
 	return nil
 }
 
-// linked returns an error unless every node reaches all the others. This can take a while after a
-// partition has healed, because two nodes notice the healing only when one of them repeats its dial. A
-// node that restarts, in contrast, dials at once.
+// linked returns an error unless every node can reach all other nodes. After a partition heals, this can
+// take a while, because two nodes reconnect only when one of them retries its dial. A restarted node, in
+// contrast, dials at once.
 func (r *run) linked() error {
 	all := r.processes()
 	for _, p := range all {
@@ -185,7 +187,7 @@ type standstill struct {
 	since   time.Time
 }
 
-// watchHealth compares the leader's count of healthy voters with the truth, once a second.
+// watchHealth checks once a second that the leader does not count a stuck follower as a healthy voter.
 func (r *run) watchHealth(tick func()) {
 	stills := map[*process]standstill{}
 	for ; ; time.Sleep(time.Second) {

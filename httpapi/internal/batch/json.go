@@ -79,7 +79,8 @@ func CheckSend(item []byte) error {
 	return new(Send).readJSON(input.AsString(item))
 }
 
-// groupOfJSON returns the group of an item that is invalid, or "" if it names none.
+// groupOfJSON extracts the "group" field from an item that failed validation. It returns "" if the item
+// has no such field.
 func groupOfJSON(item string) string {
 	s := jsonscan.New(item)
 	for isObject := s.Open('{'); isObject && s.More(); {

@@ -46,8 +46,8 @@ func (s *Send) SetDedupHash(what, digits string) error {
 	return Errorf("The %s must be 32 hexadecimal digits", what)
 }
 
-// SetEnvelope sets the group and the attributes. The group must be valid or empty. The argument what
-// describes the attributes in error messages.
+// SetEnvelope sets the group and the attributes. The group must be valid or empty. The "what" argument is
+// the name by which error messages refer to the attributes.
 func (s *Send) SetEnvelope(what, group string, attributes map[string]string) (err error) {
 	if s.Envelope, err = fsm.NewEnvelope(group, attributes); err != nil {
 		return Errorf("The %s is invalid: %v", what, err)

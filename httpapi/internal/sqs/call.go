@@ -82,8 +82,9 @@ const (
 func (a *Adapter) Run(ctx context.Context, c *Call) *wire.Error {
 	c.adapter, c.ctx = a, ctx
 	err := c.locate()
-	// The names are substrings of the request body, and trace spans and long-poll registrations can outlive
-	// the request. Cloning the names lets the garbage collector free the body.
+	// These names are substrings of the request body, so they keep the body in memory. Trace spans and
+	// long-poll registrations can hold the names after the request ends. Cloning the names lets the garbage
+	// collector free the body.
 	c.Spool, c.Queue, c.Topic = strings.Clone(c.Spool), strings.Clone(c.Queue), strings.Clone(c.Topic)
 	if err == nil {
 		c.Response.Begin(c.Protocol, c.Action.Name, c.Action.result)

@@ -181,7 +181,7 @@ func statusOf(j *fsm.Job) (status, failureReason string) {
 		return "CANCELLED", ""
 	case j.Status == fsm.JobTargetGone:
 		return "FAILED", wire.QueueDoesNotExist.Code
-	case j.Skipped == 0 || j.Done >= j.Expected: // Skipped includes in-flight messages and Expected does not, so a complete job can have skipped some.
+	case j.Skipped == 0 || j.Done >= j.Expected: // A complete job can have Skipped > 0, because Skipped includes in-flight messages, which Expected excludes.
 		return "COMPLETED", ""
 	case j.Skipped > j.Blocked && j.ToOrigin:
 		return "FAILED", "CouldNotDetermineMessageSource"

@@ -97,8 +97,9 @@ func (s settlement) check(c *Call, q queue, e *wire.Entry) (fsm.Token, *wire.Err
 	return token, nil
 }
 
-// errorOf returns the error of one entry. As at AWS, a receipt handle that had no effect is usually
-// not an error.
+// errorOf returns the error of one entry. As at AWS, a stale receipt handle is not an error, with two
+// exceptions: deleting a message that is still in a FIFO queue, and changing the visibility of a message
+// that no longer exists.
 func (s settlement) errorOf(o *fsm.Outcome, fifo bool) *wire.Error {
 	switch {
 	case o.Err != nil || o.Result.Code != fsm.CodeStaleToken:

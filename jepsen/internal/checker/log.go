@@ -150,8 +150,9 @@ func (l *logs) mayPredateLogs(id string) bool {
 	return !l.complete && (!ok || number < oldest)
 }
 
-// mayBeLate reports whether a send with an unknown outcome may have been committed after its
-// queue was drained. This is possible if no later message of the queue was received.
+// mayBeLate reports whether o is a send with an unknown outcome that may have been committed after its
+// queue was drained. This is possible if the send's log entry comes after the entries of all messages that
+// were received from that queue.
 func (l *logs) mayBeLate(o *history.Op, id string, p place) bool {
 	queue, _ := splitID(id)
 	return o.Outcome == history.Unknown && p.index > l.received[queue]

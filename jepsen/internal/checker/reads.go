@@ -162,6 +162,8 @@ func (c counters) countSend(x *index, o *history.Op, file func(string, int, bool
 
 // check verifies each read of a queue's totals. A total must count at least the operations that certainly
 // took effect before the read began, and at most those that may have taken effect before the read ended.
+// The upper bound does not apply to releases if the leader may itself release messages whose payloads it
+// lacks.
 func (c counters) check(x *index, r *report, queue string, reads []*history.Op) {
 	for which, k := range c.of(queue) {
 		unbounded := which == released && x.mayWithhold()

@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// sqsLedger indexes the history of an SQS workload. SQS responses do not report lease deadlines, and a
-// delete can succeed without effect. The ledger therefore makes these approximations:
+// sqsLedger indexes the history of an SQS workload. A grant is one lease on a message. SQS responses do
+// not report lease deadlines, and a delete can succeed without effect. The ledger therefore makes these
+// approximations:
 //
 //   - A grant has the earliest possible start and expiry times.
 //   - A grant counts as settled by the first request that may have ended it before it expired.
@@ -109,7 +110,7 @@ func (l *sqsLedger) cloned(s *sending) bool {
 // retried. It also verifies that a message disappears only through a delete that follows the message's
 // last delivery.
 func (l *sqsLedger) checkStored(r *report) {
-	stored := map[string]*history.Op{} // the first operation that named a message, keyed by payload
+	stored := map[string]*history.Op{} // the first operation that reported a message id, keyed by payload
 	ids := map[string]string{}         // the message ids, keyed by payload
 	names := func(o *history.Op, payload, id string) {
 		s := l.sent[payload]

@@ -102,9 +102,9 @@ func (c *Client) SendBatch(ctx context.Context, at Target, client int, list []Se
 	return ops
 }
 
-// RecvBatch leases up to limit messages, and returns one operation for each message received. If
-// the response is lost, it records one operation for each message that may have been granted. It
-// also returns an operation with the outcome of the whole request.
+// RecvBatch leases up to limit messages. It returns one operation for each message received, and also an
+// operation that holds the outcome of the whole request. If the response is lost, RecvBatch records limit
+// operations in the history, because up to that many messages may have been leased.
 func (c *Client) RecvBatch(ctx context.Context, at Target, client int, queue string, limit, waitSeconds int) (got []*history.Op, last *history.Op) {
 	all := make([]*history.Op, limit)
 	for i := range all {

@@ -139,8 +139,8 @@ func TestClientsReachNodesThroughTheProxy(t *testing.T) {
 	}
 }
 
-// reaches makes the node from dial the advertised address of the node to, and reports whether there was a
-// response. On a busy machine, a response may take a few attempts.
+// reaches makes the node "from" dial the advertised address of the node "to", and reports whether there
+// was a response. It makes several attempts, because one may fail on a busy machine.
 func reaches(t *testing.T, p *Process, from, to string) bool {
 	t.Helper()
 	for range 5 {

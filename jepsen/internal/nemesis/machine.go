@@ -75,11 +75,11 @@ var hungFsync = onDisk(func(d deploy.Disked, _ *env, node string) (string, func(
 })
 
 const (
-	// idleTime is how long the cluster must receive no requests until it has nothing left to write. By then,
+	// idleTime is how long the cluster must go without requests before it has nothing left to write. By then,
 	// all leases and delays have expired.
 	idleTime = 6 * time.Second
-	// stepDownTimeout is how long a node may remain the leader after its disk hangs. A node exits once its
-	// disk has hung for 15 seconds. This timeout is shorter, so that the exit does not count as stepping down.
+	// stepDownTimeout is how long a node may remain the leader after its disk hangs. It is less than the 15
+	// seconds after which such a node exits, so that the exit cannot be mistaken for stepping down.
 	stepDownTimeout = 13 * time.Second
 	pollInterval    = 100 * time.Millisecond
 )
@@ -118,8 +118,7 @@ const segmentList = "log/wal-meta.db"
 const fillTime = 15 * time.Second
 
 // killFull kills every node after its last write to a log segment, but before it has recorded that the
-// segment is full. One fault can catch all nodes in this state, because their segments fill up at the same
-// entry.
+// segment is full. All nodes reach this state together, because their segments fill up at the same entry.
 func killFull(ctx context.Context, e *env) (activeFault, error) {
 	nodes, d := e.cluster.Nodes(), e.cluster.(deploy.Disked)
 	ctx, cancel := context.WithTimeout(ctx, fillTime)
@@ -215,9 +214,9 @@ var files = map[string]*regexp.Regexp{
 	"any":      regexp.MustCompile(``),
 }
 
-// destroyData destroys the data of one node while all other nodes are healthy, and restarts the node. The
-// returned fault heals by calling bringBack. Until then, e.maintenance stays locked, so that no other
-// fault can destroy data or change the membership.
+// destroyData destroys the data of one node while all other nodes are healthy, and restarts the node.
+// Healing the returned fault calls the bringBack function. Until then, e.maintenance stays locked, so that
+// no other fault can destroy data or change the membership.
 func (e *env) destroyData(ctx context.Context, destroy func(s deploy.Stored, node string) (string, error), bringBack func(context.Context, string) error) (activeFault, error) {
 	e.maintenance.Lock()
 	node := e.some(1)[0]

@@ -94,8 +94,8 @@ func delay(c Condition, d dice.Dice) time.Duration {
 	return wait
 }
 
-// write forwards each chunk once it is due and the link is not cut. A cut also withholds the
-// end of the stream.
+// write forwards each chunk once its delay has passed and the link is not cut. While the link is cut, the
+// end of the stream is not forwarded either.
 func (p *pair) write(to *net.TCPConn, queue *wire, l Link) {
 	for {
 		c, more := queue.take()

@@ -34,8 +34,8 @@ type Workload interface {
 	Queues() []Queue
 	// Unit executes one unit of work. It starts no new request once ctx is done.
 	Unit(ctx context.Context, s *Session)
-	// Finish resolves the requests that the run left open. It is called once the cluster is
-	// healthy again.
+	// Finish completes the work that the run left unfinished, such as sends whose outcome is still unknown. It
+	// is called once the cluster is healthy again.
 	Finish(ctx context.Context, s *Session)
 }
 

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// issueFor issues a certificate for n1. It starts with a valid template, which the function differ
-// may modify.
+// issueFor issues a certificate for the node n1. It builds a valid template and passes it to the callback
+// differ, which may modify the template.
 func issueFor(t *testing.T, ca *Authority, dir string, differ func(*x509.Certificate)) {
 	t.Helper()
 	key, keyPEM, err := newKey()
@@ -49,8 +49,8 @@ func newAuthority(t *testing.T) *Authority {
 }
 
 // Reload rejects a certificate that would fail verification, gives the reason, and keeps the previous
-// certificate. A lenient load accepts the same certificate with a warning, and so does the reload that
-// follows it.
+// certificate. In lenient mode, the load at startup accepts the same certificate with a warning, and later
+// reloads accept it too.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {

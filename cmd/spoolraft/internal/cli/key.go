@@ -103,8 +103,8 @@ func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	return outputError(err)
 }
 
-// addToFile appends a key to a key file. It rejects input that would make the nodes refuse the
-// file.
+// addToFile appends an API key to a key file. It rejects a key that would make the file invalid, because
+// the nodes would then refuse to load the file.
 func addToFile(path string, k client.Key) error {
 	for _, word := range slices.Concat([]string{k.Name}, k.Scopes, k.Spools) {
 		if word == "" || strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
@@ -140,7 +140,7 @@ func addToFile(path string, k client.Key) error {
 	return nil
 }
 
-// shortID is how many characters of a key id a listing shows.
+// shortID is the number of characters of a key id that a listing shows.
 const shortID = 12
 
 func keyListCommand() *cobra.Command {

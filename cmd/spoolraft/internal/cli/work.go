@@ -24,8 +24,8 @@ const (
 	// anyway. The message must not return to the queue while the command's processes are still running. The
 	// limit is therefore far longer than stopping them takes, even on an overloaded machine.
 	stopJobWithin = time.Minute
-	// sharedSignalWait is how long the worker waits for a stop signal of its own after such a signal has ended
-	// a command. A supervisor may be sending the signal to both processes.
+	// sharedSignalWait is how long the worker waits after a stop signal has ended one of its commands, to see
+	// whether the worker gets that signal too. A supervisor may be signaling both processes.
 	sharedSignalWait = 500 * time.Millisecond
 	// outageLogEvery is the minimum interval between log lines about failed requests.
 	outageLogEvery = 10 * time.Second

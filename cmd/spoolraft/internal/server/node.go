@@ -173,7 +173,7 @@ func (n *node) stop() error {
 }
 
 // leave closes the channels and then the cluster node. The channels close first, because they need the
-// cluster to settle their claims. The context draining limits how long the channels may take to close.
+// cluster to settle their claims. The "draining" context limits how long the channels may take to close.
 func (n *node) leave(draining context.Context) error {
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

@@ -68,7 +68,8 @@ func TestANilPoolIsUnlimited(t *testing.T) {
 	}
 }
 
-// One owner uses its whole share, or even more. The other owners can still use the reserve.
+// One owner uses its whole share of the pool, or even more. Other owners must still get memory from the
+// pool's reserve.
 func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 	p := NewPool(100)
 	greedy := Reservation{Pool: p, Owner: 1}

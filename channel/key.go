@@ -15,7 +15,7 @@ func (ch *Channel) key(d *Delivery) (string, error) {
 		return dedup.Member.keyIn(d.Body)
 	case d.Record == nil:
 		return dedup.keyOf(d.Header.Values(dedup.Header))
-	case d.Record.Key != nil && len(d.Record.Key) == 0: // reject an empty key, because all records with one would be duplicates of each other
+	case d.Record.Key != nil && len(d.Record.Key) == 0: // reject an empty key, because all records with an empty key would count as duplicates of each other
 		return "", badKey("is empty")
 	default:
 		return string(d.Record.Key), nil

@@ -67,7 +67,7 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendBatch appends an encoded batch to b. It calls the function item to encode each item into a
+// appendBatch appends an encoded batch to b. It calls the "item" callback to encode each item into a
 // reused buffer.
 func appendBatch(b []byte, sort byte, items []int, item func(b []byte, i int) []byte) []byte {
 	b = binary.AppendUvarint(append(b, batchVersion, sort), uint64(len(items)))

@@ -39,15 +39,16 @@ type Config struct {
 	// Timeout limits one attempt, not counting the wait of a receive. Zero selects
 	// DefaultTimeout.
 	Timeout time.Duration
-	// RetryFor is how long temporary failures are retried: no attempt starts later. RetryFor
-	// plus Timeout must be shorter than the deduplication window of the queues you send to.
-	// Zero selects DefaultRetryFor. A negative value turns retries off, except that a request
-	// which certainly had no effect is tried once at each node.
+	// RetryFor is how long temporary failures are retried. No attempt starts after this time has passed.
+	// RetryFor plus Timeout must be shorter than the deduplication window of the queues you send to, or a late
+	// retry could store a message twice. Zero selects DefaultRetryFor. A negative value turns retries off,
+	// except that a request which certainly had no effect is tried once at each node.
 	RetryFor time.Duration
 	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
-	// Repeatable makes the client use receive keys and repeatable settlements even if RetryFor is negative. It
-	// is for programs with their own retry loop. A client whose retries are on always uses both features.
+	// Repeatable makes receives and settlements safe to retry even if RetryFor is negative, by using receive
+	// keys and repeatable settlements. It is for programs with their own retry loop. A client whose retries
+	// are on always uses both features.
 	Repeatable bool
 
 	// Transport carries the requests, for example with custom certificates. If it is nil, the client uses a
@@ -62,8 +63,8 @@ type Client struct {
 	http   *http.Client
 	*clusterState
 
-	// firstTimeout limits each attempt in the first round over the nodes. It doubles
-	// with every further round, up to config.Timeout.
+	// firstTimeout limits each attempt until every node has been tried once. The limit doubles with each
+	// further round over the nodes, up to config.Timeout.
 	firstTimeout time.Duration
 }
 

@@ -17,8 +17,8 @@ const DefaultDrainFor = 30 * time.Second
 
 const (
 	// pollWait is how long one receive waits for a message. It is short, because a shutdown waits for receives
-	// in progress to finish. A shutdown does not cancel them at once, because a cancelled receive may still
-	// lease a message.
+	// in progress to finish. Cancelling them at once would be unsafe: a cancelled receive may still lease a
+	// message, which the consumer would never get.
 	pollWait = 2 * time.Second
 	// failoverAfter is how long a consumer waits for an unresponsive node before it tries the
 	// next one.
@@ -33,8 +33,8 @@ const (
 	// settleGrace is how long the consumer keeps trying to settle a message after the drain deadline has
 	// passed or the lease has ended.
 	settleGrace = 5 * time.Second
-	// maxHeld limits the failed messages that the consumer keeps leased during their backoff, on a
-	// cluster that cannot delay a nack. These messages do not occupy a worker.
+	// maxHeld limits how many messages the consumer keeps leased while they wait for a retry. The consumer
+	// does this only on an older cluster that cannot delay a nack. These messages do not occupy a worker.
 	maxHeld = 1000
 )
 
@@ -75,9 +75,9 @@ type Consumer struct {
 	// messages wait this long before they are delivered again. The maximum is a year. Zero selects the queue's
 	// lease timeout.
 	LeaseFor time.Duration
-	// Backoff returns the delay before a failed message is retried. The maximum is a week. If Backoff is nil
-	// or fails, the queue's retry backoff applies. If the queue has none, the delay grows exponentially from
-	// one second to five minutes, with jitter.
+	// Backoff returns the delay before a failed message is retried. The maximum is a week. If Backoff is nil,
+	// panics or does not return in time, the queue's retry backoff applies. If the queue has none, the delay
+	// grows exponentially from one second to five minutes, with jitter.
 	Backoff func(d *Delivery, err error) time.Duration
 }
 
@@ -147,10 +147,11 @@ func (c *Consumer) Run(ctx context.Context) error {
 	}
 }
 
-// next polls for up to count messages, and uses the same receive key for all attempts. It returns when it
-// gets messages, when it is certain that no attempt leased a message, or when the shutdown begins. If the
-// queue is rate limited, next waits until the limit allows another delivery, and then returns
-// [RateLimited].
+// next polls for up to count messages. All attempts use the same receive key, so that a retry gets the
+// messages of a lost response. next returns when it gets messages, when it is certain that no attempt
+// leased a message, when an error is permanent, or when the shutdown begins. If the queue is rate limited,
+// next first waits for the limit, but at most for maxRatePause. It then returns [RateLimited], unless an
+// earlier attempt may have leased messages.
 func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
@@ -193,9 +194,9 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		k = c.receiveBatchCall(r.Queue, count, o)
 	}
 	k = k.keyed(key)
-	// On a legacy cluster, receive one message at a time, for two reasons. First, that cluster's batch
-	// responses lack the creation time. Second, it has no receive keys, so one lost response would use up a
-	// retry of every message in the batch.
+	// A cluster that runs an older release gets this fallback request, which receives one message at a time,
+	// for two reasons. First, that cluster's batch responses lack the creation time. Second, it has no receive
+	// keys, so one lost response would use up a retry of every message in the batch.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	k.read = func(a *response) (ok bool) {
@@ -214,7 +215,7 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 			}
 		}
 		d.legacy, d.queueBackoff = a.legacy, a.header.Get(headerBackoff) == "true"
-		if !d.LeaseExpiresAt.IsZero() { // All leases of this response were granted at the same time, and none has been renewed yet.
+		if !d.LeaseExpiresAt.IsZero() { // Compute how much of the lease remains.
 			d.left = max(a.until(d.LeaseExpiresAt)-time.Since(arrived), time.Millisecond)
 		}
 		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.

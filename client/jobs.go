@@ -14,8 +14,9 @@ const (
 	MoveAll    = "move"
 )
 
-// Job is an action that the cluster applies to all messages of a queue that are in one state.
-// It continues if the client disconnects. The caller sets the fields before Status.
+// Job is an action that the cluster applies to all messages of a queue that are in one state. It continues
+// if the client disconnects. The caller sets the fields that are declared above Status, and the server
+// sets the others.
 type Job struct {
 	ID     string `json:"id"` // The caller chooses the ID, so that a retried request does not open a second job.
 	Action string `json:"action"`
@@ -23,8 +24,9 @@ type Job struct {
 	// failed messages and the other actions select all three.
 	State string `json:"state"`
 	To    string `json:"to"` // for MoveAll: the target queue
-	// AsOf is a value of [Counts.AsOf]. The job skips the messages that arrived or entered the state after
-	// those counts were taken. By default, it skips those that do so after the job opens.
+	// AsOf is a value taken from [Counts.AsOf]. The job skips the messages that arrived or entered the
+	// selected state after those counts were taken. If AsOf is empty, the cutoff is the moment at which the
+	// job opens.
 	AsOf string `json:"asOf"`
 
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: redrive each message to the queue it failed in
@@ -53,7 +55,8 @@ func (c *Client) jobPath(queue, id string) string {
 	return c.queuePath(queue) + "/jobs/" + url.PathEscape(id)
 }
 
-// OpenJob starts a job. A different job with the same id is rejected with [JobExists].
+// OpenJob starts a job. If the queue already has a different job with the same id, OpenJob fails with
+// [JobExists].
 func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) {
 	body := struct {
 		Action           string `json:"action"`

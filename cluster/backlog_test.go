@@ -111,8 +111,8 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 	}
 }
 
-// A new node receives every payload, although the other nodes' snapshots only refer to their
-// files.
+// A new node receives every payload, although the other nodes' snapshots contain only references to
+// payload files and not the payloads themselves.
 func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)

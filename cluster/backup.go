@@ -20,7 +20,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if n.cfg.Memory.Critical() {
-		return nil, propose.ErrCritical // The image would keep messages in memory even after they are acked.
+		return nil, propose.ErrCritical // During the backup, the image would keep messages in memory even after they are acked.
 	}
 	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // This read obtains the leader's applied index.
 	if err != nil {
@@ -53,12 +53,12 @@ type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
 	locator *fsm.Locator // finds messages that have moved since the image was taken; created on demand
-	reached bool         // whether the members without a link have been dialed
+	reached bool         // whether salvage has already dialed the members to which this node has no connection
 }
 
 // A member that is further ahead in the log may already have moved a message to another queue, which
-// changes the message's id. These constants control how this node retries the fetch until it has applied
-// the move too.
+// changes the message's id. A fetch by the old id then fails, so this node retries until it has applied
+// the move too. These constants limit the retries.
 const (
 	salvageAttempts = 5
 	salvagePause    = 100 * time.Millisecond
@@ -101,12 +101,12 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 	return b.locator.Find(birth.ID)
 }
 
-// salvage fetches a payload from another member after this node failed to read it with the error unread.
-// If no member supplies it and the local copy is bad, the backup leaves the payload out. After any other
-// read error, the backup fails.
+// salvage fetches a payload from another member after this node failed to read its own copy. The "unread"
+// argument is the error of that read. If no member supplies the payload, the outcome depends on that
+// error: if the local copy is corrupt, the backup leaves the payload out, and otherwise the backup fails.
 func (b *salvager) salvage(s fsm.Stored, unread error) (string, error) {
 	text, ok := b.fetch(s)
-	if !ok && !b.reached { // Dial the unlinked members, because a partition may have just healed.
+	if !ok && !b.reached { // Dial the members that have no connection to this node, because a partition may have just healed.
 		b.reached = true
 		b.n.mesh.Reach()
 		text, ok = b.fetch(s)

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// attempt offers a command once.
+// attempt submits a command once, without waiting for a leader or retrying.
 func (n *Node) attempt(ctx context.Context, cmd *fsm.Command) (fsm.Result, error) {
 	out := propose.NewDispatcher(propose.DispatcherConfig{
 		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1,
@@ -47,7 +47,8 @@ func codesOf(outs []fsm.Outcome) (codes []fsm.Code) {
 	return codes
 }
 
-// Each node gets one call with a duplicate, new messages, invalid commands and a repeated key.
+// The test submits one call with several commands through each node. The call has a duplicate of an
+// earlier send, new messages, invalid commands, and a key that appears twice.
 func TestMixedCallThroughEveryNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -78,7 +79,8 @@ func TestMixedCallThroughEveryNode(t *testing.T) {
 	c.settled()
 }
 
-// The call is too large for one entry or frame, and its last command repeats its first key.
+// The test submits a call whose commands are too large for one log entry or frame. The last command
+// repeats the deduplication key of the first.
 func TestCallOfManyEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

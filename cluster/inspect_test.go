@@ -133,7 +133,8 @@ func TestInspectReplaysFromASnapshot(t *testing.T) {
 	}
 }
 
-// The test replaces a node's snapshot with one of a different state.
+// The test makes a node's snapshot differ from the state that its log produces. The inspection must report
+// the mismatch.
 func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -159,7 +160,7 @@ func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
 func TestInspectReportsDamage(t *testing.T) {
 	t.Parallel()
 	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
-	survive := map[string]int{ // the readable sends, out of 8; unlisted cases leave fewer than 8
+	survive := map[string]int{ // how many of the 8 sends stay readable; in unlisted cases it must be fewer than 8
 		"bit in an entry": 7, "bit in an entry, bolt": 7, "bit in the last entry": 7,
 		"page in the list of log files overwritten": 8, "identity missing": 8, "identity garbled": 8,
 		"bit in a snapshot": 8, "snapshot's description garbled": 8, "snapshots missing": 8,

@@ -50,7 +50,7 @@ func (f *gatedFile) Sync() error {
 	return f.WritableFile.Sync()
 }
 
-// newGatedCluster starts three nodes with gated disks, and makes a the leader.
+// newGatedCluster starts three nodes whose fsyncs the test can block, and makes node "a" the leader.
 func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	disks := make(map[string]*gatedFS)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -112,7 +112,8 @@ func TestNothingDependsOnAnEntryBeforeItsFsync(t *testing.T) {
 	c.settled()
 }
 
-// The test blocks the fsyncs of both followers, and then of only one.
+// While the fsyncs of both followers are blocked, a send must not be acknowledged. Once one follower
+// completes its fsync, the send must be committed.
 func TestAQuorumFsyncsBeforeTheResponse(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)

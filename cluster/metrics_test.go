@@ -91,8 +91,8 @@ func TestCollectors(t *testing.T) {
 	}
 }
 
-// Every node counts every duplicate, whichever node received it. A restarted node counts none
-// twice.
+// Every node's metric counts every duplicate send, whichever node received the send. A restarted node must
+// not count a duplicate twice.
 func TestDedupHitsOfTheCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -9,9 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAStuckFollowerIsKnownAtOnce checks that the status reports a stuck follower even if the leader
-// has not sampled its progress. In one case the leader has just started, and in the other it runs an
-// earlier release.
+// TestAStuckFollowerIsKnownAtOnce checks that the status reports a stuck follower even if the leader has
+// no earlier samples of that follower's progress. The test covers two such leaders: one that has just
+// started, and one that runs an earlier release.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
 	log := new(refusingLog)

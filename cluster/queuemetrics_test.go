@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// With too many queues to report, the metrics include those that need attention, regardless of
-// their names.
+// If there are too many queues to report them all, the metrics must include the queues that have failed or
+// waiting messages, wherever their names sort.
 func TestManyQueues(t *testing.T) {
 	t.Parallel()
 	var queues []*queueSample
@@ -140,8 +140,8 @@ func TestExpiryMetrics(t *testing.T) {
 	}
 }
 
-// The metrics report a failed message in the last of 10,000 queues, and a spool that sorts
-// after all of them.
+// Only some of 10,000 queues get metrics of their own. The last queue must be among them, because it has a
+// failed message. A spool whose name sorts last must be reported too.
 func TestTenThousandQueues(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]

@@ -237,7 +237,7 @@ func TestWaitSurvivesHandover(t *testing.T) {
 	mustReceive(t, ch)
 }
 
-// A client that disconnects keeps no lease, whether it was still waiting or was just being
+// A client that disconnects leaves no message leased, whether it was still waiting or was just being
 // granted a message.
 func TestADisconnectedReceiverKeepsNoLease(t *testing.T) {
 	t.Parallel()
@@ -286,7 +286,7 @@ func TestReceiveMany(t *testing.T) {
 			mustDo(t, leader, keyed("q", name(n)+key(i), payload))
 		}
 		var got []string
-		for _, want := range []int{2, 2} { // The first receive ends before the second large message, which exceeds the size limit.
+		for _, want := range []int{2, 2} { // The first receive stops before the second large message, because adding it would exceed the size limit.
 			r, err := n.ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, peer.ChunkBytes+100)
 			if err != nil || r.Code != fsm.CodeOK || len(r.Deliveries) != want {
 				t.Fatalf("%s: %d deliveries, code %d, %v", name(n), len(r.Deliveries), r.Code, err)
@@ -343,7 +343,8 @@ func TestReceiveWithALostResponse(t *testing.T) {
 	c.leader()
 }
 
-// A message becomes visible for a waiting receive while the leader rejects all writes.
+// A message becomes visible while the leader's disk is full, so the waiting receive cannot lease it. The
+// receive must keep trying, and get the message once the disk has space again.
 func TestReceiveWaitsOutAFullDisk(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool

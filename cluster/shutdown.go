@@ -58,7 +58,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return errors.Join(hung, err)
 }
 
-// Resign transfers leadership if this node leads and there is another voter. Call it early in a
+// Resign transfers leadership if this node is the leader and there is another voter. Call it early in a
 // shutdown, so that a slow shutdown does not stall the cluster.
 func (n *Node) Resign(ctx context.Context) {
 	r := n.raft.Instance()
@@ -77,9 +77,9 @@ const (
 	lingerPoll        = 5 * time.Millisecond
 )
 
-// drainFollowers keeps responding to the followers until they probably know the next leader. Otherwise a
-// follower could forward a command on a connection that then closes, and the command's outcome would be
-// unknown.
+// drainFollowers keeps responding to the followers until they have probably learned who the next leader
+// is. Otherwise a follower could forward a command on a connection that then closes, and the command's
+// outcome would be unknown.
 func (n *Node) drainFollowers(ctx context.Context) {
 	known, cancel := context.WithTimeout(ctx, followerDrainTime)
 	defer cancel()

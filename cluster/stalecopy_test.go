@@ -40,7 +40,7 @@ func (c *testCluster) putBack(name, dir string) (was string) {
 	return was
 }
 
-// ends waits until a node has retired permanently.
+// ends waits until a node has stopped permanently with the error given in "why".
 func ends(t *testing.T, n *Node, why error) {
 	t.Helper()
 	select {
@@ -53,7 +53,7 @@ func ends(t *testing.T, n *Node, why error) {
 	}
 }
 
-// knows waits until a node has recorded the latest start of another.
+// knows waits until the node n has recorded the latest start of the other node.
 func knows(t *testing.T, n, other *Node) {
 	t.Helper()
 	await.Until(t, name(n)+" has heard of "+name(other), func() bool {
@@ -106,8 +106,8 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 	same("with the latest directory of b")
 }
 
-// A clone of a running node starts in an idle cluster. It has the same start history as the
-// original, so the only difference is that the original is still running.
+// A clone of a running node starts in an idle cluster, and must retire (stop permanently). It has the same
+// start history as the original, so it can be detected only because the original is still running.
 func TestACloneRetires(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -202,9 +202,10 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 	mustDo(t, c.leader("a"), keyed("q", "another", ""))
 }
 
-// TestOnlyCopyRetiresAfterCompaction stops node a, which has the only copy of a message. A stale copy of
-// node b and the lagging node c form a quorum without node a. Either node a or the quorum has compacted
-// its log, so Raft finds no conflicting entry when node a returns. Node a must still retire.
+// TestOnlyCopyRetiresAfterCompaction stops node a, the only node that still has a certain message. A stale
+// copy of node b and the lagging node c then form a quorum. Either node a or the quorum has compacted its
+// log, so Raft finds no conflicting entry when node a returns. Node a must still notice that the cluster
+// lacks its entries, and retire (stop permanently).
 func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	t.Parallel()
 	compact := func(t *testing.T, c *testCluster) {
@@ -261,9 +262,9 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 	}
 }
 
-// TestOlderCopyWaitsForEveryReachableVoter starts a stale copy of node b together with node c. Node c
-// was down, so it does not know that the copy is stale. Node a has the data and rejects the copy, but
-// its response arrives last.
+// TestOlderCopyWaitsForEveryReachableVoter starts a stale copy of node b together with node c. Node c was
+// down, so it cannot tell that the copy is stale. Node a has the data and rejects the copy, but its
+// response arrives last. The copy must wait for that response instead of forming a quorum with node c.
 func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	t.Parallel()
 	var patient atomic.Bool
@@ -303,8 +304,9 @@ func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 	}
 }
 
-// TestCopiesDoNotRetireTheLiveCluster lets copies of all nodes form a cluster of their own, and then meet
-// the live nodes. The copies have a longer log than the live nodes, but it lacks a message.
+// TestCopiesDoNotRetireTheLiveCluster lets copies of all nodes form a cluster of their own, and then
+// connects them to the live nodes. The copies have a longer log than the live nodes, but their log lacks a
+// message. The live nodes must keep running.
 func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	t.Parallel()
 	live := newCluster(t, 3, nil)
@@ -338,7 +340,8 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 		return liveA.checker.Flagged(copyB.self) || live.nodes["c"].checker.Flagged(copyB.self)
 	})
 
-	// Each side loses a node and finds the other side's process in its place.
+	// Stop one node of each cluster, so that each cluster finds the other cluster's process in that member's
+	// place.
 	live.stop("c")
 	copies.stop("a")
 	live.hub.Service().Confirm(copyC.announcement())
@@ -354,7 +357,8 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 	ready(t, live.start("c"))
 }
 
-// TestReinstate undoes the retirement of an original whose clone took its place.
+// TestReinstate lets a clone take a node's place, so that the original retires (stops permanently). It
+// then undoes that retirement.
 func TestReinstate(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -12,7 +12,8 @@ type channel struct {
 	counted  channelCounts
 }
 
-// channelCounts holds a channel's values as of the last update of the machine's sums and indexes.
+// channelCounts holds the values with which a channel is currently recorded in the machine's sums and
+// indexes. [Machine.doneChannel] updates them.
 type channelCounts struct {
 	digest uint64
 	endMs  int64 // the earliest time at which one of the channel's claims ends

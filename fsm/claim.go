@@ -2,7 +2,8 @@ package fsm
 
 import "encoding/binary"
 
-// The inclusive upper bounds on a claim's lapse time and window.
+// These are the inclusive upper bounds on a claim's two durations. The lapse time is how long an unsettled
+// claim blocks other owners. The window is how long a settled key counts as a duplicate.
 const (
 	MaxClaimLapseMs       = 86_400_000
 	MaxClaimWindowSeconds = 604_800
@@ -23,7 +24,7 @@ type ClaimTotals struct {
 
 // ClaimStats describe the current claims of a channel.
 type ClaimStats struct {
-	Open    uint64 // neither settled nor released; includes lapsed claims that were not taken over
+	Open    uint64 // claims that are neither settled nor released; includes timed-out claims that no other owner has taken over
 	Settled uint64 // settled keys, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
@@ -39,8 +40,8 @@ type channelClaim struct {
 	settled      bool
 }
 
-// endMs returns the time at which the claim is forgotten. A lapsed claim is kept until its window ends,
-// because its owner may still settle it as long as no other owner has taken the key.
+// endMs returns the time at which the claim is forgotten. A claim is kept past lapsesAtMs until its window
+// ends, because its owner may still settle it as long as no other owner has taken the key.
 func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
 
 func (x channelClaim) digest() uint64 {
@@ -126,8 +127,9 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether c.Key already has a claim, so that c would not increase the number of claims. A
-// lapsed, unsettled claim counts only if c is an OpClaim, which would replace it.
+// has reports whether c.Key already has a claim, so that c would not increase the number of claims. For an
+// unsettled claim that is past lapsesAtMs, it reports true only if c is an OpClaim, which would replace
+// that claim.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)

@@ -26,8 +26,8 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 // moveFailures moves at most count failed messages from q to the dead-letter queue, in the order in which
 // they failed. It reports whether it moved any.
 //
-// Only commands move messages, and the sweep of due expiries never does. Otherwise the new ids of moved
-// messages would depend on how far the sweep had progressed.
+// Messages are moved only by commands, and never by the background sweep that processes due expiries.
+// Otherwise the new ids of moved messages would depend on how far the sweep had progressed.
 func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
 	moved := uint32(0)
 	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
@@ -92,9 +92,10 @@ func (m *Machine) hasFailuresToClear(q *queue) bool {
 	return q.exhausted.Len() > 0 || q.failures.Len() > 0 && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }
 
-// retriesForever reports whether a lease that c grants or renews has unlimited retries. When such a lease
-// ends, the message becomes visible again, which wakes waiting consumers. With limited retries the message
-// could fail instead, and nothing would wake those consumers.
+// retriesForever reports whether a lease that c grants or renews has unlimited retries. That is the case
+// if c has [Command.NoFailedState] and q has no usable dead-letter queue. When such a lease ends, the
+// message becomes visible again, which wakes waiting consumers. With limited retries the message could
+// fail instead, and nothing would wake those consumers.
 func (m *Machine) retriesForever(q *queue, c *Command) bool {
 	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }

@@ -42,8 +42,9 @@ type Point struct {
 	Last MessageID // the last message that had been sent
 	AtMs int64
 	// Changes counts the queue's grants, renewals, nacks, releases, fails and recoveries up to this point.
-	// Counting starts when the cluster adopts [DeliveryOptions]. A time alone cannot identify the messages
-	// that a reader saw, because an entry that is applied after the read can carry an earlier time.
+	// Counting starts when the cluster adopts [DeliveryOptions]. AtMs alone cannot tell which changes a client
+	// had seen when it read the Point, because an entry that is applied after the read can carry an earlier
+	// time.
 	Changes uint64 `json:",omitempty"`
 }
 
@@ -66,7 +67,7 @@ type Job struct {
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
-	Range  IDRange      `json:",omitzero"`  // the requested range; AsOf and Through restrict the job to this range
+	Range  IDRange      `json:",omitzero"`  // the range that the client requested; it takes effect through the initial values of AsOf and Through
 	AsOf   Point
 	Status JobStatus
 
@@ -87,8 +88,9 @@ type Job struct {
 	Skipped uint64 `json:",omitempty"`
 	// Blocked counts the skipped messages whose target queue was available. It is set since [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
-	// Credit is the content of the token bucket for PerSecond at the time CreditAtMs, in thousandths of a
-	// message. Credit, CreditAtMs and Through are zero in an [Answer].
+	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
+	// CreditAtMs is the time at which the bucket had that content. Credit, CreditAtMs and Through are zero in
+	// an [Answer].
 	Credit     uint64 `json:",omitempty"`
 	CreditAtMs int64  `json:",omitempty"`
 }
@@ -133,8 +135,8 @@ func (j *Job) digest() uint64 {
 	return uint64(h)
 }
 
-// takes reports whether the job applies to a message in its current state. A message that
-// entered that state after the job's point is excluded.
+// takes reports whether the job applies to a message in its current state. A job that selects one state
+// excludes a message that entered that state after j.AsOf.
 func (j *Job) takes(x message) bool {
 	switch {
 	case x.state == StatePending:
@@ -148,8 +150,8 @@ func (j *Job) takes(x message) bool {
 	case x.dueMs <= j.AsOf.AtMs:
 		return j.State == StateVisible
 	}
-	// The message becomes visible after the job's point. It was therefore delayed at that point, unless it was
-	// still under a lease that has expired since.
+	// The message becomes visible after j.AsOf. It was therefore delayed at that moment, unless it was then
+	// still under a lease that has since expired.
 	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 
@@ -227,9 +229,9 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
 	default:
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
-		// The reader's clock may have been ahead of log time. Most jobs then use log time, which selects fewer
-		// messages. A job on delayed messages must keep the reader's time. Otherwise the job would select messages
-		// that the reader counted as visible.
+		// The requested time comes from a client's earlier read of the queue, and may be ahead of log time. Most
+		// jobs then use log time, which selects fewer messages. A job on delayed messages must keep the requested
+		// time, because an earlier time would also select messages that the read counted as visible.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
@@ -352,7 +354,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // Through depends on the sweep's progress, so readers must not see it.
+			j.Through = 0 // Hide Through from readers, because it depends on how far the background sweep of expiries has progressed.
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

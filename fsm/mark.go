@@ -1,7 +1,7 @@
 package fsm
 
-// maxMarks is how many sources a channel remembers. Deleted Kafka topics count toward this limit, because
-// the machine never learns of their deletion.
+// maxMarks is the number of sources, such as Kafka partitions, for which a channel stores a position.
+// Deleted Kafka topics count toward this limit, because the machine never learns of their deletion.
 const maxMarks = 100_000
 
 const maxOffset = 1<<63 - 1
@@ -11,7 +11,7 @@ const maxOffset = 1<<63 - 1
 // record is stored twice or skipped.
 type mark struct {
 	source     Fingerprint
-	generation uint64 // identifies the reader; each takeover in the channel gets a higher one
+	generation uint64 // identifies the source's current reader; each new reader in the channel gets a higher number
 	next       uint64 // the offset after the last handled record
 }
 
@@ -44,7 +44,8 @@ func (s *marks) set(x mark) {
 	s.newest = max(s.newest, x.generation)
 }
 
-// take assigns a source to a new generation, which fences its previous reader.
+// take assigns a source to a new reader by giving its mark a new generation. Commands from the previous
+// reader are rejected from then on.
 func (s *marks) take(source Fingerprint) mark {
 	x, known := s.bySource.Get(mark{source: source})
 	if !known && s.bySource.Len() >= maxMarks {
@@ -67,8 +68,9 @@ func (s *marks) forgetOldest() {
 	s.content -= oldest.digest()
 }
 
-// check reports whether the command comes from the source's current reader and whether c.After equals the
-// mark's current position. For a record that was already handled, it reports false with CodeOK.
+// check reports whether the command may move its source's mark. The command must come from the source's
+// current reader, and c.After must equal the mark's current position. For a record that was already
+// handled, check reports false, but its result has CodeOK.
 func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	x, _ = s.bySource.Get(mark{source: c.Source})
 	switch {

@@ -9,9 +9,9 @@ const MaxMetadataBytes = 64 << 10
 // interpret it.
 type Metadata struct {
 	Text string // valid UTF-8
-	// Revision counts the writes, and is 0 before the first write. In an OpUpdateThisQueue, it is the revision
-	// that the queue's metadata must currently have. If the revisions differ, the result is
-	// [CodeVersionConflict].
+	// Revision counts the writes, and is 0 before the first write. In an [OpUpdateThisQueue] command, it is
+	// instead the revision that the caller expects the queue's metadata to have. If the actual revision
+	// differs, the result is [CodeVersionConflict].
 	Revision uint64
 }
 

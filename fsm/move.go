@@ -14,7 +14,7 @@ type Run struct {
 
 	queue uint64
 	first uint64
-	after []uint16 // the numbers of the messages whose texts were copied, as offsets from the field first
+	after []uint16 // the numbers of the messages whose texts were copied, each minus the value of "first"
 	ends  []uint32
 }
 
@@ -143,9 +143,9 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns the offset at which the text of each given message ends. The list may be shorter than
-// r.after, because messages may have been removed since r was obtained. endsOf reports false if the list
-// has a message that was added since.
+// endsOf returns the offset at which the text of each message in the "after" list ends. That list may be
+// shorter than r.after, because messages may have been removed since r was obtained. endsOf reports false
+// if the list has a message that was added since.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true
@@ -161,5 +161,6 @@ func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	return ends, true
 }
 
-// PayloadSizes returns the size of the payloads in memory and in places.
+// PayloadSizes returns the size of the payloads that are in memory, and of those that are stored in a
+// [Place].
 func (m *Machine) PayloadSizes() PayloadSizes { return m.payloads }

@@ -121,8 +121,9 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 	})
 }
 
-// A compaction copies a run of payloads to a new place, while most of the run's messages are removed. The run
-// must still switch to the new place, or the compaction would have copied it in vain.
+// A compaction copies a run of consecutive payloads to a new file. Meanwhile, most of the run's messages
+// are removed. The remaining payloads must still switch to the new file, or the compaction would have
+// copied them in vain.
 func TestARunThatIsThinnedWhileItIsWrittenMoves(t *testing.T) {
 	p, plain := newPayloads(1), plainPayloads{}
 	for number := uint64(1); number <= 3*runMessages; number++ {

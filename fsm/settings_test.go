@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestSettingTable checks that each field of Settings has a row, and that patches, the encodings
-// and the hash cover each row.
+// TestSettingTable checks that each field of Settings has a row in settingTable, and that patches, the
+// encodings and the hash cover each row.
 func TestSettingTable(t *testing.T) {
 	fields := reflect.TypeFor[Settings]()
 	if fields.NumField() != len(settingTable) {

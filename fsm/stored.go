@@ -25,8 +25,8 @@ type Extent struct {
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields all extents with their places. Its running time depends on the number of extents, not on
-// the number of messages.
+// Extents yields each extent with the [Place] that stores it. Its running time depends on the number of
+// extents, not on the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
@@ -35,7 +35,7 @@ func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	}
 }
 
-// Stored yields the payloads that are in places, in the order of their ids.
+// Stored yields the payloads that are stored in a [Place] instead of in memory, in the order of their ids.
 func (i *Image) Stored() iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool { return q.storedIn(r, yield) })

@@ -10,9 +10,12 @@ const (
 )
 
 // table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference.
-// The table is a B-tree with two levels, pages and leaves. Leaves are compressed: neighboring rows are
-// similar, so most fields take two bytes or fewer. An image may share the pages and leaves of an earlier
-// epoch, so the table copies such a page or leaf before changing it. The zero value is an empty table.
+// The table is a B-tree with two levels: it holds pages, and each page holds leaves. Leaves are
+// compressed: neighboring rows are similar, so most fields take two bytes or fewer. The zero value is an
+// empty table.
+//
+// The table is copy-on-write. A page or leaf whose epoch is older than the table's may be shared with an
+// [Image], so the table copies it before changing it.
 type table[R row, V comparable] struct {
 	epoch  uint64
 	shared bool // the pages slice is shared with an image
@@ -29,7 +32,7 @@ type page[R row, V comparable] struct {
 // part is the entry for a page in a table, or for a leaf in a page. No part is empty, except for the last leaf
 // of an empty table.
 type part[T any] struct {
-	from rowKey // a lower bound of its keys, except in the first part of a list
+	from rowKey // a lower bound of the part's keys; not meaningful for the first part of a list
 	rows int
 	to   *T
 }
@@ -275,7 +278,7 @@ func (t *table[R, V]) remove(k rowKey) {
 	case from.len() == 0 && t.rows > 0:
 		t.dropLeaf(p, l)
 		return
-	case from.wastes(from.len()) && p+l > 0: // Do not shrink the first leaf, because it is usually about to be consumed.
+	case from.wastes(from.len()) && p+l > 0: // Do not shrink the table's first leaf, because its remaining rows are usually removed soon.
 		from.resize(from.len())
 	}
 	t.bytes += from.bytes()

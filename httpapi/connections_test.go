@@ -103,7 +103,7 @@ func TestHTTP2(t *testing.T) {
 		t.Errorf("receive: %d, %d bytes", status, len(text))
 	}
 
-	// A client that disconnects while it waits gets no lease.
+	// A client that disconnects during a long poll leaves no message leased.
 	ctx, cancel := context.WithCancel(t.Context())
 	gone := make(chan struct{})
 	go func() {
@@ -207,8 +207,8 @@ type closer func()
 func (c closer) Close() error { c(); return nil }
 
 // TestTooManyConnections checks that a request with an API key is rejected once the connection limit is
-// reached. It also checks that connections which send nothing block neither a health check nor a new
-// client after another client has disconnected.
+// reached. It also opens connections that send nothing. They must not block a health check, nor keep a new
+// client from taking the place of a client that has disconnected.
 func TestTooManyConnections(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	addr, _ := listen(t, s)

@@ -54,8 +54,8 @@ func TestDedupString(t *testing.T) {
 	}
 }
 
-// TestSpacesAroundAKeyAreIgnored covers HTTP/2 headers and batch items, from which the
-// transport does not strip spaces.
+// TestSpacesAroundAKeyAreIgnored checks that the server itself trims spaces from a deduplication key. This
+// matters for HTTP/2 headers and batch items, because the transport does not trim those.
 func TestSpacesAroundAKeyAreIgnored(t *testing.T) {
 	b := &fakeBroker{}
 	want := fsm.FingerprintOf("a b")
@@ -168,7 +168,7 @@ func TestUnknownHeaders(t *testing.T) {
 			}
 		}
 	}
-	// Headers that only resemble the prefix are ignored.
+	// Headers whose names only resemble the "Spooler-" prefix are ignored.
 	wantStatus(t, do(newTestServer(t, &fakeBroker{}), "POST", testQueue+"/send", "", "X-Spooler-Foo", "1", "Spooler_Foo", "1", "Spoolerfoo", "1"), 201)
 	// Header names are case-insensitive.
 	b := &fakeBroker{}
@@ -185,8 +185,8 @@ func TestUnknownHeaders(t *testing.T) {
 	}
 }
 
-// TestAlteredTokens flips every bit of a token's bytes, and cuts and extends
-// its text.
+// TestAlteredTokens checks that an altered token is rejected. It flips each bit of the token's bytes, and
+// also truncates and extends the token's text.
 func TestAlteredTokens(t *testing.T) {
 	b := &fakeBroker{}
 	s := newTestServer(t, b)

@@ -17,7 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// parkable is a server whose receives are parked as soon as they wait.
+// parkable is a server that parks each long poll as soon as it waits. Parking takes the request's
+// connection from net/http.
 type parkable struct {
 	*Server
 	broker *localBroker
@@ -194,8 +195,8 @@ func TestParkedRequestsLeakNothing(t *testing.T) {
 	})
 }
 
-// TestDisconnectAfterPipelinedRequest checks that a long poll keeps no lease if its client pipelines
-// another request and then disconnects.
+// TestDisconnectAfterPipelinedRequest checks that a long poll leaves no message leased if its client
+// pipelines another request and then disconnects.
 func TestDisconnectAfterPipelinedRequest(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -210,7 +211,8 @@ func TestDisconnectAfterPipelinedRequest(t *testing.T) {
 	}
 }
 
-// TestDisconnectAfterStrayBytes checks that unexpected bytes do not hide a disconnect.
+// TestDisconnectAfterStrayBytes checks that the server notices a disconnect during a long poll, even if
+// the client sent unexpected bytes first.
 func TestDisconnectAfterStrayBytes(t *testing.T) {
 	for _, stray := range []string{"x", "\r\n", strings.Repeat("x", 1000)} {
 		p := newParkable(t)

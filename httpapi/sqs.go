@@ -20,7 +20,7 @@ import (
 // SQSConfig configures the Amazon SQS API. See [Server.SQSHandler].
 type SQSConfig struct {
 	URL          string // the scheme and host of queue URLs, or "" to use those of each request
-	NoRetryDedup bool   // stores every attempt of a send that an SDK retries
+	NoRetryDedup bool   // if set, a send that an SDK retries is stored once per attempt instead of being deduplicated
 	// LocalHost, if set, reports whether a host name is local. With AnyKey, the server rejects a GET request
 	// for any other host name, because such a request may come from a browser. This protects a development
 	// server from DNS rebinding.
@@ -109,15 +109,15 @@ func (c *request) runSQS() *problem {
 		return problemMethod
 	}
 	signature, p := c.identifySQSCaller()
-	// The body has not been decoded yet, so the service is taken from the signature. An early error then has
-	// the format that the client expects.
+	// The body, which names the action, has not been decoded yet. Take the service (SQS, SNS or STS) from the
+	// signature instead, so that even an early error has the format that the client expects.
 	protocol := sqsCall.Protocol
 	sqsCall.Protocol = protocol.For(wire.ServiceNamed(signature.Service))
 	if p != nil {
 		return p
 	}
 	c.chargeTo(ownerOf(sqsCall.Caller.Digest))
-	if signature.secret != nil { // The signature can be verified only after the whole body is read, so the claimed key is not trusted yet.
+	if signature.secret != nil { // The signature is verified only after the body is read, so the body must not use up the claimed key's share of memory.
 		c.bodyMemory.Owner = c.unverified(c.bodyMemory.Owner)
 	}
 	if p := c.readBody(); p != nil {

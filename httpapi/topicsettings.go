@@ -61,8 +61,9 @@ func ParseSubscription(body string) (fsm.Subscription, error) {
 	return s, err
 }
 
-// checkFilter validates a filter, which must be valid JSON, and returns the text to store. That
-// text is compact, and it is empty for a filter that matches everything.
+// checkFilter validates a subscription's filter policy. The caller must already have checked that it is
+// valid JSON. checkFilter returns the text to store, which is compact JSON, or "" for a filter that
+// matches everything.
 func checkFilter(policy string, onPayload bool) (string, error) {
 	if policy[0] != '{' {
 		return "", input.Errorf(`The field filter must be a JSON object, such as {"type": ["paid"]}, and not a string or a list`)

@@ -28,7 +28,7 @@ const (
 )
 
 // replay is one pass over the dead letters that existed when the pass began. A letter that fails again is
-// appended to its topic, beyond the end of this pass, so the pass always ends.
+// appended to its topic, but this pass does not read it again, so the pass always ends.
 type replay struct {
 	*ingress
 	group    string
@@ -70,7 +70,7 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.result.Remaining = r.left
-		} else { // report forbidden topics only now, so that the caller's repeated replays first complete the other topics
+		} else { // report unreadable topics last, so that the caller keeps replaying until the other topics are done
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -162,7 +162,7 @@ func (r *replay) countLeft(ctx context.Context) error {
 		}
 		start, err := starts.of(at)
 		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
-		if _, checked := located[at]; err == nil && !checked { // If the log was truncated, unread letters may lie below the commit.
+		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition, unread letters may lie below the committed offset.
 			var log *partitionLog
 			if log, err = r.logOf(ctx, at); err == nil {
 				next, err = r.keepInHistory(ctx, log, next)
@@ -177,8 +177,8 @@ func (r *replay) countLeft(ctx context.Context) error {
 	return nil
 }
 
-// next replays the next dead letter, if one arrives, and reports whether that letter has an
-// outcome. A delivery that has begun is completed even if ctx ends.
+// next replays the next dead letter, if one arrives, and reports whether it moved the replay's position
+// past that letter. A delivery that has begun is completed even if ctx ends.
 func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	polling, cancel := context.WithTimeout(ctx, replayWait)
 	defer cancel()
@@ -195,7 +195,7 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	}
 	for _, e := range fetches.Errors() {
 		switch {
-		case pollEnded(e.Err), errors.Is(e.Err, kerr.RebalanceInProgress), errors.Is(e.Err, kerr.IllegalGeneration): // another replay has joined
+		case pollEnded(e.Err), errors.Is(e.Err, kerr.RebalanceInProgress), errors.Is(e.Err, kerr.IllegalGeneration): // not failures: the poll has ended, or another replay has joined the group
 		case e.Topic == "":
 			return passed, fmt.Errorf("cannot replay as a member of the consumer group %s: %w", r.group, e.Err)
 		default:
@@ -205,7 +205,8 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	return passed, ctx.Err()
 }
 
-// pass replays a letter if it belongs to this channel, and moves the position past it.
+// pass replays a letter if it belongs to this channel. Unless that fails, it moves the replay's position
+// past the letter.
 func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 	at := place{letter.Topic, letter.Partition}
 	r.mu.Lock()
@@ -216,8 +217,8 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 			return err
 		}
 	}
-	// Either the mark or the commit is enough to keep the next replay from repeating the letter, so write both
-	// even if one write fails.
+	// The position is stored both in the cluster (the mark) and in Kafka (the commit). Either is enough to
+	// keep the next replay from repeating the letter, so attempt both writes even if one fails.
 	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
 		return fmt.Errorf("cannot store the position after it: %w", err)
 	}
@@ -241,7 +242,7 @@ func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) err
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.requeue(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
-	once := r.in.Read != nil && m != nil // if true, one Raft log entry both stores the letter's message and moves the mark
+	once := r.in.Read != nil && m != nil // if true, one Raft log entry both stores the letter's message and advances the replay's position
 	if once {
 		if err := m.enter(ctx, letter.LeaderEpoch); err != nil {
 			return err

@@ -32,8 +32,8 @@ func TestANewGroupBeginsAtTheOldestRecordOrAfterTheNewest(t *testing.T) {
 	}
 }
 
-// Old records must also be skipped if a partition's leader has just been elected and cannot report its end
-// offset yet.
+// A channel that starts at the newest offset must skip old records, even if the partition's leader has
+// just been elected and cannot report its end offset yet.
 func TestNewestReadsNoOldRecords(t *testing.T) {
 	t.Parallel()
 	broker := newFake(t)
@@ -83,7 +83,8 @@ func TestAChannelReadsSeveralTopics(t *testing.T) {
 	}
 }
 
-// join starts a node, and returns once it has recorded where its topics begin.
+// join starts a node, and returns once the node has recorded the offsets at which it starts reading its
+// topics.
 func (q *queue) join() *ingress {
 	q.Helper()
 	i := q.consume()
@@ -138,7 +139,8 @@ func TestNewestAppliesAgainOnlyToAnotherClusterAtOtherBrokers(t *testing.T) {
 	}
 }
 
-// setMark sets the counter named source as another node would, and returns the counter's previous value.
+// setMark sets the channel's stored position for the given source, as another node would. It returns the
+// previous position.
 func (q *queue) setMark(source string, value uint64) uint64 {
 	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(source)}
 	taken := q.do(take)
@@ -147,7 +149,9 @@ func (q *queue) setMark(source string, value uint64) uint64 {
 	return taken.Max
 }
 
-// The previous release stored no start position for an empty partition, and stored no leader epochs.
+// The previous release stored no start position for an empty partition, and stored no leader epochs. This
+// version must read from the start positions that the previous release stored, and must leave them usable
+// after a rollback.
 func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	for start, want := range []string{"a b c", "b c"} {

@@ -29,7 +29,8 @@ func TestTheStatusReportsProblems(t *testing.T) {
 	}
 }
 
-// The group has a member from another program, which keeps every node from joining.
+// The consumer group has a member from another program, which keeps every node from joining the group. The
+// status must report the unread records and an error.
 func TestRecordsWithoutAReaderAreReported(t *testing.T) {
 	w := newWorld(t, 1)
 	outsider, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.ConsumerGroup(w.config.Group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()))
@@ -47,7 +48,7 @@ func TestRecordsWithoutAReaderAreReported(t *testing.T) {
 	})
 }
 
-// The test deletes records as Kafka's retention does.
+// The test deletes unread records, as Kafka's retention would. The channel must report the loss.
 func TestDeletedUnreadRecordsAreReported(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "read", "deleted", "there")

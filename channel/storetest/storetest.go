@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Harness holds a store that knows the channels "in" and "other", and controls its clock.
+// Harness holds a store in which the channels "in" and "other" exist, and controls the store's clock.
 type Harness struct {
 	Store   channel.Store
 	Advance func(time.Duration)

@@ -15,14 +15,14 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// lateFlush lets a leader fsync an entry while its followers store it, instead of before it
-// replicates the entry (Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft
-// considers the entry stored as soon as the fsync begins.
+// lateFlush lets a leader fsync an entry while its followers store it, instead of before it replicates the
+// entry (Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft considers the entry stored as
+// soon as the fsync begins.
 //
-// Until the fsync completes, nothing that depends on the entry leaves the node. The entry is
-// not applied (Await), no follower learns that it is committed (Limit), and the node sends no
-// Raft response (Settled). A node that loses power during the fsync therefore looks to the
-// others like one that never stored the entry.
+// Until the fsync completes, nothing that depends on the entry leaves the node. The entry is not applied
+// ([lateFlush.Await]), no follower learns that it is committed ([lateFlush.Limit]), and the node sends no
+// Raft response ([lateFlush.Settled]). If the node loses power during the fsync, the other nodes therefore
+// cannot tell it from a node that never stored the entry.
 type lateFlush struct {
 	fault *diskFault
 
@@ -50,8 +50,8 @@ type flush struct {
 	files   []types.WritableFile
 }
 
-// begin starts a write whose fsyncs are deferred. first is the index of the write's first entry. Only one
-// write may be unsynced at a time, because recovery tolerates only a torn final write.
+// begin starts a write whose fsyncs are deferred. The argument is the index of the write's first entry.
+// Only one write may be unsynced at a time, because recovery tolerates only a torn final write.
 func (l *lateFlush) begin(first uint64) *flush {
 	f := &flush{first: first, done: make(chan struct{}), writing: true}
 	l.current.Store(f)
@@ -96,7 +96,8 @@ func (l *lateFlush) Limit(index uint64) uint64 {
 	return index
 }
 
-// wait blocks until the fsync completes. It never returns if the fsync fails; see diskFault.
+// wait blocks until the fsync completes. If the fsync fails, wait does not return: it blocks until the
+// node stops, and then ends the calling goroutine. See [diskFault].
 func (l *lateFlush) wait(f *flush) {
 	if !l.Ended(f) {
 		<-l.fault.stop
@@ -151,9 +152,10 @@ func (l *lateFlush) deferSync(file types.WritableFile) bool {
 // errNotFlushed is returned only to the WAL, after the node has already failed.
 var errNotFlushed = errors.New("the fsync of the log failed")
 
-// written waits for the fsync of the data written so far. If a write has begun but has no data yet, this
-// method returns immediately, because that write may be waiting for the caller. Unlike [lateFlush.wait],
-// this method also returns after a failed fsync, because the WAL holds its lock during the call.
+// written waits until the data written so far is fsynced. If a write has begun but has written no data
+// yet, it returns immediately, because that write may be waiting for the caller and would deadlock. Unlike
+// [lateFlush.wait], it returns an error after a failed fsync instead of blocking, because the WAL holds
+// its lock during the call.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {

@@ -98,7 +98,9 @@ func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
 	}
 }
 
-// On a nearly full disk, the log may have none of the entries that the snapshot covers.
+// A node with a nearly full disk may remove all entries that its snapshot covers, so its log begins after
+// the snapshot. If the remaining entries then conflict with the leader's, removing them must leave the log
+// empty.
 func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
 	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	dir, err := Open(&cfg, Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return false }}, hclog.NewNullLogger())
@@ -123,8 +125,8 @@ type undeletableStore struct{ LogStore }
 
 func (undeletableStore) DeleteRange(_, _ uint64) error { return syscall.EIO }
 
-// A start removes the entries that are left over from before a snapshot. If the disk fails at
-// that point, Open must return the error, because no node exists yet that could be shut down.
+// Open removes the log entries that are left over from before a snapshot. If the disk fails at that point,
+// Open must return the error instead of stopping the node, because the node does not exist yet.
 func TestOpenReturnsTheErrorOfRemovingOldEntries(t *testing.T) {
 	for name, c := range map[string]struct {
 		store    string

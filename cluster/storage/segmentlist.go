@@ -105,8 +105,9 @@ func (l *segmentList) segments() []types.SegmentInfo {
 	return l.state.Segments
 }
 
-// restore checks the list's file. If the file is damaged or missing, restore writes the list in memory to
-// a new file, and returns the problem that it found as damage.
+// restore checks the file that stores the segment list. If the file is damaged, outdated or missing,
+// restore replaces it with the list that is in memory. Its first result describes the problem that it
+// found, and its second result is any error from replacing the file.
 func (l *segmentList) restore() (damage, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

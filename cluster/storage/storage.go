@@ -35,7 +35,7 @@ const (
 	walDir        = "log"
 	BoltFile      = "log.db"
 	MarkFile      = "log.mark"
-	SnapshotsDir  = "snapshots" // named by raft's store
+	SnapshotsDir  = "snapshots" // Raft's snapshot store dictates this name.
 	BacklogDir    = "backlog"
 
 	snapshotsKept = 1 // Payload files are kept only for the newest snapshot.
@@ -51,7 +51,7 @@ type Directory struct {
 
 	Log       *checkedLog
 	Cache     *Cache
-	Held      uint64 // the last entry of the log when it was opened
+	Held      uint64 // the index of the log's last entry when the directory was opened
 	votes     *raftboltdb.BoltStore
 	Stable    *checkedStable
 	Snapshots *snapshotStore
@@ -113,7 +113,8 @@ type Hooks struct {
 	Fatal   func(error)
 	Stop    <-chan struct{}
 
-	// NeedsEntries reports whether entries at the beginning of the log must stay. It may be nil.
+	// NeedsEntries reports whether the entries from first to last, at the beginning of the log, are still
+	// needed and must not be deleted. It may be nil.
 	NeedsEntries func(first, last uint64) bool
 }
 
@@ -272,7 +273,7 @@ func asDamage(path, what string, err error) error {
 	return DamagedError{path, what, err}
 }
 
-// mustExist returns an error if the argument must is true and the file is missing.
+// mustExist returns an error if the file is missing, but only if the "must" argument is true.
 func mustExist(path string, must bool) error {
 	if _, err := os.Stat(path); err != nil && must {
 		return asDamage(path, "it is missing", err)
@@ -280,8 +281,9 @@ func mustExist(path string, must bool) error {
 	return nil
 }
 
-// sheltered runs f, which reads a file that may be damaged in ways that its library does not
-// expect. It reports a panic, or a memory fault past the end of a mapped file, as damage.
+// sheltered calls f, which reads a file through a library that may crash on damaged data. If f panics or
+// reads past the end of a memory-mapped file, sheltered returns a DamagedError, or a DiskError if the disk
+// itself fails.
 func sheltered(path string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -1,9 +1,10 @@
 // Package waits tracks long polls on the leader.
 //
 // Waiting changes no state and reserves no message. When a waiter is woken, it makes an ordinary receive.
-// The [List] wakes only as many waiters as there are messages that the queue's rate limit allows to be
-// received. Each woken waiter holds a turn, which counts against that number. The turn ends when the
-// waiter has made its receive or has left, or when the turn times out.
+// The [List] wakes only as many waiters as there are visible messages that the queue's rate limit allows
+// to be received. A woken waiter is said to hold a turn, and the List wakes no other waiter for that
+// message while the turn lasts. The turn ends when the waiter has made its receive or has stopped waiting,
+// or when the turn times out.
 package waits
 
 import (
@@ -39,21 +40,22 @@ type waitQueue struct {
 	number uint64    // the queue's number at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
-	wakeAt time.Time // when the next message becomes receivable through time alone; zero if none will
+	wakeAt time.Time // when a message will next become receivable without any command; zero if none will
 	nextAt time.Time // the sort key in List.events
 	heapAt int       // the index in List.events
 }
 
-// Waiter is a long poll that is waiting or holds a turn.
+// Waiter is a long poll that is either waiting, or has been woken and is about to receive ("holds a
+// turn").
 type Waiter struct {
 	// wake is called once, with no lock held. If its argument is true, leadership has changed, and the long
 	// poll must wait again at the new leader.
 	wake func(lost bool)
 
 	q     *waitQueue
-	in    *list.List // the queue's fifo or turns list; nil once the waiter has left
+	in    *list.List // the queue's fifo or turns list; nil once the waiter has been removed
 	elem  *list.Element
-	since time.Time // when the turn began
+	since time.Time // when the waiter was woken
 }
 
 func New(receivable func(spool, queue string) (fsm.Prospect, int64), turn time.Duration) *List {
@@ -64,8 +66,9 @@ func New(receivable func(spool, queue string) (fsm.Prospect, int64), turn time.D
 	}
 }
 
-// Serve opens the list when this node becomes the leader, and closes it when this node loses leadership.
-// In both cases it calls wake(true) for every waiter that has not been woken yet.
+// Serve must be called with true when this node becomes the leader, and with false when it loses
+// leadership. The list accepts waiters only in between. In both cases Serve calls wake(true) for every
+// waiter that has not been woken yet, so that the waiter registers again at the leader.
 func (w *List) Serve(open bool) {
 	w.mu.Lock()
 	w.open = open
@@ -112,7 +115,7 @@ func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
 	return x
 }
 
-// End removes a waiter, whether it is still waiting or holds a turn.
+// End removes a waiter, whether or not it has been woken.
 func (w *List) End(x *Waiter) {
 	w.mu.Lock()
 	var woken []*Waiter
@@ -153,8 +156,9 @@ func wakeAll(woken []*Waiter) {
 	}
 }
 
-// check ends the expired turns of q, gives new turns to waiters, and schedules the next check of q. It
-// returns the waiters that got a turn. The caller must wake those waiters after releasing the lock.
+// check selects the waiters of q that should be woken now, and schedules the next check of q. It first
+// drops the waiters that were woken more than w.turn ago, so that others can take their place. The caller
+// must wake the returned waiters after releasing the lock.
 func (w *List) check(q *waitQueue) (woken []*Waiter) {
 	now := time.Now()
 	for e := q.turns.Front(); e != nil && now.Sub(e.Value.(*Waiter).since) >= w.turn; e = q.turns.Front() {
@@ -175,7 +179,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		case fsm.CodeRateLimited:
 			q.wakeAt = now.Add(time.Duration(p.RetryAfterMs) * time.Millisecond)
 		default:
-			visible = math.MaxInt // Wake all waiters, because each must receive the error.
+			visible = math.MaxInt // Wake all waiters, so that each one makes its receive and gets the error.
 		}
 		for q.turns.Len() < visible && q.fifo.Len() > 0 {
 			x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
@@ -238,8 +242,8 @@ func (w *List) schedule(q *waitQueue, now time.Time) {
 	}
 }
 
-// Applied checks each queue in which the batch b may have made a message visible. It also checks each
-// queue in which b may have caused receives to fail.
+// Applied must be called after the batch b has been applied. It wakes waiters in each queue in which b may
+// have made a message visible, or in which receives may now fail because of b.
 func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	w.keyed.applied(b, results)
 	w.mu.Lock()
@@ -263,7 +267,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		switch c.Op {
-		case fsm.OpReceive, fsm.OpReceiveMany: // A plain receive needs no check here, because [List.End] checks the queue.
+		case fsm.OpReceive, fsm.OpReceiveMany: // A receive needs a check only if it made failed messages visible. Otherwise [List.End] checks the queue.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])

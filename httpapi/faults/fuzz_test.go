@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzRule checks that each accepted rule is complete, and that its listed form parses to the
-// same rule.
+// FuzzRule checks that each rule that the parser accepts is complete, and that the rule's JSON in a
+// listing parses to the same rule.
 func FuzzRule(f *testing.F) {
 	for _, rule := range []string{
 		`{"fault":"drop"}`, `{"fault":"503","operation":"send","queue":"orders","probability":0.3,"count":5,"seed":7}`,

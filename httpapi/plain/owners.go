@@ -7,8 +7,8 @@ import (
 
 var addressSeed = maphash.MakeSeed()
 
-// AddressOwner returns a number that stands for the machine at a remote address. All addresses of
-// an IPv6 network count as one machine, because a machine may use any of them.
+// AddressOwner returns a hash that identifies the machine at a remote address. All addresses of an IPv6
+// /64 network count as one machine, because a machine may use any of them.
 func AddressOwner(remote string) uint64 {
 	parsed, _ := netip.ParseAddrPort(remote)
 	address := parsed.Addr().Unmap()

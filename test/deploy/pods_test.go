@@ -163,7 +163,7 @@ func (in *installation) metrics(number int) string {
 	return body
 }
 
-// holds checks that all three nodes vote, and that the queue has the given number of messages.
+// holds checks that all three nodes are voters, and that the queue has the given number of messages.
 func (in *installation) holds(messages int) {
 	in.t.Helper()
 	if status := in.run("cluster status --wait 2m"); !strings.Contains(status, "3 of 3 voters") {

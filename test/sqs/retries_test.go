@@ -21,8 +21,8 @@ func newInvocationID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// attempt is one request of an SDK call that sends the body "same". The parameters in attempt.differs
-// override the request's default parameters.
+// attempt is one request of an SDK call that sends a message with the body "same". The "differs" field
+// holds parameters that override the request's defaults.
 type attempt struct {
 	header   string // the value of the amz-sdk-request header
 	differs  object

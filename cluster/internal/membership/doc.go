@@ -1,16 +1,15 @@
-// Package membership changes the members of a cluster. The [Joiner] brings a new node into a
-// cluster or bootstraps one. The leader's [Manager] admits, promotes, replaces and removes
-// members.
+// Package membership changes the members of a cluster. The [Joiner] brings a new node into a cluster or
+// bootstraps one. The leader's [Manager] admits, promotes, replaces and removes members.
 //
 // Invariants:
 //
-//   - A new node bootstraps a cluster only with exactly the expected nodes, and joins one only
-//     through its leader.
-//   - The leader makes one change at a time, and each change names the configuration on which it
-//     was decided.
-//   - A node votes only after it has recorded its membership, kept up with the log and fetched its
-//     payloads.
-//   - A member is removed only by an operator or by its replacement, and only if the remaining
+//   - A new node bootstraps a cluster only together with exactly the expected nodes. It joins an existing
+//     cluster only through that cluster's leader.
+//   - The leader makes one change at a time, and each change applies only to the Raft configuration on
+//     which it was decided.
+//   - A node becomes a voter only after it has recorded its membership, kept up with the log and fetched
+//     its payloads.
+//   - A member is removed only by an operator or because a new node replaces it, and only if the remaining
 //     healthy voters form a quorum.
 //
 // DESIGN.md gives the reasons.

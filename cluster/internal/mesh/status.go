@@ -17,7 +17,7 @@ type Status struct {
 	ClockMs int64
 	Full    bool                 `json:",omitempty"` // the sender's disk is too full for any write
 	Saving  bool                 `json:",omitempty"` // the sender is taking a snapshot
-	Settled bool                 `json:",omitempty"` // the sender has recorded its membership
+	Settled bool                 `json:",omitempty"` // the sender has recorded in its data directory that it is a member
 	Removed bool                 `json:",omitempty"` // set by the leader if the receiver is no longer a member
 	Hashes  []replica.HashSample `json:",omitempty"`
 
@@ -33,7 +33,7 @@ type Status struct {
 	LastFrame peer.FrameType `json:",omitempty"`       // the highest frame type that the sender supports
 	LogTimeMs int64          `json:",omitempty"`       // the sender's log time, or 0 if it is not trusted
 	Version   string         `json:",omitempty"`
-	API       string         `json:",omitempty"` // API and Gossip are listen addresses; an empty host means the peer port's host
+	API       string         `json:",omitempty"` // API and Gossip are listen addresses; if the host is empty, use the host of the sender's peer address
 	Gossip    string         `json:",omitempty"`
 	Note      string         `json:",omitempty"` // see Config.Note in package cluster
 }
@@ -65,7 +65,7 @@ type PayloadStatus struct {
 // and needs a snapshot with all payloads, but the leader cannot read one of them.
 type StrandedVoter struct {
 	Name        string
-	StopsWrites bool `json:",omitempty"` // whether the other voters are too few for a quorum
+	StopsWrites bool `json:",omitempty"` // whether writes stop, because the other voters are too few for a quorum
 }
 
 // String describes the problem and its remedy to an operator.

@@ -13,12 +13,12 @@ const (
 	maxKeptBuffer = maxBufferBytes
 )
 
-// frameWriter writes frames to a connection in order, and knows which of them are still entirely
+// frameWriter writes frames to a connection in order, and tracks which frames are still entirely
 // unwritten.
 //
-// Waking a goroutine costs more than a write. [frameWriter.put] therefore writes, in its caller's
-// goroutine, as much as the socket accepts without blocking. The goroutine that executes [frameWriter.run]
-// writes only the remaining bytes.
+// Waking a goroutine costs more than a write. [frameWriter.put] therefore writes directly from its
+// caller's goroutine, as much as the socket accepts without blocking. The goroutine that executes
+// [frameWriter.run] writes only the remaining bytes.
 type frameWriter struct {
 	conn net.Conn
 	raw  syscall.RawConn // nil if the connection has no non-blocking write

@@ -17,9 +17,9 @@ var (
 	errDisplaced = errors.New("the process that was dialed is no longer accepted as the member")
 )
 
-// streamLayer gives Raft its connections. Raft uses member ids as addresses, because it records a vote
-// under the candidate's address. With network addresses, a voter could vote for two nodes in one term if
-// an address moved from one node to the other.
+// streamLayer gives Raft its connections. The addresses that Raft sees are member ids instead of network
+// addresses, because Raft records a vote under the candidate's address. If a network address moved from
+// one node to another, a voter could otherwise vote for both nodes in one term.
 type streamLayer struct {
 	dialer     *Dialer
 	acceptor   *Acceptor
@@ -122,8 +122,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// Check the process again. A clone may have replaced it before this connection was tracked, in which case
-			// [Transport.Disconnect] missed the connection.
+			// Check again that the sending process is still accepted as this member. A clone may have replaced it
+			// before this connection was tracked, in which case [Transport.Disconnect] missed the connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// These errors reject a command before it enters any log. They are final, whereas a command that
-// got [fsm.ErrNoLeader] or a [VersionUndecided] is retried.
+// These errors reject a command before it enters any log. The node returns them to the caller without
+// retrying, whereas it retries a command that got [fsm.ErrNoLeader] or a [VersionUndecided].
 var (
 	ErrBusy        error = fsm.NotAppliedError("too many commands are waiting")
 	ErrDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")
@@ -22,9 +22,9 @@ var (
 	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
 )
 
-// VersionUndecided is an [fsm.BehindError] in the case that no member is known to run an older version.
-// The dispatcher retries the command, because a member may soon report its version, or the cluster may
-// soon adopt the version that the command needs.
+// VersionUndecided reports that a command needs a log version that the cluster has not adopted, although
+// no member is known to run an older version. The dispatcher retries the command, because a member may
+// soon report its version, or the cluster may soon adopt the needed version.
 type VersionUndecided struct{ *fsm.BehindError }
 
 // Unwrap returns the [fsm.BehindError].

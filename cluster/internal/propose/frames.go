@@ -11,9 +11,9 @@ import (
 
 // This file encodes forwarded commands and their results.
 
-// appendProposal encodes the commands that a follower forwards. A list of runs precedes the commands. A
-// run describes consecutive commands that belong to the same call: it holds their count and the call's
-// number.
+// appendProposal encodes the commands that a follower forwards to the leader. The commands are preceded by
+// a list of runs, which says which call each command belongs to. A run covers consecutive commands of the
+// same call, and consists of their count and the call's number.
 func appendProposal(dst []byte, items []*Item) []byte {
 	if dst == nil {
 		dst = peer.Buffer(encodedBytes(items))
@@ -34,8 +34,9 @@ func appendCommands(dst []byte, items []*Item) []byte {
 	return fsm.AppendCommandsFunc(dst, len(items), func(i int) *fsm.Command { return items[i].cmd })
 }
 
-// encodedBytes returns the buffer capacity that is usually enough to encode the items as an entry or a
-// frame. The estimate is tight, because stored messages may keep the entry's whole buffer in memory.
+// encodedBytes returns a buffer capacity that is usually enough to encode the items as an entry or a
+// frame. The estimate adds little slack, because a stored message can point into an entry's buffer and so
+// keep the whole buffer in memory.
 func encodedBytes(items []*Item) int {
 	size := 256
 	for _, i := range items {
@@ -74,8 +75,8 @@ func decodeProposal(b *fsm.Batch, data []byte) (runs []callRun, err error) {
 	return runs, err
 }
 
-// appendResults encodes the outcomes of consecutive commands of a frame. The argument first is the
-// position of the first of these commands in the frame. The encoding has all outcome codes, and then the
+// appendResults encodes the outcomes of consecutive commands of a frame. The "first" argument is the
+// position in the frame at which these commands start. The encoding lists all outcome codes, and then the
 // results of the commands that have no error.
 func appendResults(dst []byte, first int, outs []fsm.Outcome) []byte {
 	dst = binary.AppendUvarint(dst, uint64(first))

@@ -69,7 +69,8 @@ func TestSchedules(t *testing.T) {
 	}
 }
 
-// TestSeeds runs the first seed for each size of cluster.
+// TestSeeds runs one generated schedule for each size of cluster. It tries seeds in order until one yields
+// the next size.
 func TestSeeds(t *testing.T) {
 	for seed, voters := uint64(1), 1; voters <= maxMachines; seed++ {
 		if s := Generate(seed); s.Voters == voters {

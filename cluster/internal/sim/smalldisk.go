@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// A small disk is a real file system that fills up, so every kind of write can fail. The node's
-// limits are meant for real disks, so it is told that the disk is diskScale times as large.
+// A small disk is a real file system that fills up, so every kind of write can fail. The node's free-space
+// thresholds assume a disk of realistic size, so the simulator reports sizes that are diskScale times the
+// real ones.
 const (
 	smallDiskBytes = 2 << 20
 	largeDiskBytes = 1 << 30
@@ -20,8 +21,9 @@ func (s Schedule) NeedsMounts() bool {
 	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Verb == "small-disk" })
 }
 
-// shrinkDisk restarts a voter on a small disk, if the cluster has at least three voters and the voter's
-// data fits. The disk stays small until the end of the next check.
+// shrinkDisk restarts a voter on a small disk. It does so only if the cluster has at least three voters,
+// no membership change is in progress, no other disk is small, and the voter's data fits. The disk stays
+// small until the end of the next check.
 func shrinkDisk(m *machine, _ Step) {
 	r := m.run
 	if !r.mayMount || r.small != nil || m.role != voter || r.count(voter) < 3 || r.count(joining, replacing, leaving) > 0 {
@@ -45,7 +47,7 @@ func (m *machine) moveDir() {
 	}
 	r.must(copyDir(m.dir, from))
 	if r.small == m {
-		_ = resizeDisk(m.dir, smallDiskBytes) // If the copy is larger than the original was, the disk stays large.
+		_ = resizeDisk(m.dir, smallDiskBytes) // This fails if the copied data does not fit, and the disk then stays large.
 	}
 }
 

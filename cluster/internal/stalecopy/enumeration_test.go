@@ -35,9 +35,9 @@ var conditions = []condition{
 
 var maxStarts = flag.Int("starts", 0, "enumerate every scenario that starts at most this many processes, instead of the quick selection")
 
-// selected reports whether the test explores a scenario. Starting both an original and its clone
-// multiplies the number of states, so the quick run includes only the most revealing of those
-// scenarios.
+// selected reports whether the test explores a scenario. If maxStarts is set, it selects the scenarios
+// with at most that many starts. Otherwise it skips most scenarios that start both an original process and
+// its clone, because those have far more states.
 func selected(cs [3]condition, starts int) bool {
 	if *maxStarts > 0 {
 		return starts <= *maxStarts
@@ -50,7 +50,7 @@ func selected(cs [3]condition, starts int) bool {
 
 func home(m int) string { return members[m].Node() }
 
-// newWorld is the state before any of the starts.
+// newWorld returns the initial state of a scenario, before any stopped process has been started.
 func newWorld(cs [3]condition) world {
 	reached := func(m int, index uint64) uint64 {
 		if cs[m].lagging {
@@ -145,8 +145,8 @@ func (e *explorer) visit(w world) (orders float64) {
 	return orders
 }
 
-// safe checks the invariants of a state. It returns false in the two cases that the design documents as
-// limits:
+// safe fails the test if a state violates an invariant. It returns false, without failing the test, in the
+// two cases that the design documents as limits:
 //   - A quorum lacks acknowledged entries, and no node that has those entries could object.
 //   - Copies formed a quorum of their own while the originals were down.
 func (e *explorer) safe(w world) bool {
@@ -193,8 +193,8 @@ func (e *explorer) safe(w world) bool {
 	return safe
 }
 
-// checkEnd checks a final state, in which every process has started and nothing changes any
-// more. It then simulates an operator.
+// checkEnd checks a final state, in which every process has started and nothing changes any more. It then
+// checks what happens when an operator tries to repair that state.
 func (e *explorer) checkEnd(w world) {
 	intact := 0
 	for m := range members {
@@ -270,7 +270,7 @@ func TestEnumeration(t *testing.T) {
 				w := newWorld(cs)
 				starts := len(slices.DeleteFunc(slices.Clone(w.procs), func(p proc) bool { return p.phase != toStart }))
 				if cs[1].lagging && (cs[0].lagging || cs[2].lagging) || !selected(cs, starts) {
-					continue // With two members lagging, no quorum acknowledged the entries.
+					continue // Two members cannot both lag, because a quorum acknowledged the entries.
 				}
 				t.Run(cs[0].name+","+cs[1].name+","+cs[2].name, func(t *testing.T) {
 					e := explorer{t: t, orders: make(map[string]float64)}

@@ -28,9 +28,9 @@ func (c *Call) readTopic(name string) (topic, *wire.Error) {
 	return c.topicOf(&answer), nil
 }
 
-// changeTopic reads the call's topic and passes it to the function decide, which gets the zero value if
-// the topic does not exist. If decide returns a command, changeTopic proposes it. If another request has
-// changed the topic in the meantime, changeTopic starts over.
+// changeTopic reads the call's topic and passes it to the "decide" callback, which gets the zero value if
+// the topic does not exist. If the callback returns a command, changeTopic proposes it. If another request
+// has changed the topic in the meantime, changeTopic starts over.
 func (c *Call) changeTopic(decide func(t topic) (*fsm.Command, *wire.Error)) (fsm.Result, *wire.Error) {
 	for c.hasTime() {
 		t, err := c.readTopic(c.Topic)
@@ -123,9 +123,9 @@ func deleteTopic(c *Call) *wire.Error {
 // snsPage is the number of topics or subscriptions in one response.
 const snsPage = 100
 
-// eachTopic calls the function visit for each topic that has a valid SNS name, starting at the request's
-// NextToken. If visit reports that the page is full, eachTopic stops and returns a token for the next
-// page. The next page starts with the topic that did not fit.
+// eachTopic calls the "visit" callback for each topic that has a valid SNS name, starting at the request's
+// NextToken. If the callback reports that the page is full, eachTopic stops and returns a token for the
+// next page. The next page starts with the topic that did not fit.
 func (c *Call) eachTopic(visit func(*fsm.TopicStats) (full bool, err *wire.Error)) (nextToken string, err *wire.Error) {
 	query := fsm.Query{Kind: fsm.QueryTopics, Limit: snsPage + 1}
 	if query.After, err = c.pageStart(fsm.ValidTopicName); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// searchOps limits the length of a history. The search skips a history with more operations.
+	// searchOps is the maximum number of operations in a history. The search skips a longer history.
 	searchOps = 20_000
 	// searchTime is the timeout of the search.
 	searchTime = 20 * time.Second
@@ -18,9 +18,9 @@ const (
 	searchKeyOps = 60
 )
 
-// checkLinearizable searches for an order of each key's sends that explains all responses: the
-// first send appends a message, and every other send returns that message's id. The model has
-// no clock, so it checks only queues whose window outlasts the run and never changes.
+// checkLinearizable searches for an order of each key's sends that explains all responses: the first send
+// appends a message, and every other send returns that message's id. The model has no clock and cannot
+// expire keys, so it checks only queues whose deduplication window outlasts the run and never changes.
 func checkLinearizable(x *index, r *report) {
 	if !x.drained {
 		r.Note = "not searched: the run did not finish, so a send with an unknown outcome may have been stored unobserved"
@@ -74,7 +74,7 @@ var keyModel = porcupine.Model{
 			return held == a.id && held != "", held
 		}
 		if held == "" {
-			return true, a.id // The send appended the message, whose id was observed later.
+			return true, a.id // The response was lost, but the send appended the message. Its id was observed later.
 		}
 		return false, held
 	},

@@ -98,9 +98,8 @@ func (q *queue) steady() bool {
 	return len(q.deletes) == 0 && !slices.ContainsFunc(q.updates, func(o *history.Op) bool { return o.Settings != nil && o.Settings.RecvRateLimit != nil })
 }
 
-// emptyAfter is how long a message must be visible before an empty receive counts as a
-// violation. The delay is needed because a long poll that was woken for the message has
-// priority.
+// emptyAfter is how long a message must have been visible before an empty receive counts as a violation.
+// The delay is needed because a long poll that was woken for the message has priority over other receives.
 const emptyAfter = int64(5 * time.Second)
 
 // checkOrder verifies that receives return visible messages, oldest first.

@@ -24,9 +24,9 @@ type Attempt struct {
 
 type members = map[string]any
 
-// sqs makes one attempt of an SQS call in the JSON protocol. The parameter list has one operation for each
-// entry of the request. Each operation is recorded with the outcome of the whole request, unless the
-// function parse gives it a different outcome.
+// sqs makes one attempt of an SQS call in the JSON protocol. The "list" argument has one operation for
+// each entry of the request. Each operation is recorded with the outcome of the whole request, unless the
+// "parse" callback gives it a different outcome.
 func (c *Client) sqs(ctx context.Context, at Attempt, action string, body members, list []*history.Op, parse func([]byte) error) {
 	for _, o := range list {
 		o.Client, o.Node, o.Invocation, o.Attempt = at.Client, at.Node, at.Invocation, at.Number
@@ -112,7 +112,8 @@ type sqsResult struct {
 	Code, Message                   string
 }
 
-// sqsEach makes a single request for one entry, and a batch request for several.
+// sqsEach performs an action on the entries. It uses the plain action if there is one entry, and the batch
+// form of the action if there are several.
 func (c *Client) sqsEach(ctx context.Context, at Attempt, action string, entries []members, list []*history.Op, succeeded func(*history.Op, sqsResult) error) {
 	if len(entries) == 1 {
 		c.sqs(ctx, at, action, entries[0], list, func(body []byte) error {

@@ -111,16 +111,16 @@ func (c *conn) close() {
 	}
 }
 
-// call writes a request and reads its response. For a long poll, the parameter wait is added to the
-// timeout.
+// call writes a request and reads its response. The "wait" argument is the duration of a long poll, which
+// is added to the timeout.
 func (c *conn) call(request []byte, wait time.Duration) (response, error) {
 	if c.nc == nil {
 		if c.open() != nil {
 			return response{}, callError{notConnected}
 		}
 	}
-	// Canceling c.ctx interrupts a request by setting a deadline on the connection. SetDeadline could
-	// overwrite that deadline, so check c.ctx afterwards.
+	// Canceling c.ctx interrupts a request by setting a deadline on the connection. The SetDeadline call below
+	// would undo a cancellation that has already happened, so check c.ctx afterwards.
 	if err := c.nc.SetDeadline(time.Now().Add(c.timeout + wait)); err != nil || c.ctx.Err() != nil {
 		c.close()
 		return response{}, callError{lost}

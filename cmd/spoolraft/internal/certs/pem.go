@@ -47,7 +47,7 @@ func readPair(certificate, key string) (*tls.Certificate, error) {
 }
 
 // readAuthorities returns the CA certificates in a file. If some cannot be parsed, it returns the
-// remaining certificates, and describes the problem in the result unread.
+// remaining certificates, and describes the problem in its second result.
 func readAuthorities(path string) (found []*x509.Certificate, unread, err error) {
 	data, err := readPEM(path)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Config is the configuration of serve.
+// Config is the configuration of the serve command.
 type Config struct {
 	NodeID       string
 	Data         string
@@ -82,8 +82,8 @@ const (
 	flagConfig = "config"
 )
 
-// AddFlags adds the flags of serve. Each flag is also an environment variable and, except for
-// --config, a key in the configuration file.
+// AddFlags adds the flags of the serve command. Each flag can also be set by an environment variable and,
+// except for --config, by a key in the configuration file.
 func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.NodeID, "node-id", "", "permanent name of this node, unique in the cluster (required)")
 	f.StringVar(&c.Data, "data", "", "data `directory` for the Raft log and snapshots (required)")
@@ -154,7 +154,7 @@ func (l *logLevel) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// EnvName returns the environment variable that sets a flag of serve.
+// EnvName returns the environment variable that sets a flag of the serve command.
 func EnvName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
@@ -305,8 +305,8 @@ func validListen(address string) bool {
 	return err == nil
 }
 
-// checkExpect returns an error if --join is set without --expect. With the default of 1, a joining node
-// could bootstrap a second cluster on its own.
+// checkExpect validates --expect and applies its default of 1. It returns an error if --join is set
+// without --expect, because with the default, a joining node could bootstrap a second cluster on its own.
 func (c *Config) checkExpect() error {
 	switch {
 	case c.Expect == 0 && len(c.Join) == 0:

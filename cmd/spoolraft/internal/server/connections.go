@@ -11,7 +11,8 @@ const (
 )
 
 // Client connections may use a quarter of the memory budget. Each connection is estimated to cost as much
-// memory as a long poll, which is the most expensive kind of connection. A long poll costs more over TLS.
+// memory as one with a waiting long poll, which is the most expensive kind. Such a connection costs more
+// over TLS.
 const (
 	connectionsPart = 4
 	waitingBytes    = 20 << 10

@@ -16,7 +16,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// TestFileStatus changes the key files of three nodes, and follows the warnings and metrics.
+// TestFileStatus changes the key files of three nodes, and checks the warnings and metrics after each
+// change.
 func TestFileStatus(t *testing.T) {
 	dir := t.TempDir()
 	write := func(node, flag, text string) string {

@@ -44,9 +44,10 @@ func (q *declaration) kind() string {
 // returns the queues before the topics, because a topic may refer to a queue. It logs each file that it
 // skips.
 //
-// Earlier releases read only the first YAML document of files named *.yaml, so they did not notice
-// mistakes anywhere else. If hasData is true, readQueues logs such a mistake and skips the file, so that
-// the mistake cannot keep an upgraded node from starting.
+// Earlier releases read only files named *.yaml, and only their first YAML document. An upgraded node may
+// therefore find mistakes in other files or documents that it never noticed before. If hasData is true,
+// meaning that the node has run before, readQueues logs such a mistake and skips the file, so that the
+// node still starts.
 func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declaration, error) {
 	files, err := os.ReadDir(cmp.Or(directory, defaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {

@@ -89,8 +89,8 @@ type secrets struct {
 	sqs    *httpapi.SQSKeys // nil if API keys have no AWS credentials
 	files  []*secretFile
 
-	// fingerprints holds a short hash of the keys in use for each key file that must be the same on all nodes.
-	// It is indexed by the name of the file's flag.
+	// fingerprints holds a short hash of the loaded keys for each key file that must be the same on all nodes.
+	// The map's key is the name of the flag that specifies the file.
 	fingerprints map[string]string
 
 	lenient  bool     // whether the initial load accepts files that only earlier releases allowed; see [storage.MadeLenient]
@@ -103,7 +103,7 @@ type secretFile struct {
 	paths  []string
 	reload reloader
 	seen   digest // the digest of the contents that were read last
-	failed error  // why the last reload failed, in which case it must be retried
+	failed error  // the error of the last reload; if it is set, the reload must be retried
 }
 
 // reloader loads the current contents of its files. If it accepts the files in spite of a problem, it
@@ -196,7 +196,7 @@ func (g *gossipKeys) keys() [][]byte { return *g.now.Load() }
 func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 
 // masterKeyFile returns a reloader that parses the keys in the file at path and passes them to the
-// function replace.
+// "replace" callback.
 func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloader {
 	return func(bool) (warning string, err error) {
 		data, err := textfile.ReadASCII(path)

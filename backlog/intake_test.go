@@ -45,8 +45,8 @@ func colliding() (a, b string) {
 	}
 }
 
-// The intake copies payloads from the log for every kind of send. It never gives a message another
-// message's payload merely because the checksums are equal.
+// The intake copies payloads from the log for every kind of send. If two messages have different payloads
+// with equal checksums, the intake must not confuse them.
 func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	leader := leaderMachine(t)
 	have, start := leader.Image(), leader.NowMs()
@@ -159,8 +159,9 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// An image must never refer to only some of a file's live payloads. Reclaiming space with such an image
-// would free the live payloads that the image does not refer to.
+// A file's payloads are moved one run at a time, and an image must never be taken between those moves.
+// Such an image would refer to only some of the file's live payloads, so reclaiming space with it would
+// free the rest.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
@@ -182,7 +183,7 @@ func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	}
 	err := to.finish()
 	images.Wait()
-	if err != nil || min(placed[0], placed[1]) < fileBytes { // Both images must include the whole first file, which has at least fileBytes.
+	if err != nil || min(placed[0], placed[1]) < fileBytes { // Both images must include the whole first file, whose size is at least fileBytes.
 		t.Errorf("the images know of only %d bytes of the first file: %v", placed, err)
 	}
 }

@@ -19,13 +19,14 @@ type Step struct {
 
 // Waste is the disk space that payload files hold for messages that are gone.
 type Waste struct {
-	Unused int64 // bytes in files that have no live payload; the next snapshot frees them
+	Unused int64 // bytes in files that have no live payload; these files are deleted after the next snapshot
 	Sparse int64 // dead bytes in the files that compaction steps would select
 }
 
-// Compactor copies the live payloads out of sparse files, so that a few old messages do not keep many
-// consumed messages on disk. Only the next snapshot frees the original files, so the compactor works in
-// steps that fit into the free disk space. Only the Borrowed method is safe for concurrent use.
+// Compactor copies the live payloads out of files that are mostly dead, so that a few old messages do not
+// keep many consumed messages on disk. The original files are not freed until the next snapshot, so the
+// compactor works in steps that fit into the free disk space. Only the Borrowed method is safe for
+// concurrent use.
 type Compactor struct {
 	store    *Store
 	emptied  []string // the files whose payloads the last step copied; a path is dropped once its file is deleted
@@ -56,9 +57,11 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	return w
 }
 
-// Compact runs one step of compaction, beginning with the sparsest files. It does nothing while the
-// original files of the last step still exist. A backup or a transfer keeps those files on disk while it
-// reads them, so further steps could fill the disk. Payloads can be spilled concurrently.
+// Compact runs one step of compaction, beginning with the sparsest files. Payloads can be spilled
+// concurrently.
+//
+// Compact does nothing while the original files of the last step still exist. A backup or a transfer can
+// keep those files on disk for as long as it reads them, and further steps could fill the disk meanwhile.
 //
 // Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].
@@ -100,7 +103,7 @@ func (c *Compactor) waiting(live map[*file]int64) bool {
 	if len(c.emptied) == 0 {
 		return false
 	}
-	inUse := make(map[string]bool, len(live)) // Do not wait for a file that is still in use, as it is after a failed step.
+	inUse := make(map[string]bool, len(live)) // After a failed step, a file can still have live payloads. It will not be deleted, so do not wait for it.
 	for f := range live {
 		inUse[f.path] = true
 	}

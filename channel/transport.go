@@ -26,7 +26,7 @@ var ErrAccessDenied = errors.New("access was denied")
 type OpenStore func(ctx context.Context, url string) (RemoteStore, error)
 
 // Intake holds the settings and functions through which an ingress delivers records to a loaded channel.
-// Records pass the same guards as HTTP requests.
+// The channel applies the same guards to records as to HTTP requests.
 type Intake struct {
 	Channel   string
 	Node      string
@@ -45,8 +45,9 @@ type Intake struct {
 	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
-	// Mark is like Read, but is available for any channel. The ingress uses the result only to store its
-	// position, with [Reading.MoveTo]. If Mark is nil, Read is used instead.
+	// Mark is like Read, but also works for a channel without exactly-once reading. The ingress uses the
+	// returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil, the ingress uses
+	// Read instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// ClusterID and Rules return the cluster's ID and its adopted log version. They are optional.
 	ClusterID func() string
@@ -86,7 +87,7 @@ type Replayed struct {
 // Record describes a delivery that comes from a source of records instead of over HTTP.
 type Record struct {
 	Key    []byte    // nil if the record is not deduplicated
-	Owner  fsm.Owner // the owner of the claim, which is the same for every attempt of a record
+	Owner  fsm.Owner // identifies this record in the claim on its key; the same for every attempt
 	Offset int64     // the record's position in its source
 	Topic  string    // the topic that the source belongs to
 	Whole  []byte    // if not nil, steps receive this instead of the body
@@ -101,7 +102,7 @@ type Outcome uint8
 // These are the outcomes.
 const (
 	Settled        Outcome = 1 // the workflow succeeded
-	SettledBefore  Outcome = 2 // a repeat of a settled key; nothing ran
+	SettledBefore  Outcome = 2 // a delivery with the same key succeeded earlier, so the workflow did not run
 	InFlightOther  Outcome = 3 // another delivery holds the key and may still fail; retry
 	RefusedForNow  Outcome = 4 // a temporary problem that the delivery did not cause; retry
 	FailedDelivery Outcome = 5 // the workflow failed, or the channel rejects the delivery

@@ -28,7 +28,7 @@ type ChannelStatus struct {
 	Since    time.Time      `json:"since"`
 	Store    string         `json:"store"`    // the backend that stores the channel's keys; empty without deduplication
 	Claims   *ChannelClaims `json:"claims"`   // nil unless the channel's keys are in the replicated store
-	KafkaLag *int64         `json:"kafkaLag"` // records that the node has yet to commit; nil if the channel has no topic
+	KafkaLag *int64         `json:"kafkaLag"` // records whose offsets this node has not committed yet; nil if the channel has no topic
 	Kafka    *ChannelKafka  `json:"kafka"`    // nil if the channel has no topic
 
 	Warning string `json:"warning,omitempty"` // a risk that has caused no failure yet, such as a Redis that can evict keys
@@ -45,8 +45,8 @@ type ChannelKafka struct {
 	DeadLettersTotal        int64    `json:"deadLettersTotal"`
 	DeadLetterFailuresTotal int64    `json:"deadLetterFailuresTotal"` // failed attempts to write a dead letter to Kafka
 	RebalancesTotal         int64    `json:"rebalancesTotal"`
-	// LostUpdatesTotal counts the records that were skipped as duplicates because of their Kafka key,
-	// although their bodies differed.
+	// LostUpdatesTotal counts the records that were skipped as duplicates because an earlier record had the
+	// same Kafka key, although the two bodies differed.
 	LostUpdatesTotal    int64     `json:"lostUpdatesTotal"`
 	DeletedRecordsTotal int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
 	LastError           string    `json:"lastError"`           // empty if no error has occurred
@@ -124,8 +124,8 @@ func (c *Client) Connector(ctx context.Context, name string) (Configured, error)
 }
 
 // DeleteConnector deletes a connector. Channels that use it are quarantined until they are configured with
-// another connector. In a single-node cluster, channels with the allow policy instead keep their keys in
-// memory.
+// another connector. The exception is a single-node cluster, in which a channel with the "allow" policy
+// falls back to storing its keys in memory.
 func (c *Client) DeleteConnector(ctx context.Context, name string) error {
 	return c.unconfigure(ctx, connectors, name)
 }

@@ -78,7 +78,7 @@ func ExampleClient_SendBatch() {
 		{Key: "parcel-1", Payload: []byte("a lamp")},
 	})
 	if err != nil {
-		log.Fatal(err) // results shows which messages failed.
+		log.Fatal(err) // To see which messages failed, inspect results.
 	}
 	fmt.Println("the third is the first:", results[2].Duplicate && results[2].ID == results[0].ID)
 	// Output: the third is the first: true

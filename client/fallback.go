@@ -22,8 +22,8 @@ const (
 	legacyFor = 5 * time.Second
 )
 
-// withFallback returns a copy of k that has k as its fallback. The caller adds optional features to the
-// copy. If the cluster rejects those features, the client sends the fallback instead.
+// withFallback returns a copy of k to which the caller can add optional features. The copy retains the
+// original k as its fallback, which the client sends if the cluster rejects those features.
 func (k call) withFallback() call {
 	if k.fallback == nil {
 		k.fallback = new(k)
@@ -97,8 +97,8 @@ func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*respo
 	fallback.read = k.read
 	a, err := c.attempt(ctx, p, fallback)
 	if err != nil {
-		// The fallback failed too, so the first rejection may have been the caller's mistake. Do not mark the
-		// cluster as legacy.
+		// The fallback failed too, so the request itself may be invalid, rather than its optional features. Do not
+		// mark the cluster as legacy.
 		return nil, err
 	}
 	if !known {

@@ -27,7 +27,7 @@ type FaultRule struct {
 	Matched         uint64 `json:"matched,omitempty"`
 	Injected        uint64 `json:"injected,omitempty"`
 	HiddenSuccesses uint64 `json:"hiddenSuccesses,omitempty"`
-	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay that a sending client waited out
+	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay during which the client of a send neither disconnected nor retried
 }
 
 // FaultState is the state of fault injection on a server that was started with --faults.

@@ -33,7 +33,7 @@ type PastStats struct {
 	AckedTotal       []int64 `json:"ackedTotal"`
 	OldestAgeSeconds []int64 `json:"oldestAgeSeconds"`
 	NackedTotal      []int64 `json:"nackedTotal,omitempty"`
-	WaitingSeconds   []int64 `json:"waitingSeconds,omitempty"` // the wait of the longest-waiting deliverable message
+	WaitingSeconds   []int64 `json:"waitingSeconds,omitempty"` // how long the longest-waiting deliverable message has waited
 }
 
 // Period is how far back a [History] goes.

@@ -50,7 +50,7 @@ type SubscribeOptions struct {
 	Filter json.RawMessage `json:"filter,omitempty"`
 	// FilterOn says what the filter examines: "attributes", which is the default, or "payload".
 	FilterOn string `json:"filterOn,omitempty"`
-	// SNSEnvelope makes SQS consumers get each copy as an SNS notification.
+	// SNSEnvelope wraps each copy in an SNS notification when an SQS consumer receives it.
 	SNSEnvelope bool `json:"snsEnvelope,omitempty"`
 }
 
@@ -71,8 +71,8 @@ func (c *Client) subscriptionPath(topic, queue string) string {
 }
 
 // Publish stores a copy of a message in every subscribed queue whose filter matches. It stores either all
-// of these copies or none. It is retried like [Client.Send]. The topic, and not each queue, remembers the
-// deduplication key. The message cannot request a handle.
+// of these copies or none. It is retried like [Client.Send]. The deduplication key is stored in the topic
+// instead of in each queue. A publish cannot return a handle, so the message must not request one.
 func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
 	return c.send(ctx, c.topicPath(topic)+"/publish", m)
 }

@@ -49,8 +49,8 @@ func TestGossip(t *testing.T) {
 	makeQueue(t, nodes["b"], "q")
 	mustDo(t, nodes["c"], keyed("q", "k", ""))
 
-	// The node that the others joined restarts with other ports and no join address. It finds
-	// the others from the addresses that it has saved.
+	// Node a, through which the other nodes joined, restarts with new ports and no join address. It finds the
+	// other nodes at the addresses that it has saved.
 	old := nodes["a"].peerAddress()
 	if err := nodes["a"].Shutdown(within(t)); err != nil {
 		t.Fatal(err)

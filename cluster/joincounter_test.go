@@ -49,8 +49,8 @@ func (c *joinCounter) attempts() int {
 // awaitAttempts waits until the node has kept trying to join for at least the given period.
 func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
 	t.Helper()
-	// Wait for a few extra attempts. One whole attempt must follow the period, and the last counted
-	// attempt has only begun.
+	// Add three attempts as a margin. An attempt is counted as soon as it begins, and at least one complete
+	// attempt must follow the period.
 	want := c.attempts() + int(period/membership.BootstrapInterval) + 3
 	await.Until(t, "the node has tried to join again and again", func() bool { return c.attempts() >= want })
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // parallelTests is the minimum number of tests that run at a time. It may exceed the number of cores,
-// because these tests mostly wait. A test that needs seconds of CPU time under the race detector must
-// therefore not call t.Parallel, because it would starve the leaders in the other tests.
+// because these tests mostly wait. A test that needs seconds of CPU time under the race detector must not
+// call t.Parallel, because it would take CPU time from the Raft leaders of the other tests.
 const parallelTests = 4
 
 // TestMain fails if a test leaves a node's goroutine running.

@@ -33,9 +33,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Node is a member of a cluster, or a node that is about to become one. It connects the parts below
-// and routes requests to them. The parts know the Node only through the callbacks in their
-// configurations.
+// Node is a member of a cluster, or a node that is about to become one. It connects the components in its
+// fields and routes requests to them. A component has no reference to the Node, and uses only the
+// callbacks in its configuration.
 type Node struct {
 	cfg     Config
 	self    member.ID
@@ -146,7 +146,7 @@ func (n *Node) SpoolState(spool string) fsm.Code {
 	switch {
 	case err != nil:
 		return fsm.CodeNotInitialised
-	case a.Code == fsm.CodeQueueNotFound: // The query named no queue, so the spool itself is usable.
+	case a.Code == fsm.CodeQueueNotFound: // The query named no queue, so this code is expected. It shows that the spool itself is usable.
 		return fsm.CodeOK
 	}
 	return a.Code

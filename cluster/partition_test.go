@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A partitioned leader can confirm nothing, while the other nodes continue. After the partition
+// A partitioned leader can confirm no request, while the other nodes keep working. After the partition
 // heals, no message is lost or duplicated.
 func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()
@@ -52,9 +52,9 @@ func TestPartitionedLeader(t *testing.T) {
 	c.settled()
 }
 
-// The leader is deposed while keyed sends are in flight. Their outcome is unknown, no key stays
-// in flight, and retries store one message for each. A send that is reported as not applied is
-// in no log.
+// The leader is deposed while keyed sends are in flight, so their outcome is unknown. No key may remain
+// marked as in flight, and retrying must store exactly one message per key. A send that is reported as not
+// applied must not be in any log.
 func TestLeadershipLostInFlight(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

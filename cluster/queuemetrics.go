@@ -47,8 +47,8 @@ var (
 	}
 )
 
-// maxQueuesReported bounds the number of series in a cluster with many queues. Alerts use the
-// spool metrics, which cover every queue.
+// maxQueuesReported limits how many queues have their own metrics, which bounds the number of time series.
+// Alerts use the spool metrics, which cover every queue.
 const maxQueuesReported = 1000
 
 // queueSample is a queue at the moment of a scrape.

@@ -42,8 +42,8 @@ func TestGoldenJSON(t *testing.T) {
 	}
 }
 
-// jsonValues returns the golden lines for what the field types alone do not pin: the constants that a
-// receiving node acts on, and samples of the custom encodings.
+// jsonValues returns golden lines for values, which the field names and types do not cover. They are the
+// constants that a receiving node acts on, and samples of the custom encodings.
 func jsonValues(t *testing.T) (lines []goldenfile.Line) {
 	pin := func(name string, values ...any) {
 		text, err := json.Marshal(values)

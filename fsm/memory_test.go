@@ -145,8 +145,8 @@ func TestRepeatMemory(t *testing.T) {
 	}
 }
 
-// Footprint must not underestimate how much a command adds to the heap. Otherwise a node would measure its
-// heap too late.
+// Footprint must not underestimate how much a command adds to the heap. A node uses the estimate to decide
+// when to measure its heap again, so a low estimate would delay that measurement.
 func TestFootprintCoversTheHeap(t *testing.T) {
 	const n = 10_000
 	waiting := func(l *load) { l.fill(n, n) }

@@ -11,8 +11,9 @@ import (
 // pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut imitates a node that compacts and spills payloads. It first moves every nth spilled run to a new
-// place. It then spills the runs that are still in memory, but skips every nth of them.
+// moveOut imitates a node that compacts and spills payloads. It works on runs, which are groups of
+// consecutive payloads. It first moves every nth spilled run to a new place. It then spills the runs that
+// are still in memory, except for every nth run.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {
@@ -86,7 +87,7 @@ func TestPayloadSizes(t *testing.T) {
 		}
 	}
 	want(601, 0)
-	moveOut(r.m, 2) // The runs have 256, 256, 88 and 1 messages, in time order.
+	moveOut(r.m, 2) // This spills every second run of payloads. Oldest first, the runs have 256, 256, 88 and 1 messages.
 	want(257, 344)
 	for range 256 {
 		r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))

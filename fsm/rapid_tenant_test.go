@@ -80,8 +80,8 @@ func tenantListings() (queries []fsm.Query) {
 	return queries
 }
 
-// TestTenantsAreLikeTheModel starts on a version that must refuse tenants. After the upgrade, the messages
-// from that version must belong to the unnamed tenant.
+// TestTenantsAreLikeTheModel starts on a log version that must reject tenants, and then upgrades. Messages
+// that were sent before the upgrade must then belong to the unnamed tenant.
 func TestTenantsAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)
@@ -159,7 +159,8 @@ func (v view) grantable(x seenMessage) bool {
 	return x.State == fsm.StateVisible && len(v.predecessors(x)) == 0 && (limit == 0 || v.loads(x.queue)[x.content.envelope.Tenant()] < limit)
 }
 
-// auditTurns checks the new grants of a receive one by one.
+// auditTurns checks, one delivery at a time, that a receive obeyed the tenants' lease limit and served the
+// tenants in the right order.
 func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 	settings := v.queues[c.Queue].Settings
 	v.messages = maps.Clone(v.messages)

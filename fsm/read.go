@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// Read serves a query. It changes nothing and applies no expiries. A light query (see [Query.Light]) can
-// run on the live machine as of nowMs, concurrently with other readers. Other queries must use
-// [Image.Read] on an image from [Machine.ImageAt], which first applies the due expiries that affect the
-// query. Other expiries may remain overdue in the image.
+// Read serves a query. It changes nothing and applies no expiries.
+//
+// A light query (see [Query.Light]) can run on the live machine as of nowMs, concurrently with other
+// readers. For any other query, call [Machine.ImageAt] and then [Image.Read], which first applies the
+// overdue expiries that affect the query. Unrelated expiries may remain overdue in the image.
 func (m *Machine) Read(nowMs int64, q Query) Answer {
 	nowMs = max(nowMs, m.nowMs)
 	a := Answer{AppliedIndex: m.index}

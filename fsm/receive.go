@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// receiveWork limits how many overdue messages the receives of one batch process. Once the limit is
-// reached, the receives return no further messages, so that they do not stall all other commands. Before
-// [SparingSweeps], the limit applied to each receive.
+// receiveWork limits how many overdue messages the receives of one batch process, so that receives cannot
+// stall all other commands. Once the limit is reached, the batch's receives return no further messages.
+// Before [SparingSweeps], the limit applied to each receive separately.
 const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
@@ -39,9 +39,9 @@ func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 	return r
 }
 
-// grant leases at most count messages and appends the deliveries to the given slice, which must be empty.
-// If the machine already knows the command's receive key, grant appends that key's live leases instead. If
-// it appends nothing, the result says why.
+// grant leases at most count messages and appends the deliveries to the slice all, which must be empty. If
+// an earlier receive had the same receive key, grant instead appends the leases from that receive that are
+// still active. If grant appends nothing, the result says why.
 func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Delivery, Result) {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -179,8 +179,8 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	return d
 }
 
-// deliverable counts the visible group heads and the visible ungrouped messages. It ignores the lease
-// limit per tenant.
+// deliverable counts the visible messages that are first in their group or have no group. It ignores the
+// lease limit per tenant.
 func (q *queue) deliverable(nowMs int64) int {
 	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
 }
@@ -189,8 +189,8 @@ func (q *queue) deliverableUnnamed(nowMs int64) int {
 	return q.messages.visiblePlain(nowMs) + q.groups.ready.dueBy(nowMs)
 }
 
-// nextVisible returns the message that has been ready longest in a queue without named tenants. On the way it
-// applies overdue expiries in time order, and subtracts one from *work for each.
+// nextVisible returns the message that has been ready longest in a queue without named tenants. While it
+// searches, it applies overdue expiries in time order, and subtracts one from *work for each.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		if q.groups.len() > 0 { // Apply the overdue expiries first, because an expired group head may block the message that is next in line.
@@ -223,8 +223,9 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 }
 
 // allowance evaluates the queue's rate limit with the generic cell rate algorithm (GCRA), a token bucket
-// that needs no timer. q.rateMicros is the time at which the bucket is full again. nextMicros is the value
-// of q.rateMicros after a delivery at nowMs. waitMicros is the wait until a token is available.
+// that needs no timer. q.rateMicros is the time at which the bucket is full again. The result nextMicros
+// is the value that q.rateMicros must take after a delivery at nowMs. The result waitMicros is the wait
+// until a token is available.
 func (q *queue) allowance(nowMs int64) (nextMicros, waitMicros int64) {
 	limit := q.settings.RecvRateLimit
 	if limit.Burst == 0 {
@@ -255,7 +256,7 @@ type Prospect struct {
 	Queue    uint64 // the queue's number, or 0 if it does not exist
 
 	RetryAfterMs int64 // CodeRateLimited: the wait for the next token
-	Failures     bool  // CodeEmpty: a receive with [Command.NoFailedState] would change something
+	Failures     bool  // CodeEmpty: a receive with [Command.NoFailedState] would dead-letter or retry failed messages
 }
 
 // Receivable predicts what a receive would find at nowMs, without changing anything.
@@ -277,7 +278,7 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 	visible, firstMs := q.grantable(nowMs)
 	visible += q.leases.dueBy(nowMs)
 	if q.counted.expiresMs <= nowMs {
-		visible++ // A message has expired, which may unblock a group or a tenant. Only a receive can find out, so predict one more.
+		visible++ // An expired message may unblock a group or a tenant once it is removed. Only a receive can determine that, so assume one more visible message.
 	}
 	if visible > 0 {
 		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}

@@ -133,8 +133,8 @@ func (q *queue) unsubscribe(c *Command) Result {
 	return Result{}
 }
 
-// reviseFilters records that a filter has changed, so that the machine rejects routes that were computed
-// before the change.
+// reviseFilters records that a filter has changed. The machine then rejects any [Route] that was computed
+// from the earlier filters.
 func (t *topic) reviseFilters() {
 	t.filterRevision = 0
 	if t.hasFilters() {

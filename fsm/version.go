@@ -6,9 +6,9 @@ package fsm
 type Version uint8
 
 const (
-	// BaseVersion is the version of a cluster that has not adopted any version. Up to BaseVersion, each
-	// version equals the [Op] value of the last command that it added. A cluster can use those commands
-	// without adopting a version.
+	// BaseVersion is the version of a cluster that has not adopted any version. Versions up to BaseVersion are
+	// numbered after operations: each equals the highest [Op] that it supports. A cluster can use those
+	// operations without adopting a version.
 	BaseVersion = Version(OpDeleteSpool)
 
 	// LastVersion is the latest version that this program supports. The first change after a
@@ -27,18 +27,18 @@ const (
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
 	MessageTimes    Version = 26 // a delivery says when its message was created
 	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, keys from headers, secrets in steps, and signatures
-	SparingSweeps   Version = 26 // a command applies only as many expiries as it needs
+	SparingSweeps   Version = 26 // a command processes only as many overdue expiries as its result depends on
 	Marks           Version = 26 // a channel's position in a source is stored in the log
 	FailureCauses   Version = 26 // a failed message records when and why it failed
 	Jobs            Version = 26 // bulk jobs, message searches, and the origin of a moved message
 	TraceContexts   Version = 26 // a message carries its sender's trace context
-	KeysInFiles     Version = 26 // a revoked API key's document records that a node has the key in its file
+	KeysInFiles     Version = 26 // a revoked API key's document records whether the key is also in a node's key file
 	Histories       Version = 26 // nodes can request the history of queue stats from each other
 	Pauses          Version = 26 // a queue can be paused
 
 	// DeliveryOptions adds attributes, lease lengths, backoff, failure reasons, receive keys, repeatable
 	// settlements, dead-letter queues, ordered groups, queue metadata, purges, late acks and attempt numbers.
-	// It also lets a job select exactly the messages that a reader counted; see [Point].
+	// It also lets a job select exactly the messages that an earlier query counted; see [Point].
 	DeliveryOptions Version = 27
 	ChannelOptions  Version = 27 // forwarded headers, Idempotency-Key options, and leader epochs in Kafka positions
 	PayloadRepair   Version = 27 // a snapshot for a peer leaves out payloads, which the peer then fetches
@@ -47,8 +47,8 @@ const (
 	// the payloads from its own log when it installs a snapshot.
 	PayloadIdentity Version = 28
 
-	// ExpiryOptions adds [Settings.DeadLetterExpired]. In addition, when recovering a message restarts its
-	// retention, the retention of the later messages in its group restarts too.
+	// ExpiryOptions adds [Settings.DeadLetterExpired]. It also changes the recovery of a grouped message: if
+	// the recovery restarts the message's retention, it restarts that of the group's later messages too.
 	ExpiryOptions Version = 28
 
 	// LeasedSkips makes a redrive that selects all states count the leased messages in [Job.Skipped].
@@ -58,8 +58,8 @@ const (
 	// earlier version wakes all long polls at once.
 	RateLimitedWaits Version = 28
 
-	// ReplayEpochs adds leader epochs to the marks of Kafka replays. A node with an earlier version would move
-	// such a mark without updating its epoch.
+	// ReplayEpochs adds Kafka's leader epoch to the stored position (the mark) of a dead-letter replay. A node
+	// with an earlier version would advance such a mark without updating its epoch.
 	ReplayEpochs Version = 28
 
 	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also changes channels that forward a key header:
@@ -73,8 +73,8 @@ const (
 	// [Job.Blocked].
 	FirstOrigins Version = 28
 
-	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted], and extends
-	// [Command.Late] to renewals and to all earlier leases.
+	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted]. It also extends [Command.Late],
+	// which then applies to renewals and accepts any earlier lease of a message.
 	VisibilityTimeouts Version = 28
 
 	// Topics adds topics, their subscriptions, and publishing.

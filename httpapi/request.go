@@ -45,11 +45,11 @@ type request struct {
 	queue    string // from the path, or the target of an ack-and-send
 	topic    string // from the path, or the target of an ack-and-send
 	node     string // the name of a cluster node
-	document string // the name of a channel or a connector, or the id of a key or a job
+	document string // the name of a channel or a connector, or the id of an API key or a job
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // the options from the headers; a settlement uses only the delay, and a search only the key
+	send         input.Send // the send options from the headers; a settlement uses only their delay, and a search only their key
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none
@@ -87,8 +87,7 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 	return nil
 }
 
-// begin returns the state for a new request. The caller must pass it through
-// [request.runAndEnd].
+// begin returns the state for a new request. The caller must then call [request.runAndEnd] on it.
 func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *request {
 	c := s.requests.Get().(*request)
 	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
@@ -175,8 +174,8 @@ func (c *request) readSubject() *problem {
 	return problemOfCode(c.s.broker.SpoolState(c.spool), "")
 }
 
-// end recovers from a panic, counts and logs the request, and returns it to the pool. For a
-// parked request, it starts the goroutine that resumes it instead.
+// end recovers from a panic, records the request in the metrics and the log, and returns the request to
+// the pool. For a parked long poll, end instead starts the goroutine that resumes the poll.
 func (c *request) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
@@ -304,9 +303,9 @@ func targetOf(command *fsm.Command) string {
 	return command.Patch.To.DeadLetterQueue
 }
 
-// read runs a query. If the request allows a stale read, the query uses this node's local state. A read
-// that the Broker cannot serve always gets 503, because it has changed nothing. A client's disconnect
-// normally does not cancel a read, just as it does not cancel a command.
+// read runs a query. If the request allows a stale read, the query uses this node's local state. If the
+// Broker cannot serve the read, the response is always 503, because a read changes nothing and is safe to
+// retry. A client's disconnect cancels the read only if the query has a regular expression.
 func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	parent := context.Background()
 	if q.Match != "" {

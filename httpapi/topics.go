@@ -110,8 +110,8 @@ func updateTopic(c *request) *problem {
 	return c.respondWithTopic(result.Topic)
 }
 
-// respondWithTopic responds with the settings that a command reported, and with the topic's
-// current statistics and subscriptions.
+// respondWithTopic responds with the topic that a command has just changed. The settings come from info,
+// which is the command's result. The statistics and subscriptions come from a new read.
 func (c *request) respondWithTopic(info *fsm.TopicInfo) *problem {
 	topic, p := c.rereadTopic(info.Number)
 	if p != nil {
@@ -129,8 +129,8 @@ func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
 	case p == nil && answer.Topics[0].Number == number:
 		return answer.Topics[0], nil
 	case p != nil && p.status != http.StatusNotFound:
-		// The change was applied, so the usual response to a failed read would be wrong. That response says that
-		// nothing was changed.
+		// The command has already been applied. The usual error for a failed read says that nothing was changed,
+		// so report an unconfirmed outcome instead.
 		return fsm.TopicStats{}, problemUnconfirmed
 	default:
 		return fsm.TopicStats{}, nil

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// parkAfter is how long a long poll waits before it is parked. On a busy queue, most get a
-	// message sooner.
+	// parkAfter is how long a long poll waits before it is parked, which means moved to a goroutine that needs
+	// little memory. On a busy queue, most long polls get a message sooner.
 	parkAfter = 100 * time.Millisecond
 	// retryPause is how long a long poll waits before it retries a receive that was not
 	// applied, for example because the cluster has no leader or is overloaded.
@@ -36,7 +36,7 @@ type waiter struct {
 	woken  chan struct{}
 
 	mu        sync.Mutex
-	listening bool // whether the listen method is reading from conn; if so, the wake method must interrupt the read
+	listening bool // true while the listen method reads from conn; the wake method must then interrupt that read
 }
 
 var (
@@ -72,7 +72,7 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
-	if c.bodyMemory.Bytes() > 0 { // The client chooses how long the poll lasts, so the pool must be able to reclaim the body's memory.
+	if c.bodyMemory.Bytes() > 0 { // A client could hold the body's memory for a whole long poll, so allow the memory pool to interrupt the poll and reclaim it.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 	w.await(retryAfterMs)
@@ -123,9 +123,10 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await registers the waiter with the Broker, so that it is woken when a message is available. A leader
-// from before [fsm.RateLimitedWaits] does not wake a rate-limited waiter. If the cluster has not adopted
-// that version, a rate-limited waiter instead sleeps until the rate limit allows the next delivery.
+// await registers the waiter with the Broker, so that it is woken when a message is available. A
+// rate-limited waiter is not registered until the cluster has adopted [fsm.RateLimitedWaits], because an
+// older leader would not wake it. Such a waiter instead sleeps until the rate limit allows the next
+// delivery.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {

@@ -11,13 +11,13 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// withoutQuorum keeps a node out of its group.
+// withoutQuorum makes a node's quorum check fail, so that the node does not join its Kafka consumer group.
 func withoutQuorum(in *channel.Intake) {
 	in.Quorum = func(context.Context) error { return fsm.ErrNotApplied }
 }
 
-// In each case, the channel's position is offset 4, but the channel has not read any record yet. Kafka
-// then loses all records but one.
+// In each case, the channel reaches offset 4 without having read any record. Kafka then loses all records
+// except the first, and the channel must notice that truncation.
 func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 	t.Parallel()
 	locate := func(b *lossyBroker) {

@@ -29,7 +29,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 		case r.delivering.Err() != nil:
 			return false
 		case errors.Is(err, channel.ErrReplaced):
-			wait.pause(r.working, firstWait) // two nodes read the partition, and one is about to lose it
+			wait.pause(r.working, firstWait) // Another node has started to read this partition too. One of the two nodes is about to lose the partition.
 			return false
 		case outcome == channel.FailedDelivery:
 			if failures++; failures >= s.config.Attempts || permanent(err) {
@@ -41,7 +41,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 			reported = true
 		}
 		if when == 0 || outcome == channel.RefusedForNow && when >= firstWait {
-			when = lastWait // the time of recovery is unknown, so let the backoff grow to its maximum
+			when = lastWait // The end of the problem is unknown, so let the backoff grow to its maximum.
 		}
 		if !wait.pause(r.working, when) {
 			return false

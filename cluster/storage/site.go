@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// site is the location of a new data directory. The directory may already exist and be empty, for example
-// if it is a mounted volume. The data is then built inside the directory itself, because its parent may be
-// read-only.
+// site is the location of a new data directory. The data is built in a temporary directory and then moved
+// into place. If the data directory already exists and is empty, as a mounted volume does, the temporary
+// directory is inside it, because the parent may be read-only.
 type site struct {
 	dir      string
 	building string // the temporary directory whose content finally becomes dir
@@ -44,7 +44,8 @@ func siteBeside(dir string) (site, error) {
 	return s, s.clear()
 }
 
-// clear removes the leftovers of a killed command. It fails if a running command uses them.
+// clear removes the temporary directory that a killed command may have left behind. It fails if a running
+// command is using that directory.
 func (s site) clear() error {
 	if Exists(filepath.Join(s.building, lockFile)) {
 		lock, err := lockDir(s.building)
@@ -65,7 +66,7 @@ func (e notEmptyError) Error() string {
 // abandon removes the temporary directory.
 func (s site) abandon() { os.RemoveAll(s.building) }
 
-// settle moves the built data into place. After an error, none of it remains there.
+// settle moves the built data into the data directory. If it fails, it leaves none of the data there.
 func (s site) settle() error {
 	if filepath.Dir(s.building) == s.dir {
 		return s.moveUp()
@@ -80,8 +81,9 @@ func (s site) settle() error {
 	return err
 }
 
-// moveUp moves the built files into the parent directory. It moves the identity last, because
-// no node starts on a directory that has data but no identity.
+// moveUp moves the built files from the temporary directory into its parent, the data directory. It moves
+// the identity file last. A node refuses to start on data without an identity file, so it cannot use an
+// incomplete move.
 func (s site) moveUp() (err error) {
 	entries, err := os.ReadDir(s.building)
 	if err != nil {

@@ -34,8 +34,9 @@ func (s *checkedStable) Latest() []byte {
 	return binary.BigEndian.AppendUint32(note, crc32.Checksum(candidate, castagnoli))
 }
 
-// verify checks the store against its mark file, to detect a forgotten vote. Bolt falls back to its
-// previous state if the newest state is damaged, and a node that forgets a vote could vote twice.
+// verify detects a lost vote by comparing the store with the mark file, which holds a copy of the latest
+// vote. Bolt falls back to its previous state if the newest state is damaged, and a node that loses a vote
+// could vote twice.
 func (s *checkedStable) verify() error {
 	if s.Forgot(s.mark.Read(VoteBytes)) {
 		return DamagedError{s.path, "it does not hold the latest vote", nil}
@@ -73,7 +74,7 @@ func (s *checkedStable) Set(key, val []byte) error {
 		s.fault.hold(DiskError{s.path, true, err})
 	}
 	if string(key) == lastVoteTerm {
-		return nil // Skip the mark, because Raft sets the candidate next and that call updates it.
+		return nil // Raft sets the vote's candidate next, and that call writes the mark file.
 	}
 	if err := s.mark.write(s.Latest()); err != nil {
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})

@@ -162,7 +162,7 @@ func TestBackupsInADirectory(t *testing.T) {
 	if r := runCLI(t, env, "backup", dir); err != nil || r.code != 1 || !strings.Contains(r.stderr, "another backup is being written") {
 		t.Errorf("beside another backup: %v, %+v", err, r)
 	}
-	part.Close() // A killed command leaves such an unlocked file behind. Later backups replace it.
+	part.Close() // This leaves the partial file unlocked, as a killed backup would. The next backup replaces it.
 	for _, want := range []int{1, 2, 2} {
 		if r := runCLI(t, env, "backup", dir, "--keep", "2"); r.code != 0 || count() != want {
 			t.Fatalf("%d backups, want %d: %+v", count(), want, r)

@@ -59,7 +59,7 @@ type message struct {
 	visibleAtMs int64            // for StateVisible
 	keptFromMs  int64            // the start of retention
 	leaseEndMs  int64            // for StatePending; 0 if the lease never expires
-	leasedUnder fsm.Settings     // for StatePending: the settings that apply if the lease expires
+	leasedUnder fsm.Settings     // for StatePending: the queue's settings at the grant or last renewal, which apply if the lease expires
 	moves       uint32
 	retries     uint32
 	payload     string
@@ -197,8 +197,8 @@ func (m *Model) catchUpQueues() {
 }
 
 // spare handles the end of a message's retention in a queue that dead-letters expired messages. Instead of
-// deleting the message, it marks the message as failed, if it has not failed already. Each time the
-// retention period ends, the message gets a new period.
+// deleting the message, it marks the message as failed, if it has not failed already. It then extends the
+// retention by whole periods, so that the retention ends after the current log time.
 func (m *Model) spare(q *queue, msg *message) {
 	if msg.state != fsm.StateFailed {
 		m.fail(q, msg, m.expiresAtMs(q, msg), fsm.FailedByExpiry)

@@ -63,8 +63,8 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 }
 
 // clearFailed moves the failed messages to the dead-letter queue. If there is no dead-letter queue that
-// accepts messages, it instead retries the messages that failed because their lease expired. It returns an
-// id whose Queue field is the number of the queue in which messages became visible.
+// accepts messages, it instead retries the messages that failed because their lease expired. The result's
+// Queue field is the number of the queue in which messages became visible.
 func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
 	if m.canDeadLetter(q) {
 		return m.deadLetter(&fsm.Command{Queue: q.name, Count: 1_000}).ID
@@ -137,7 +137,8 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command) iter.Seq[*message] {
 	}
 }
 
-// deliverable lists the visible heads and ungrouped messages by ready time and number.
+// deliverable lists the visible messages that are first in their group or have no group. They are sorted
+// by the time at which they became ready, and then by number.
 func (m *Model) deliverable(q *queue) (ready []*message) {
 	for _, msg := range q.heads() {
 		if m.visible(msg) {

@@ -99,8 +99,8 @@ func socketOf(r *http.Request) *socket {
 	return s
 }
 
-// IsSpare reports whether a request came over one of the [SpareConnections]: no API key has
-// claimed its connection, and the node is beyond its limit.
+// IsSpare reports whether a request arrived on one of the [SpareConnections]. That is the case if the node
+// has more connections than its limit, and this connection has not been assigned to an API key.
 func IsSpare(r *http.Request) bool {
 	s := socketOf(r)
 	return s != nil && !s.claimed.Load() && s.clients.limit > 0 && s.clients.Connected() > int64(s.clients.limit)

@@ -22,8 +22,8 @@ import (
 	"testing"
 )
 
-// Tool is a program that tests need, or a permission that is exercised through a program. The
-// file tools.go lists all tools.
+// Tool is a program that tests need. It can also stand for a permission that tests use through a program,
+// such as mounting FUSE. The file tools.go lists all tools.
 type Tool struct {
 	Name   string // the program's usual name
 	Debian string // the Debian package to install when the test runs as root, if any

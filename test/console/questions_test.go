@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// The user finds the message order-1042, sees why it failed, recovers it, and empties the
-// queue. The test logs the effort that each task takes from the front page.
+// The user finds the message order-1042, sees why it failed, recovers it, and empties the queue. The test
+// logs how much effort each task takes, starting from the front page.
 func TestCommonOperatorTasks(t *testing.T) {
 	node, c, _ := startNode(t)
 	if _, err := c.CreateQueue(t.Context(), "orders", client.Settings{DedupWindowSeconds: new(3600), MaxRetries: new(0)}); err != nil {

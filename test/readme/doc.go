@@ -1,2 +1,2 @@
-// Package readme runs the README's examples and compares what they print.
+// Package readme runs the README's examples and checks their output against the README.
 package readme

@@ -96,7 +96,8 @@ func (q *queue) fill(tenant string, count int) {
 }
 
 // testOpenTofu applies, checks and destroys the OpenTofu configuration in clients/opentofu. That
-// configuration uses the AWS provider without any settings.
+// configuration leaves the AWS provider block empty, so the endpoint and credentials come from the
+// environment.
 func testOpenTofu(t *testing.T) {
 	s, _ := connect(t).inNewSpool("")
 	const packages = "opentofu=1.11.5 terraform-provider-aws=6.46.0"

@@ -25,8 +25,8 @@ type Controller struct{ cfg Config }
 // New returns a controller.
 func New(cfg Config) *Controller { return &Controller{cfg} }
 
-// Accept passes commands to the batcher or settles them itself. For example, it settles a receive that
-// would find nothing, because such a receive needs no log entry. Accept overwrites the slice.
+// Accept passes each command to the batcher, unless it can produce the result without a log entry. For
+// example, a receive that would find no message needs no log entry. Accept overwrites the items slice.
 func (a *Controller) Accept(items ...*propose.Item) {
 	a.weigh(items)
 	items = a.rejectIfFull(a.trimIfFull(a.cfg.Versions.Filter(items)))
@@ -62,8 +62,8 @@ func (a *Controller) weigh(items []*propose.Item) {
 }
 
 // copyBytes estimates the extra bytes that a publish stores because it copies its message to more than one
-// queue. It returns 0 for a duplicate. A client that repeats a partly accepted batch then makes progress,
-// because the stored messages take up less of the leader's queue.
+// queue. It returns 0 for a duplicate. When a client repeats a partly accepted batch, the duplicates
+// therefore use little of the leader's command queue, which leaves capacity for the remaining messages.
 func (a *Controller) copyBytes(c *fsm.Command, subscriptions int) (bytes int) {
 	if c.Op == fsm.OpSendInOrder {
 		for i := range c.Sends() {
@@ -101,8 +101,9 @@ func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
 }
 
-// settleEmptyReceive continues a receive that found nothing, after a leadership check whose result is in
-// the argument leads. It checks the queue again, and submits the receive if the queue now has work for it.
+// settleEmptyReceive completes a receive that found no message, once a leadership check has finished.
+// leads reports whether this node is still the leader. The method checks the queue again, and submits the
+// receive to the batcher if the receive now has work to do.
 func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 	p, _ := a.cfg.Replica.Receivable(i.Command().Spool, i.Command().Queue)
 	switch {
@@ -127,7 +128,7 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 		return items
 	}
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
-		if i.Command().Op == fsm.OpSendMany { // The dispatcher then offers the bundle's sends one by one.
+		if i.Command().Op == fsm.OpSendMany { // After this rejection, the dispatcher submits the bundle's sends individually.
 			i.Resolve(full.Refusal())
 			return true
 		}
@@ -152,9 +153,10 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// adds reports whether a command would grow the state. A deduplication key is first in flight and later in
-// the state. Checking the two places in that order ensures that the key is not missed while it moves. An
-// ack-and-send eventually frees capacity, so it counts as growth only when memory is critical.
+// adds reports whether a command would grow the state. A command whose deduplication key is already in
+// flight or stored would not. A key moves from the batcher to the state, so adds checks them in that order
+// and cannot miss a key that is moving. An ack-and-send eventually frees capacity, so it counts as growth
+// only when memory is critical.
 func (a *Controller) adds(c *fsm.Command) bool {
 	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
 }
@@ -179,10 +181,11 @@ func (a *Controller) ration(i *propose.Item) bool {
 	return count > 0
 }
 
-// trimIfFull reduces commands to what a full cluster can still accept. It removes the reason text from a
-// settlement, so that the settlement succeeds and frees capacity. It truncates an ordered send before the
-// first message that is not stored yet, so that the messages that an earlier attempt stored are still
-// reported as duplicates.
+// trimIfFull reduces commands to what a full cluster can still accept:
+//
+//   - It removes the reason text from a settlement, so that the settlement succeeds and frees capacity.
+//   - It truncates an ordered send before the first new message. The messages that an earlier attempt
+//     stored are then still reported as duplicates.
 func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {

@@ -61,9 +61,9 @@ type JoinerConfig struct {
 // Joiner brings a node with an empty data directory into a cluster. It bootstraps a new cluster with the
 // expected nodes, or joins an existing cluster.
 //
-// Joining takes two requests to the leader. Once the leader has accepted the first, the node adopts the
-// cluster's id and starts Raft with an empty log. Once the leader has accepted the second, it adds the
-// node and sends it the log.
+// Joining takes two requests to the leader. After the leader accepts the first request, the node adopts
+// the cluster's id and starts Raft with an empty log. After the leader accepts the second request, the
+// leader adds the node to the cluster and sends it the log.
 type Joiner struct {
 	cfg     JoinerConfig
 	waiting atomic.Pointer[string] // why the node is not a member yet, or nil
@@ -104,7 +104,7 @@ func (j *Joiner) findCluster() error {
 			j.report("the cluster is not formed yet: "+v.why, v.warn)
 		}
 		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
-			response := j.request(member.ClusterOf(v.initialMembers), false) // Check for a stale copy, in case the cluster already exists.
+			response := j.request(member.ClusterOf(v.initialMembers), false) // The cluster may already exist. If so, its members can report that this node's directory is a stale copy.
 			if response.Lapse == mesh.LapseNone {
 				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
@@ -191,8 +191,8 @@ func (j *Joiner) report(why string, warn bool) {
 }
 
 // request sends a join request to the discovered members in turn, and follows their redirects to the
-// leader. It returns as soon as the leader responds, or a member reports that this node's data directory
-// is a stale copy. Such a report takes precedence even if other members have accepted the node.
+// leader. It returns as soon as the leader responds, or as soon as a member reports that this node's data
+// directory is a stale copy. It returns such a report even if other members have accepted the node.
 func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
 	self := j.cfg.Announcement()
 	self.ClusterID, self.HasState = cluster, running

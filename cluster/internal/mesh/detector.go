@@ -19,8 +19,8 @@ const (
 	recordsFile         = "members.json"
 	recordsSaveInterval = 5 * time.Second
 
-	// copyWarningTime is how long the cluster's status keeps warning about a rejected process. The process
-	// itself soon exits, so an operator would miss a warning that ended with it.
+	// copyWarningTime is how long the cluster's status keeps warning about a process that was rejected as a
+	// copy. Such a process soon exits. If the warning ended at that moment, an operator would miss it.
 	copyWarningTime = 10 * time.Minute
 )
 
@@ -49,8 +49,8 @@ type recordsDocument struct {
 	Members map[member.ID]stalecopy.Record `json:"members"`
 }
 
-// newCopyDetector loads the records in dir. It treats a damaged file like a missing one. That cannot lock
-// out a healthy member, because a node without records rejects no process.
+// newCopyDetector loads the records in dir. It treats a damaged file like a missing one. Doing so cannot
+// exclude a healthy member, because a node without records rejects no process.
 func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Duration) *copyDetector {
 	d := &copyDetector{
 		path: filepath.Join(dir, recordsFile), self: self,
@@ -90,7 +90,7 @@ func (d *copyDetector) noteApplied(index uint64) uint64 {
 	return d.applied
 }
 
-// noteCaller keeps the address that a process gave when it connected.
+// noteCaller records the address that a process reported when it connected.
 func (d *copyDetector) noteCaller(p process, address string) {
 	record, _ := d.Record(p.id)
 	d.mu.Lock()

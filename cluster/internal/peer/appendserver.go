@@ -29,10 +29,10 @@ func (l appendListener) Accept() (net.Conn, error) {
 	return &unsortedConn{Conn: conn, inbox: l.inbox}, nil
 }
 
-// unsortedConn is an incoming Raft connection that may turn out to be an append stream, depending on its
-// first byte. Accept must not block until that byte arrives, so the check happens when the Raft library
-// first calls Read. For an append stream, that call of Read serves the whole stream. The library then sees
-// a connection that ended without a request.
+// unsortedConn is an incoming Raft connection whose type is not known yet. Its first byte shows whether it
+// is an append stream. Accept must not wait for that byte, so the check happens when the Raft library
+// first calls Read. For an append stream, that call of Read serves the whole stream. To the library, the
+// connection then appears to have ended without a request.
 type unsortedConn struct {
 	net.Conn
 	inbox  *inbox
@@ -59,7 +59,7 @@ type mergedAppend struct {
 	bytes    int
 	arrived  time.Time // when the last request arrived
 
-	notice *raft.AppendEntriesRequest // a commit notice that preceded the entries; it is delivered first, so it does not wait for their fsync
+	notice *raft.AppendEntriesRequest // a commit notice that preceded the entries; Raft gets it separately and first, so that the commit does not wait for the entries' fsync
 }
 
 // extend merges the next request into m, and reports whether it did. It merges only a request that

@@ -64,7 +64,8 @@ func TestFrames(t *testing.T) {
 	if _, err := ReadFrame(bytes.NewReader(head)); !errors.Is(err, ErrBadFrame) {
 		t.Errorf("a frame of 4 GiB: %v", err)
 	}
-	// A false length allocates no more than one chunk.
+	// A frame that claims a huge length must not make ReadFrame allocate more than one chunk before the data
+	// arrives.
 	binary.BigEndian.PutUint32(head, maxFrameBytes)
 	if n := testing.AllocsPerRun(1, func() {
 		if _, err := ReadFrame(bytes.NewReader(head)); !errors.Is(err, io.EOF) {
@@ -75,8 +76,8 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// A former leader's Raft responses describe its log. They must wait until the log is fsynced, so that they
-// remain true after a power failure. The node's own requests need not wait.
+// A former leader's responses to Raft requests describe its log. They must wait until the log is fsynced,
+// so that they remain true after a power failure. The requests that the node sends need not wait.
 func TestRaftResponsesWaitForTheFsync(t *testing.T) {
 	var happened []string
 	layer := &streamLayer{open: make(map[*raftConn]struct{}), awaitFsync: func() { happened = append(happened, "flushed") }}

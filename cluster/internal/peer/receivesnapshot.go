@@ -85,9 +85,9 @@ func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	}
 }
 
-// withoutCovered returns a request without the entries that this node's snapshot covers. Raft looks for a
-// request's previous entry only in the log, and not in the snapshot. It would therefore reject the
-// original request, although the previous entry is committed. The caller holds i.turn.
+// withoutCovered returns the request a without the entries that this node's snapshot covers. Raft looks up
+// a request's PrevLogEntry only in the log, and not in the snapshot. Raft would therefore reject the
+// original request, although that entry is committed. The caller must hold i.turn.
 //
 // A request that contradicts the snapshot is returned unchanged, so that Raft rejects it.
 func (i *inbox) withoutCovered(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {

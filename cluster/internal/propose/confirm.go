@@ -21,11 +21,12 @@ type ConfirmerConfig struct {
 }
 
 // Confirmer verifies that this node is still the leader by asking the voters for their term. A voter that
-// is still in the leader's term has not voted for a later leader. If a quorum responds with that term
-// after a read has arrived, no later leader had committed anything before the read.
+// is still in the leader's term has not voted for a later leader. So if a quorum reports that term after a
+// read has arrived, no later leader can have committed anything before the read.
 //
-// A follower may apply an entry and respond to its client before the leader does (see [Noticed]). The
-// check therefore also waits until this node has applied such entries. Its state is then current.
+// A follower may apply an entry and respond to its client before the leader has applied it (see
+// [Noticed]). The check therefore also waits until this node has applied such entries, so that its state
+// is current.
 //
 // One round of checks serves all requests that arrived before the round began.
 type Confirmer struct {

@@ -40,7 +40,7 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	if s.outdated() {
-		return ErrOutdated // Raft would otherwise treat this snapshot as the newest.
+		return ErrOutdated // Saving this outdated snapshot would make Raft treat it as the newest.
 	}
 	s.persisted(w.written, time.Since(start))
 	return nil

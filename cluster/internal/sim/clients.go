@@ -22,8 +22,8 @@ const (
 	retryPause   = 100 * time.Millisecond
 )
 
-// ensureQueues creates the queues. Even if they already exist, its commands add log entries that all nodes
-// must apply.
+// ensureQueues creates the queues. If they already exist, the commands still add log entries, which all
+// nodes must apply.
 func (r *run) ensureQueues() error {
 	c := &client{run: r}
 	for _, queue := range queues {
@@ -71,9 +71,9 @@ func startClients(r *run) *clients {
 	return all
 }
 
-// flood sends messages until a node that is down now can catch up only through a snapshot, or until ten
-// seconds have passed. The leader keeps at least 128 entries, and all entries since its second-newest
-// snapshot. flood therefore waits for more than 128 sends and for two compactions of the leader's log.
+// flood sends messages until a node that is currently down would need a snapshot to catch up, or until ten
+// seconds have passed. The leader's log retains at least 128 entries, and all entries since its
+// second-newest snapshot. So flood waits for more than 128 sends and for two compactions of that log.
 func (r *run) flood() {
 	var sends atomic.Int64
 	var done atomic.Bool
@@ -92,7 +92,7 @@ func (r *run) flood() {
 	}
 }
 
-// client sends each request to a random node, and gives all results to the ledger.
+// client sends each request to a random node, and records all results in the ledger.
 type client struct {
 	run  *run
 	dice *dice
@@ -209,7 +209,7 @@ func (c *client) receive(queue string, count int) []*lease {
 	return c.run.ledger.granted(out.Result, begun, time.Now())
 }
 
-// ackOnce returns the leases whose acks must be repeated.
+// ackOnce makes one attempt to ack the leases, and returns those whose acks must be retried.
 func (c *client) ackOnce(leases []*lease) (open []*lease) {
 	for i, out := range c.do(settlements(fsm.OpAck, leases)...) {
 		if out.Err != nil {

@@ -9,12 +9,12 @@ import (
 // plannedTime is the approximate total duration of the waits in a generated schedule.
 const plannedTime = 70 * time.Second
 
-// Generate returns the schedule of a seed.
+// Generate returns the schedule for a seed.
 //
-// A schedule consists of rounds that each end with a check. Up to three times in a round, it
-// waits for an event and then injects one or two faults, which last until the round ends. Each
-// seed uses only some kinds of events and faults, because a run with all of them would rarely
-// repeat one often enough to expose a bug ("swarm testing", Groce et al., 2012).
+// A schedule consists of rounds that each end with a check. Up to three times in a round, it waits for an
+// event and then injects one or two faults, which last until the round ends. Each seed uses only some
+// kinds of events and faults. A run that used all kinds would rarely repeat any one kind often enough to
+// expose a bug ("swarm testing", Groce et al., 2012).
 func Generate(seed uint64) Schedule {
 	d := newDice(seed, 0)
 	g := &generator{dice: d, eventSteps: someOf(d, eventSteps), faults: someOf(d, faults)}
@@ -29,8 +29,9 @@ func Generate(seed uint64) Schedule {
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
 		g.eventSteps, g.faults = append(g.eventSteps[:1], someOf(d, storageEventSteps)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
-	// Publishers and tenant workers run only without payload files, because damage steps protect only
-	// the last copies of the producers' messages.
+	// Run publishers and tenant workers only if there are no payload files to damage. The damage steps take
+	// care to leave one intact copy of each producer's message, but they do not track the messages of these
+	// clients.
 	if g.Spill == 0 {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
@@ -76,7 +77,7 @@ func (g *generator) write(format string, args ...any) {
 	}
 }
 
-// span returns a random duration that is below a randomly chosen one of the limits.
+// span picks one of the limits at random, and returns a random duration up to that limit.
 func (g *generator) span(limits ...time.Duration) time.Duration {
 	return time.Millisecond + g.upTo(oneOf(g.dice, limits...)).Truncate(time.Millisecond)
 }
@@ -145,14 +146,14 @@ var eventSteps = []func(*generator){
 		if !g.oneIn(3) {
 			g.write("await %s it 1s", g.pick("write", "fsync"))
 		}
-		if g.oneIn(3) { // The leader never gets the response, and repeats its request.
+		if g.oneIn(3) { // Reset the follower's connections, so that the leader misses the response and sends the snapshot again.
 			g.write("reset it")
 		}
 	},
 	func(g *generator) { // A deposed leader learns that its last entries were not committed.
 		g.write("await write leader 2s; isolate it; wait %v; heal; await truncate it 3s", 2*time.Second+g.span(3*time.Second))
 	},
-	func(g *generator) { // A node restarts with an unsynced write in its page cache, and the other nodes need that node for a quorum.
+	func(g *generator) { // A follower restarts before it has fsynced a write, which survives in the page cache. The leader then needs that follower for a quorum.
 		g.write("slow-disk all 4s; slow-disk leader 1ms; await write follower 2s; kill it; start it; await ack any 2s")
 	},
 	func(g *generator) { g.write("await compact any 5s"); g.planned += 3 * time.Second },
@@ -162,7 +163,7 @@ var eventSteps = []func(*generator){
 var faults = []func(*generator){
 	func(g *generator) { g.write("%s %s", g.pick("kill", "power"), g.victim()) },
 	func(g *generator) { g.write("%s it; start it", g.pick("kill", "power", "stop")) },
-	func(g *generator) { // The power fails everywhere, and the nodes that reconnect first must have all acknowledged messages.
+	func(g *generator) { // The power fails on all nodes, and some nodes stay isolated after the restart. The connected nodes must have all acknowledged messages.
 		g.write("isolate %s; power all; start all; wait %v", g.pick("leader", "leader", "it"), 2*time.Second+g.span(3*time.Second))
 	},
 	func(g *generator) { g.write("stop %s", g.victim()) },
@@ -188,8 +189,8 @@ var faults = []func(*generator){
 	},
 }
 
-// storageEventSteps is like eventSteps for runs with payload files. Each function leaves one node with
-// copies of payloads that the other nodes may then lose.
+// storageEventSteps is like eventSteps for runs with payload files. Each function adds steps that make
+// payloads hard to recover, for example by damaging some nodes' copies while a follower is behind.
 var storageEventSteps = []func(*generator){
 	func(g *generator) { // A follower returns and needs a snapshot, while its log has entries that it never applied.
 		g.write("kill follower; flood; flip others; %s others", g.pick("flip", "flip", "delete-file"))

@@ -17,8 +17,8 @@ import (
 // never goes back.
 const maxTimeError = 10 * time.Second
 
-// ledger records what the clients have seen, and checks each result against all earlier ones.
-// Its only knowledge of the nodes is which of them have a copy of a message (copies.go).
+// ledger records the results that the clients have received, and checks each result against all earlier
+// ones. The only thing that it tracks about the nodes is which nodes have a copy of a message (copies.go).
 type ledger struct {
 	violate func(broken rule, format string, args ...any)
 
@@ -26,16 +26,16 @@ type ledger struct {
 	messages []*message
 	byName   map[string]*message
 	byID     map[fsm.MessageID]*message
-	seen     counts // the minimum that every later read must report
+	seen     counts // the highest counts that clients have observed; no later read may report less
 	voters   int    // the minimum number of voters that the cluster can have now
 	acks     uint64 // the number of acks that clients know to have succeeded
 }
 
-// counts are the numbers of messages that were added to and acked in the first queue. Messages are
-// numbered from 1, so each message id is a lower bound for the field added.
+// counts holds how many messages were added to the first queue, and how many of them were acked. Messages
+// are numbered from 1, so a message numbered n proves that at least n were added.
 type counts struct{ added, acked uint64 }
 
-// message is sent by one client, which makes one attempt at a time.
+// message is a message of the workload. One client sends it, and makes one attempt at a time.
 type message struct {
 	name, payload string
 	keyed         bool
@@ -92,7 +92,8 @@ func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
 	m.acknowledged = true
 }
 
-// known returns the counts that any request that begins now must reflect.
+// known returns the highest counts that clients have observed so far. A request that begins now must
+// report at least these counts.
 func (l *ledger) known() counts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +111,7 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
 	case errors.Is(out.Err, fsm.ErrUnknown):
-		m.uncertain, m.good, m.logged = true, nil, nil // Forget the copies, because a logged entry may be a repeat that stores nothing.
+		m.uncertain, m.good, m.logged = true, nil, nil // Stop tracking the message's copies, because a log entry that contains it may be a retry that stores nothing.
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
 			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)

@@ -10,12 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Probe requests the report of the member's process that listens at an address, whichever process that is.
-// It may block. An empty address means that the guard knows no address.
+// Probe requests a report from the process that listens at address, which may be any process of the
+// member. It may block. address is empty if the guard knows no address for the member.
 type Probe func(address string) (r Report, reached bool)
 
-// Guard holds one node's view of the other members' processes, and their verdicts on the
-// node itself. It is safe for concurrent use.
+// Guard detects stale copies of members for one node. It tracks which process the node accepts as each
+// other member, and whether those processes accept the node. It is safe for concurrent use.
 type Guard struct {
 	grace time.Duration
 
@@ -38,9 +38,9 @@ type peer struct {
 	vouched bool    // Some process of this member has accepted this node.
 }
 
-// New returns a node's guard, initialized with the records that the node has saved. The node is
-// provisional if it restarted on existing data. grace is how long a provisional node waits for unreachable
-// voters.
+// New returns a node's guard, initialized with the records that the node has saved. A node that restarted
+// on existing data is [Provisional] until it knows a leader. grace is how long a provisional node waits
+// for unreachable voters.
 func New(records map[member.ID]Record, restarted bool, grace time.Duration, now time.Time) *Guard {
 	g := &Guard{
 		grace: grace, records: make(map[member.ID]Record), peers: make(map[member.ID]peer),
@@ -64,7 +64,8 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	verdict := g.judge(r, 0, probe)
 	switch verdict {
 	case Accept:
-		// Keep an address that a dial has confirmed, even if that happened during the probe.
+		// Prefer the address already stored for this process, because a dial may have confirmed it, even while the
+		// probe ran.
 		if g.accepts(r.Member, r.Start) {
 			address = cmp.Or(g.peers[r.Member].address, address)
 		}
@@ -77,9 +78,9 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	return verdict
 }
 
-// Response judges a process that this node dialed, and records reply, which is that process's verdict on
-// this node. If retire is true, this node must stop. Response calls probe in the same case as
-// [Guard.Request].
+// Response judges a process that this node dialed. reply is that process's verdict on this node, which
+// Response records. If retire is true, this node must stop. Response calls probe only if the process is
+// not already the accepted process of its member.
 func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time, probe Probe) (verdict Verdict, retire bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -114,15 +115,16 @@ func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	case slices.ContainsFunc(rivals, better):
 		return Wait
 	case reply.Objects() && g.standing == Established:
-		// The process rejects this established node. It must therefore belong to a cluster of copies in which
-		// another process acts as this node.
+		// The process rejects this node, although this node is established in the cluster. The process must
+		// therefore belong to a second cluster, started from copied directories, in which another process acts as
+		// this node.
 		return Wait
 	}
 	return Accept
 }
 
-// findRivals returns the other processes of r's member that answer at the accepted or the
-// recorded address. It releases the lock during the probes.
+// findRivals probes r's member at the address of its accepted process and at its recorded address. It
+// returns the reports of the processes other than r that respond. It releases g.mu during the probes.
 func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	for {
 		p := g.peers[r.Member]
@@ -144,9 +146,10 @@ func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	}
 }
 
-// caughtUp reports whether a stale process joined a working quorum while this node was down, and has
-// already received this node's objection. If this node kept rejecting such a process, it would only
-// exclude itself from the cluster.
+// caughtUp reports whether this node should stop rejecting a process that it had judged stale. That
+// requires the process to accept this node, to have a leader, to have caught up with its member's recorded
+// index, and to have received the verdict Stale. Such a process joined a working quorum while this node
+// was down, so by rejecting it this node would only exclude itself from the cluster.
 func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
@@ -181,8 +184,8 @@ func (g *Guard) choose(r Report, address string) {
 	g.records[r.Member] = Record{Start: r.latestStart(), Applied: applied, Memory: r.Memory, Address: address}
 }
 
-// Unreachable records that a member cannot be dialed. If the member's last verdict was Wait, this node
-// stops waiting for its final verdict.
+// Unreachable records that a member cannot be dialed. If the member's last verdict on this node was Wait,
+// this node stops waiting for the member's final verdict.
 func (g *Guard) Unreachable(id member.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -192,7 +195,8 @@ func (g *Guard) Unreachable(id member.ID) {
 	}
 }
 
-// Establish notes that this node knows a leader. It reports whether the standing changed.
+// Establish marks this node as [Established], because it knows a leader. It reports whether that changed
+// the node's standing.
 func (g *Guard) Establish() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -246,9 +250,8 @@ func (g *Guard) Accepted(id member.ID) (start int64, address string, ok bool) {
 	return p.start, p.address, p.chosen
 }
 
-// Addresses returns the addresses at which to look for a member, best first. The address from discovery
-// comes last, because a copy announces its address through discovery before any node has checked that
-// copy.
+// Addresses returns the addresses at which to dial a member, most trusted first. The address from
+// discovery comes last, because it may belong to a copy of the member that no node has checked yet.
 func (g *Guard) Addresses(id member.ID, discovered string) (addresses []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -60,8 +60,8 @@ const Clients = "clients"
 type Disked interface {
 	// HasDisks returns an error if the cluster was started without such disks.
 	HasDisks() error
-	// PowerLoss kills the nodes simultaneously and discards the writes that they have not
-	// fsynced. Each such write survives with probability keep.
+	// PowerLoss kills the nodes simultaneously. Each write that they have not fsynced survives with
+	// probability keep, and is otherwise discarded.
 	PowerLoss(nodes []string, keep float64, d dice.Dice) error
 	// HangSyncs blocks or unblocks fsync on the node's disk.
 	HangSyncs(node string, hung bool) error
@@ -82,8 +82,8 @@ type Clocked interface {
 	SetClock(node string, offset time.Duration) error
 }
 
-// Stored is a cluster that can modify a node's data directory. Each method kills the node and
-// does not restart it.
+// Stored is a cluster that can modify a node's data directory. Each method first kills the node, and does
+// not restart it.
 type Stored interface {
 	// FlipBit flips one bit in a file and returns a description of the bit's location. It chooses a file whose
 	// name, relative to the data directory, matches the pattern path.

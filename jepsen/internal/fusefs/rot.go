@@ -48,7 +48,8 @@ func (d *Disk) rot(path string, choose func(content []byte) []Flip) ([]Flip, err
 	flips := choose(d.scratch)
 	for _, f := range flips {
 		index := f.Offset / pageBytes
-		// The live and durable states share a clean page, so flipping a bit in such a page damages both states.
+		// If the page has no unsynced writes, it is shared with the durable copy of the file, so the flip damages
+		// that copy too.
 		if p := n.pages[index]; p != nil && p != zeroPage {
 			p[f.Offset%pageBytes] ^= 1 << f.Bit
 		}

@@ -35,7 +35,7 @@ func TestBenchRefuses(t *testing.T) {
 	}
 }
 
-// If the server is unreachable, the exit code says that nothing changed.
+// If the server is unreachable, bench exits with ExitFailed.
 func TestBenchWithoutAServer(t *testing.T) {
 	if got := runAlone("", []string{"bench", "send", "--nodes=" + parts.RefusingURL(t), "--key=k"}); got.code != ExitFailed {
 		t.Errorf("%+v", got)

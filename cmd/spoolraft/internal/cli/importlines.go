@@ -18,9 +18,9 @@ import (
 const (
 	// blockBytes is the size of one read. It equals the capacity of a pipe on Linux.
 	blockBytes = 64 << 10
-	// cutLineWait is how long the import waits for a signal before it sends a pipe's last line, if that line
-	// has no line ending. The line may be incomplete, because Ctrl-C also stops the program that writes to the
-	// pipe. The end of the input can then arrive before this process sees the signal.
+	// cutLineWait is how long the import waits for an interrupt signal before it sends a pipe's last line, if
+	// that line has no line ending. Ctrl-C also stops the program that writes to the pipe, which can truncate
+	// the last line. The end of the input can then arrive before this process receives the signal.
 	cutLineWait = 250 * time.Millisecond
 )
 
@@ -88,8 +88,8 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 			im.report.whitespace += min(1, len(line.Text))
 			continue
 		}
-		// Before the first message, look for an earlier import that used line numbers as keys. Skip this for a
-		// topic, because the releases that used such keys had no topics.
+		// Before the first message, check whether an earlier release already imported these lines, with line
+		// numbers as deduplication keys. Skip the check for a topic, because those releases had no topics.
 		if im.template.Key != "" && im.keyBy == "" && !im.to.isTopic && im.report.sent+len(entries) == 0 {
 			if err := im.adoptPositionKeys(ctx, line.Number); err != nil {
 				return nil, err

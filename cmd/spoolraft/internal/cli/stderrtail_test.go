@@ -8,7 +8,8 @@ import (
 )
 
 // The reader of the log stalls for much longer than stderrWait. The failure reason must still include the
-// end of standard error, unless the worker is in a hurry.
+// end of standard error, unless the callback of awaitEnd reports true. A worker's callback does that once
+// the job is canceled.
 func TestReasonOutlastsStalledLog(t *testing.T) {
 	for hurry, want := range map[bool]string{false: "start end", true: "start"} {
 		synctest.Test(t, func(t *testing.T) {

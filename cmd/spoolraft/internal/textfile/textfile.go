@@ -163,8 +163,8 @@ func decodeUTF16(data []byte, order binary.ByteOrder) (r rune, size int) {
 	return r, 4
 }
 
-// appendedUTF8 reports whether the rest of a UTF-16 file consists of UTF-8 lines. Without this check, such
-// lines would be decoded as East Asian characters and cause no error.
+// appendedUTF8 reports whether the rest of a UTF-16 file consists of lines that were appended in UTF-8.
+// Without this check, such lines would silently be decoded as East Asian characters.
 func appendedUTF8(rest []byte) bool {
 	return bytes.HasSuffix(rest, lineFeed) && bytes.IndexByte(rest, 0) < 0 && utf8.Valid(rest)
 }

@@ -96,8 +96,8 @@ func (k *Kind) Retried() bool {
 	return !k.SenderFault() || k.Code == RequestThrottled.Code || k.Code == throttling.Code
 }
 
-// retryAfterMs is the value of the X-Amz-Retry-After header. With this pause between them, an SDK's three
-// attempts span enough time for a leader election.
+// retryAfterMs is the value of the X-Amz-Retry-After header. An SDK makes three attempts, and this pause
+// between them gives the cluster enough time to elect a leader.
 const retryAfterMs = "1000"
 
 // Encode adds the error's response headers to header, and returns the response body. The caller must first

@@ -28,7 +28,7 @@ func ServiceNamed(name string) Service {
 // serviceOfVersion maps the parameter Version to a service. Any other value selects SQS.
 var serviceOfVersion = map[string]Service{"2010-03-31": SNS, "2011-06-15": STS}
 
-// For returns the protocol in which a service responds to a request of protocol p.
+// For returns the protocol in which the service s responds to a request that used the protocol p.
 func (p Protocol) For(s Service) Protocol {
 	if p == JSON {
 		return p

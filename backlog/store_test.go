@@ -12,7 +12,7 @@ import (
 
 const most = 16 << 20
 
-// stocked returns a machine with more than the given number of payload bytes in memory.
+// stocked returns a state machine that has more payload bytes in memory than the argument most.
 func stocked(t *testing.T, most uint64, payload string) *fsm.Machine {
 	t.Helper()
 	m := fsm.New()
@@ -43,8 +43,8 @@ func open(t *testing.T) *Store {
 	return s
 }
 
-// Relieve spills just enough that the next spill is not due at once. Payloads of every size
-// stay readable.
+// Relieve spills enough payloads to disk that another spill is not needed at once, but no more. Payloads
+// of every size stay readable.
 func TestRelieve(t *testing.T) {
 	for name, payload := range map[string]string{"small": strings.Repeat("small", 50), "large": strings.Repeat("large", fileBytes/4)} {
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +76,6 @@ func TestRelieve(t *testing.T) {
 	}
 }
 
-// Payloads stay in memory if the disk fails.
 func TestPayloadsStayInMemoryIfTheDiskFails(t *testing.T) {
 	m, s := stocked(t, most, strings.Repeat("x", 1000)), open(t)
 	before := m.PayloadSizes()

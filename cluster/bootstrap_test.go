@@ -23,7 +23,8 @@ func announced(id string, change func(*discovery.Peer)) discovery.Peer {
 	return p
 }
 
-// An initial member stops after it has decided to bootstrap, but before Raft starts.
+// An initial member stops after it has decided to bootstrap, but before Raft starts. After a restart, it
+// must finish the bootstrap.
 func TestBootstrapResumesAfterARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -80,8 +81,8 @@ func TestALateInitialMemberMayVote(t *testing.T) {
 	c.votersAre(initialMembers...)
 }
 
-// Node b returns with only its name and instance, as if from a copy made before the bootstrap.
-// It may have voted already, so it must not vote again.
+// Node b restarts with a data directory that contains only its name and instance id, like a copy made
+// before the bootstrap. It may have voted before it lost its state, so it must not vote again.
 func TestAnInitialMemberThatLostItsStateMayNotVote(t *testing.T) {
 	t.Parallel()
 	for _, away := range []string{"", "c"} {

@@ -21,7 +21,7 @@ import (
 type crashPoint struct {
 	ops  int   // the number of disk operations completed before the crash
 	lost []int // the operations that the power failure undid, in order
-	torn bool  // whether the first half of the only lost write reached the disk
+	torn bool  // whether the single write in the lost field is torn: only its first half reached the disk
 }
 
 func (c crashPoint) String() string {
@@ -131,9 +131,10 @@ const crashSegment = 4 << 10
 // survives checks that the directory of a crashed node still has the entries and the vote that the node
 // may have acknowledged. It then writes more entries and reopens the directory.
 //
-// held is the expected last index and vote is the expected vote. Both come from the mark files as they
-// were at the crash, with no write lost. A node updates those files after each fsync and before it
-// responds, so they cover everything that it has acknowledged.
+// The argument held is the lowest acceptable last index, and vote is the expected vote. The caller reads
+// both from the node's mark files as they were just before the crash. A node records its last index and
+// its vote in those files after each fsync and before it responds, so the files cover everything that the
+// node has acknowledged.
 func survives(dir string, held uint64, vote []byte) error {
 	cfg := alone(dir, "")
 	cfg.tuning.Segment = crashSegment
@@ -390,8 +391,8 @@ func TestCrashPointsOfARestore(t *testing.T) {
 	}
 }
 
-// saveAndCut takes a snapshot and truncates the log, keeping only two of the entries that the snapshot
-// covers.
+// saveAndCut takes a snapshot and truncates the log, keeping only the last two of the entries that the
+// snapshot covers.
 func saveAndCut(t *testing.T, n *Node) {
 	t.Helper()
 	r := n.raft.Instance()

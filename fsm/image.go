@@ -12,13 +12,14 @@ type Image struct {
 	dueMs int64 // queries read the image as of this time; if 0, they apply no expiries
 }
 
-// imageEpoch is an epoch that no machine has. An image therefore copies any shared data before it changes it.
+// imageEpoch is the copy-on-write epoch of every image. No live machine reaches this epoch, so an image
+// treats all data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not
 // apply overdue expiries, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // From now on, the machine forks anything that the image holds before changing it.
+	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()

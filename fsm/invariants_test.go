@@ -24,7 +24,7 @@ type auditor struct {
 	view    view
 
 	notBefore map[fsm.MessageID]int64       // the earliest time of the next delivery
-	backoff   map[fsm.MessageID]fsm.Backoff // the backoff that the message's lease captured
+	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
 	grants    map[queueKey]auditedGrant
 	receipts  map[fsm.Command]auditedReceipt
 	counts    []view // the views that operators saw before they opened jobs
@@ -52,7 +52,7 @@ type view struct {
 	queues   map[string]fsm.QueueStats
 	totals   fsm.Totals
 	messages map[fsm.MessageID]seenMessage
-	running  map[string]fsm.Job // by queue: the job that the next OpWork continues
+	running  map[string]fsm.Job // for each queue, the job that the next OpWork command continues
 }
 
 type seenMessage struct {
@@ -243,9 +243,9 @@ func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	}
 }
 
-// auditClearing checks a receive with NoFailedState. Such a receive must first dead-letter or retry as
-// many failed messages as it can. auditClearing returns the view after that step, before any message was
-// leased.
+// auditClearing checks a receive that has NoFailedState set. Before such a receive leases anything, it
+// must dead-letter or retry as many failed messages as it can. auditClearing returns the view as it was
+// between those two steps.
 func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
 	settings, cleared := before.queues[c.Queue].Settings, before
 	cleared.messages = maps.Clone(before.messages)
@@ -378,8 +378,8 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	job := before.running[c.Queue]
 	count := a.jobs[[2]string{c.Queue, job.ID}]
 	for id, x := range before.messages {
-		// Skip the messages that the job did not change. Also skip the messages that had expired by the reader's
-		// clock, because the reader could not count them.
+		// Skip the messages that the job did not change. Also skip the messages that had already expired when the
+		// operator counted the queue's messages, because the count could not include them.
 		if now, stored := after.messages[id]; stored && now.Moves == x.Moves || x.ExpiresAtMs <= count.atMs {
 			continue
 		}
@@ -399,7 +399,7 @@ func (a *auditor) auditProspects() {
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {
-		return // An expiry is overdue, so the leader would propose an entry before it uses a prediction.
+		return // An expiry is overdue. The leader would propose an entry to apply it before relying on a prediction.
 	}
 	for name, q := range a.view.queues {
 		code := m.Receivable(fsm.DefaultSpool, name, m.NowMs()).Code
@@ -484,7 +484,7 @@ func audit(t *rapid.T, tenants bool) {
 			a.step(a.view.atMs, a.command())
 		case "time":
 			a.step(clock(t, a.author.preview, a.view.atMs))
-		case "count": // a reader's clock can be ahead of log time
+		case "count": // an operator counts the messages, with a clock that can be ahead of log time
 			a.counts = append(a.counts, a.look(a.view.atMs+oneOf[int64](t, "ahead", 0, 0, 2_000, 6_000)))
 		case "job":
 			a.countAndDiscard()

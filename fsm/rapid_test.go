@@ -19,8 +19,8 @@ import (
 // everything observable. -rapid.checks=N and -rapid.steps=N make them run longer, and
 // -rapid.seed=N repeats a run.
 
-// noSweep is a sweep limit that turns the sweep off. Each command of a batch raises the limit, so noSweep
-// must be far below zero.
+// noSweep is a sweep limit that turns off the sweep, which normally applies some due expiries with each
+// batch. The machine adds to the limit for each command in a batch, so noSweep must be far below zero.
 const noSweep = -1 << 30
 
 // subject is a machine under test. It keeps its sweep limit when it is restored.
@@ -28,8 +28,8 @@ type subject struct {
 	name       string
 	m          *fsm.Machine
 	sweepLimit int  // 0 for the default
-	quiet      bool // take no images
-	wired      bool // encode and decode all commands and results
+	quiet      bool // if set, the test takes no images of the machine
+	wired      bool // if set, all commands and results are encoded and decoded
 	lean       int  // if positive, spill payloads after each batch; see moveOut
 }
 
@@ -338,7 +338,7 @@ func (r *trial) bulk(t *rapid.T) {
 		}
 		first, stride := rapid.IntRange(0, 599).Draw(t, "first"), oneOf(t, "stride", 1, 1, 7)
 		groups := 0 // how many groups the sends are spread over
-		traced := 0 // If not 0, one in this many sends has a trace context. That needs an adopted version.
+		traced := 0 // If not 0, one in this many sends has a trace context, which requires that the machine adopts a newer version.
 		if oneOf(t, "adopt", false, false, true) {
 			b.Commands = append(b.Commands, fsm.AdoptRules(fsm.LastVersion, false))
 			traced = oneOf(t, "traced", 0, 1, 2)

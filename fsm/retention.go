@@ -19,9 +19,9 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept prepares a message's new state x for storing. If x has no start of retention, kept copies it from
-// the previous state. Before [FailureCauses], it also clears the time and cause of a failure, because
-// those rules did not record them.
+// kept returns x, the new state of a message, in the form in which it is stored. If x has no start of
+// retention, kept copies it from was, the previous state. Under rules older than [FailureCauses], it also
+// clears the time and cause of a failure, because those rules did not record them.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -32,8 +32,9 @@ func (q *queue) kept(was, x message) message {
 	return x
 }
 
-// restarted takes a message that has just returned to the queue. If restart is set, it returns the message
-// with its retention counting from when it is visible again. Otherwise it returns x unchanged.
+// restarted restarts the retention of x, a message that has just returned to the queue, so that it counts
+// from when x is visible again. It returns x unchanged if restart is false or the rules are older than
+// [VisibleFirst].
 func (q *queue) restarted(x message, restart bool) message {
 	if restart && q.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs
@@ -42,8 +43,9 @@ func (q *queue) restarted(x message, restart bool) message {
 }
 
 // restartSuccessors restarts the retention of the messages that follow the given message in its group, so
-// that their retention counts from fromMs at the earliest. If j is not nil, the restarts stop after the
-// next message that the job will recover itself, so that the job visits each message only once.
+// that their retention counts from fromMs at the earliest. If the job j is not nil, restartSuccessors
+// stops after the next message that j will recover. The job restarts the later messages when it gets
+// there, and so visits each message only once.
 func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
 	if group == nil || q.rules < ExpiryOptions {
 		return
@@ -128,9 +130,10 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 // they cover every message whose retention starts after its creation.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
 
-// firstKeptFromCreation returns the first message whose retention starts at its creation. All untouched
-// messages qualify. The search resumes at q.soonest, so it skips each delayed message only once. That is
-// safe because the start of a message's retention never moves back.
+// firstKeptFromCreation returns the first message whose retention starts at its creation. This is true of
+// every "untouched" message, which was sent without a delay and has not changed since. Among the other
+// messages, the search resumes at q.soonest, so it skips each delayed message only once. Resuming is safe
+// because the start of a message's retention never moves back.
 func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 	number, x, ok = q.messages.minUntouched()
 	q.messages.others.ascend(q.soonest, func(n uint64, y message) bool {

@@ -70,7 +70,7 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 		return Token{}, ErrInvalidToken
 	}
 	var buf [maxTokenBytes + 2]byte
-	b, err := tokenEncoding.AppendDecode(buf[:0], []byte(text)) // The decoder ignores newlines, so the decoded length is checked too.
+	b, err := tokenEncoding.AppendDecode(buf[:0], []byte(text)) // The decoder ignores newlines, so the length check below rejects text that contains them.
 	if err != nil || len(text) != tokenEncoding.EncodedLen(len(b)) || len(b) <= tokenMACBytes || b[0] != byte(sort) {
 		return Token{}, ErrInvalidToken
 	}

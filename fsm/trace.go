@@ -6,8 +6,8 @@ import (
 )
 
 // TraceContext identifies the span that sent a message, as defined by W3C Trace Context. The zero value
-// means no trace context. The machine only stores the value. It is stored in front of the payload, so it
-// costs no memory in a message that has none.
+// means no trace context. The state machine does not interpret the value. It stores the value as a prefix
+// of the payload, so a message without a trace context needs no extra memory.
 type TraceContext struct {
 	binary string // the trace id, the span id and the flags, traceBytes in total
 }

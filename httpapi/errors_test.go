@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestProblemsOfResults checks the response to every result code and every proposal error, each
-// with a request that can get it.
+// TestProblemsOfResults checks the response to every result code and every proposal error. Each case uses
+// a request that can really produce that code or error.
 func TestProblemsOfResults(t *testing.T) {
 	lease, handle := []string{headerLease, sealed(fsm.Lease)}, []string{headerHandle, sealed(fsm.Handle)}
 	send := func(h ...string) func(*Server) (string, string, []string) {

@@ -86,8 +86,8 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 	return m, nil
 }
 
-// add creates an operation's important series with the value 0. Prometheus cannot detect the
-// first increase of a series that did not exist before.
+// add creates an operation's important series with the value 0. Without the initial 0, Prometheus could
+// not detect the first increase of a series.
 func (m *requestMetrics) add(op *operation) {
 	if op.method != "" && op.method != http.MethodGet {
 		m.requests.WithLabelValues(op.name, problemUnconfirmed.label())

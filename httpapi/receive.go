@@ -83,8 +83,9 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	conn := plain.Of(c.r)
 	closed := c.clientGone()
 	switch {
-	// An empty response is skipped for a receive with a receive key, because a 204 would wrongly say that the
-	// key is still unused.
+	// If the client seems to be gone and there is no plain.Conn to check for a reset, respond as if there were
+	// no message. A receive with a receive key is the exception, because a 204 would wrongly say that the key
+	// is still unused.
 	case closed && conn == nil && !c.hasReceiveKey():
 		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
@@ -176,9 +177,9 @@ func (c *request) releaseLeases(r *fsm.Result) {
 	_ = c.doAll(releases)
 }
 
-// clientGone reports whether the client has closed its connection. On a [plain.Conn], closing only the
-// sending side counts too. A shutdown also cancels the request's context, but that does not count,
-// because the client is still waiting for a response.
+// clientGone reports whether the client has closed its connection. On a [plain.Conn], it also reports true
+// if the client has closed only its sending side. It reports false if a shutdown canceled the request's
+// context, because the client is then still waiting for a response.
 func (c *request) clientGone() bool {
 	if conn := plain.Of(c.r); conn != nil {
 		return conn.IsGone()

@@ -191,8 +191,8 @@ func TestSNSValidation(t *testing.T) {
 	}
 }
 
-// Released nodes ignore the Version parameter, so existing SQS clients may send any value. Their requests
-// must keep working even if the value is the version of SNS or STS.
+// Earlier releases ignore the Version parameter, so existing SQS clients may send any value. Their
+// requests must keep working even if the value is the API version of SNS or STS.
 func TestSQSActionsAcceptTheVersionOfAnotherService(t *testing.T) {
 	r := newSQSRig(t)
 	for i, version := range []string{"2010-03-31", "2011-06-15"} {
@@ -268,7 +268,7 @@ func TestSNSRetriesMustHaveTheSameContent(t *testing.T) {
 func TestSNSNeedsAdminOnlyToChangeSomething(t *testing.T) {
 	r, subscription := newSNSRig(t, withKeys(t))
 	const denied = "403 AuthorizationError"
-	for form, want := range map[string][3]string{ // These are the outcomes with the scopes read, send and receive.
+	for form, want := range map[string][3]string{ // Each value lists the outcomes for a key with the read, send and receive scope, in that order.
 		"CreateTopic&Name=t":                          {denied, "", ""},
 		"CreateTopic&Name=new":                        {denied, denied, denied},
 		"Subscribe" + toTopic + sqsEndpoint + "q":     {denied, denied, ""},
@@ -301,8 +301,8 @@ func TestSNSListingsHavePagesOfAHundred(t *testing.T) {
 	}
 }
 
-// Released nodes accept a MessageGroupId for a standard queue, so a send with that parameter must succeed
-// at every step of an upgrade.
+// Earlier releases accept a MessageGroupId for a standard queue, so a send with that parameter must
+// succeed at every step of an upgrade.
 func TestSQSGroupBecomesTheTenantOnceTheClusterIsUpgraded(t *testing.T) {
 	r := newSQSRigAt(t, fsm.Tenants-1)
 	r.wantSNS("503 ServiceUnavailable", "CreateTopic&Name=t")

@@ -56,8 +56,8 @@ func problemTopicNotFound(topic string) *problem {
 		message: "The topic " + topic + " does not exist in this spool, so nothing was changed. Create it first, or check its name."}
 }
 
-// problemPublishOverQuota is [problemSpoolFull] with advice for a publisher, who may not know
-// the queue that fills the spool.
+// problemPublishOverQuota is like [problemSpoolFull], but adds advice, because a publisher may not know
+// which queue fills the spool.
 func problemPublishOverQuota(quota fsm.CapKind, limit uint64) *problem {
 	p := problemSpoolFull(quota, limit)
 	advice := "Look for a subscriber with a backlog, and consume its messages, shorten its retention or raise the quota"

@@ -144,8 +144,9 @@ func (t *stepTransport) check(address string) error {
 	return err
 }
 
-// lenient reports whether the node only logs a warning, instead of rejecting, when a channel violates a
-// rule that was added after the first release.
+// lenient reports whether the node only logs a warning when a channel violates a security rule, instead of
+// rejecting the configuration or request. A node is lenient in development, and in a cluster that was
+// created by the first release, which did not have these rules.
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
 // Check rejects a configuration that contains a literal secret. It is called before the

@@ -16,7 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// laterTimeout bounds how long a stopping node retries pending settlements and releases.
+// laterTimeout limits how long a stopping node keeps retrying the requests that settle or release its
+// claims on deduplication keys.
 const laterTimeout = 2 * time.Second
 
 // Node is the part of a cluster member that channels need.
@@ -71,14 +72,14 @@ type Host struct {
 
 	ownCall sync.Once // ensures that a channel's call to its own cluster is logged only once
 
-	wake   chan struct{} // signals that the state of a link has changed
+	wake   chan struct{} // signals that the state of a connection to a key store has changed
 	stop   chan struct{}
 	loop   sync.WaitGroup
 	ending sync.WaitGroup  // tracks ingresses and connections until they have stopped
 	ctx    context.Context // canceling it cancels every delivery
 	cancel context.CancelFunc
 
-	later     sync.WaitGroup // tracks background work that remains after responses
+	later     sync.WaitGroup // tracks background work that continues after a delivery's response
 	laterCtx  context.Context
 	stopLater context.CancelFunc
 }

@@ -17,7 +17,7 @@ type plan struct {
 	version uint64      // the version of the channel's document
 	conn    *connection // nil if the channel needs no store, or its store is not available
 	problem problem     // why the channel cannot be loaded as configured; zero if it can
-	loading bool        // the connector is being tried for the first time
+	loading bool        // whether the first attempt to connect to the channel's store is still in progress
 
 	generation uint64 // the generation of the channel's [storeHistory]
 }

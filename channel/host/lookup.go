@@ -11,8 +11,8 @@ import (
 )
 
 // switchGrace is how long a newly loaded channel with the deny policy delays deliveries, if it has
-// recently switched stores. Another node may not have seen the switch yet, and may be about to claim a key
-// in the old store. The delay lets this node's lookup find that claim.
+// recently switched to another key store. Another node may not have seen the switch yet, and may be about
+// to claim a key in the old store. The delay lets this node's lookup in the old store find that claim.
 const switchGrace = 500 * time.Millisecond
 
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
@@ -66,7 +66,8 @@ func lookUpIn(ctx context.Context, s channel.Store, c channel.Claim) (channel.De
 	return readable.Lookup(ctx, c)
 }
 
-// probeLookup tests a previous store, which need not accept writes.
+// probeLookup checks the health of a store that a channel used before. It only looks up a key, because
+// such a store need not accept writes.
 func probeLookup(ctx context.Context, s channel.Store) error {
 	if _, err := lookUpIn(ctx, s, channel.Claim{}); !errors.Is(err, channel.ErrKeysOfOthers) {
 		return err
@@ -74,7 +75,8 @@ func probeLookup(ctx context.Context, s channel.Store) error {
 	return nil
 }
 
-// otherStores returns the lookups that a channel makes before it claims a key.
+// otherStores returns the functions with which a channel looks up a key in other stores before it claims
+// the key in its current store.
 func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	if x.config.Deduplication.Deny {
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
@@ -179,7 +181,8 @@ func (l *link) lookUp(ctx context.Context, c channel.Claim) (channel.Decision, e
 	return d, err
 }
 
-// previousFailure describes a previous store that fails. The reason is "" if none does.
+// previousFailure describes the failure of a store that the channel used before and still checks. The
+// reason is "" if no such store is failing.
 func (x *hosted) previousFailure() (reason, detail string) {
 	for _, s := range x.previous {
 		if s.link == nil || !time.Now().Before(s.until) {

@@ -19,7 +19,7 @@ import (
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.working, i.config.Topics...)
-		if err == nil || forbidden(err) { // the start of a forbidden topic is recorded when one of its partitions is located
+		if err == nil || forbidden(err) { // a forbidden topic's start is recorded later, when the node looks for its position in one of the partitions
 			return true
 		}
 		// Do not log ErrReplaced. It is normal here, because all nodes record the start positions at the same
@@ -34,9 +34,9 @@ func (i *ingress) beginNewest() bool {
 }
 
 // beginTopics records the current end offsets as the start position of each topic that the channel has not
-// read before. It does so only for "start": "newest". No node then mistakes a later record for an old one,
-// even if the topic is recreated or gains partitions. The error for a forbidden topic is returned only
-// after the other topics are done.
+// read before. It does so only for "start": "newest". Because the position is recorded, no node skips a
+// record that arrives later, even if the topic is recreated or gains partitions. If the Kafka user may not
+// read a topic, beginTopics finishes the other topics before it returns that error.
 func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused error) {
 	if !i.beginning.take(ctx) {
 		return ctx.Err()
@@ -50,8 +50,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// List the end offsets before fetching the commits, so that the offsets date from before any node began to
-	// read. The offsets exclude the records of open transactions.
+	// List the end offsets before fetching the group's commits. If there are no commits yet, the offsets then
+	// date from before any node began to read. The offsets exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -80,13 +80,13 @@ func (i *ingress) brokersTag() int64 {
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
 }
 
-// beginTopic stores where each partition of a topic starts, unless the channel has already done so
-// for this Kafka cluster or these brokers. If the same brokers now report a different cluster,
-// Kafka has been rebuilt, so all of its records are new.
+// beginTopic stores the start position of each partition of a topic. It stores none if the channel has
+// already done so for this Kafka cluster id, or for the same broker addresses. If the same brokers now
+// report a different cluster id, Kafka has been rebuilt, so all of its records are new and must be read.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
-	if atBrokers == nil { // the cluster cannot store marks yet, so commit the start positions to Kafka instead
+	if atBrokers == nil { // the spoolraft cluster's log version cannot store positions yet, so commit them to Kafka instead
 		if err = errors.Join(err, unlisted); err != nil || len(starts) == 0 {
 			return err
 		}
@@ -159,7 +159,8 @@ func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID
 	return offset, epoch, err
 }
 
-// firstPosition returns where a partition begins if it has neither a commit nor a mark.
+// firstPosition returns where to begin reading a partition for which neither Kafka nor the Raft log has
+// recorded any progress.
 func (s *session) firstPosition(ctx context.Context, log *partitionLog) (position, error) {
 	if !s.config.Newest {
 		return nowhere, nil

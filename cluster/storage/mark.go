@@ -45,8 +45,8 @@ func (m *logMark) set(index uint64) error {
 	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
 }
 
-// lower moves the mark back and fsyncs it, because a mark beyond the end of the log indicates
-// damage.
+// lower moves the mark back to index. It fsyncs the mark, because a mark that stayed beyond the end of the
+// log after a power failure would be taken as a sign of damage.
 func (m *logMark) lower(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err

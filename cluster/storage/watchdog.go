@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// watchdog detects a stalled disk. Raft's heartbeats do not use the disk, so a leader with a
-// stalled disk would keep its leadership while every write waits. After the slow timeout, the
-// watchdog silences the node so that the others elect a new leader. After the dead timeout, it
-// stops the node. It also probes an idle disk, so that it detects a stall before a request runs
-// into it.
+// watchdog detects a stalled disk. Raft's heartbeats do not use the disk, so a leader with a stalled disk
+// would keep its leadership while every write waits. If a write takes longer than w.slow, the watchdog
+// silences the node so that the other nodes elect a new leader. If it takes longer than w.dead, the
+// watchdog stops the node. The watchdog also probes an idle disk, so that it detects a stall before a
+// request is affected.
 type watchdog struct {
 	slow, dead time.Duration
 	probe      func() // writes to the disk and fsyncs

@@ -66,7 +66,7 @@ func (r *waitsRig) wait(queue string) {
 	})
 }
 
-// answer lets each woken waiter receive, and wait again if it got no message.
+// answer makes each woken waiter attempt a receive. A waiter that gets no message starts waiting again.
 func (r *waitsRig) answer() {
 	for {
 		synctest.Wait()

@@ -27,8 +27,8 @@ const (
 )
 
 // filters maps each subscribed queue to its filter. Only one queue has a filter, and that filter matches
-// every message. The filter exists so that the nodes have to evaluate one while their state lags and their
-// leader changes.
+// every message. Its purpose is to make the nodes evaluate a filter during leader changes, when their
+// state may be out of date.
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {
@@ -114,7 +114,7 @@ func publishAll(t *testing.T, nodes []*parts.Node, admin *client.Client) []clien
 	return sent
 }
 
-// awaitLeader returns the leader once the cluster can survive its loss.
+// awaitLeader waits until the cluster can survive the loss of a node, and then returns the leader.
 func awaitLeader(t *testing.T, nodes []*parts.Node, admin *client.Client) (leader *parts.Node) {
 	t.Helper()
 	await.UntilState(t, "all nodes are healthy", func() (bool, any) {

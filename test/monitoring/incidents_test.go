@@ -195,7 +195,7 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	now, err := c.Cluster(t.Context())
 	must(t, err)
 	leader := nodes[slices.IndexFunc(nodes, func(n *parts.Node) bool { return n.Name == now.Leader })]
-	lamps := slices.Repeat([]client.Message{{Payload: []byte("a lamp")}}, 100) // The messages of a batch are in flight together.
+	lamps := slices.Repeat([]client.Message{{Payload: []byte("a lamp")}}, 100) // Send batches, so that many messages are in flight at the same time.
 	for range 10 {
 		go func() {
 			for c := clientOf(t, leader); t.Context().Err() == nil; {
@@ -230,7 +230,7 @@ func moveClocks(t *testing.T, nodes []*parts.Node, s server) {
 	move(nodes[1], "-3600000")
 }
 
-// setClock offsets a node's clock by the given milliseconds from its next start.
+// setClock shifts a node's clock by offset milliseconds. The shift takes effect when the node next starts.
 func setClock(t *testing.T, n *parts.Node, offset string) {
 	path := filepath.Join(t.TempDir(), "offset")
 	must(t, os.WriteFile(path, []byte(offset), 0o600))
@@ -408,7 +408,7 @@ func deleteUnreadRecords(t *testing.T, brokers []string, topic, group string) {
 	must(t, deleted.Error())
 }
 
-// breakChannels breaks a dependency of each of seven channels.
+// breakChannels makes seven channels fail, each because something that it depends on is broken.
 func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	redis := redistest.Start(t)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "payments"))

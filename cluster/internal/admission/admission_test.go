@@ -24,7 +24,7 @@ type leader struct {
 	*parttest.Node
 	t          *testing.T
 	dispatcher *propose.Dispatcher
-	fill       func() // makes the node's disk low
+	fill       func() // makes the node report low disk space
 }
 
 func newLeader(t *testing.T) *leader {

@@ -1,14 +1,16 @@
-// Package capacity tracks the memory and disk space of all members, and decides whether the
-// cluster can store more.
+// Package capacity tracks the memory and disk space of all members, and decides whether the cluster can
+// store more.
 //
 // Invariants:
 //
-//   - Any member without memory makes the cluster full, even while it is down, because it must
-//     apply whatever is committed.
-//   - A low disk makes the cluster full only if the voters with free space are not a quorum.
-//   - The disk reserve has space for the next snapshot and a compaction step, which a node needs
-//     to free space.
-//   - A follower keeps space for its next snapshot, unless the quorum needs that follower.
+//   - The cluster is full if any member is out of memory, even a member that is down, because every member
+//     must apply all committed entries.
+//   - Low disk space makes the cluster full only if the voters that still have free space are not a
+//     quorum.
+//   - Each node reserves disk space for its next snapshot and one compaction step, because it cannot free
+//     any space without them.
+//   - A follower does not let its log use the space for its next snapshot, unless the quorum needs that
+//     follower.
 //
 // DESIGN.md gives the reasons.
 package capacity

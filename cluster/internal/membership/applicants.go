@@ -30,7 +30,7 @@ func (a *applicants) add(id member.ID) {
 	a.waiting[id] = time.Now()
 }
 
-// current returns the nodes that are still asking.
+// current returns the nodes whose join requests have not expired.
 func (a *applicants) current() []member.ID {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -42,7 +42,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		case p.Version != self.Version:
 			return verdict{why: "node " + p.NodeID + " uses another version of the peer protocol", warn: true}
 		case p.NodeID == self.NodeID && p.ClusterID != "":
-			clusters[p.ClusterID] = true // A member has this node's name. Its cluster decides whether to replace it.
+			clusters[p.ClusterID] = true // A member has this node's name. That member's cluster decides whether this node replaces it.
 			continue
 		case p.NodeID == self.NodeID:
 			return verdict{why: "another node has this node's id: give each its own", warn: true}
@@ -106,8 +106,8 @@ func subsets(ids []member.ID, n int, yield func([]member.ID) bool) bool {
 	return pick(0)
 }
 
-// sharedBy returns the last version that all initial members know, or 0 if one of them reported
-// none.
+// sharedBy returns the latest log version that all initial members support, or 0 if one of them reported
+// no version.
 func sharedBy(initialMembers []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
 	v := self.Knows
 	for _, p := range others {

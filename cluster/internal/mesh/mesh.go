@@ -40,7 +40,7 @@ type Config struct {
 	WallClock    func() time.Time
 	Applied      func() uint64                  // returns this node's applied index
 	Status       func() Status                  // returns this node's status
-	OnStatus     func(member.ID, View)          // receives each status of an accepted process, and must call [Mesh.SetView]
+	OnStatus     func(member.ID, View)          // receives each status from a peer that passed the [Checker], and must call [Mesh.SetView]
 	CloseStalled func(member.ID, time.Duration) // see [peer.Transport.CloseStalled]
 	Disconnect   func(member.ID)                // closes the Raft connections with a member
 }
@@ -68,7 +68,7 @@ func New(cfg Config) *Mesh {
 // Checker returns the part of the mesh that detects stale copies and clones.
 func (m *Mesh) Checker() *Checker { return m.checker }
 
-// Contact is what this node knows of a member.
+// Contact holds this node's information about another member.
 type Contact struct {
 	View    *View       // the member's last status; nil while there is no link
 	Heard   time.Time   // when the member last sent anything
@@ -83,8 +83,9 @@ type Contact struct {
 const (
 	// DialTimeout bounds one attempt to connect to a peer.
 	DialTimeout = time.Second
-	// firstPongTimeout is the timeout of the first ping on a link. It is long enough for the peer to probe
-	// this node's previous process before it responds.
+	// firstPongTimeout is the timeout of the first ping on a link. Before the peer responds, it may dial the
+	// address of this node's previous process to check whether that process still runs. The timeout allows for
+	// that dial.
 	firstPongTimeout = 3 * DialTimeout
 )
 
@@ -217,7 +218,7 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 	m.mu.Unlock()
 	m.cfg.Log.Info("linked to a peer", "peer", id)
 	m.cfg.OnStatus(id, view)
-	m.Ping(l) // Ping again, because a probe may have delayed the first pong and distorted the clock offset.
+	m.Ping(l) // Ping again to measure the clock offset, because the peer's check of this node may have delayed the first pong.
 	m.cfg.Raft.NotifyChange()
 	m.wg.Add(1)
 	go func() {
@@ -229,7 +230,8 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 	}()
 }
 
-// find tries the addresses of a member until it reaches a process that this node accepts.
+// find tries the addresses of a member until it reaches a process that the [Checker] accepts as that
+// member, and not as a stale copy or a clone.
 func (m *Mesh) find(id member.ID) (l *peer.Link, v View, failure error) {
 	discovered, _ := m.cfg.Discovery.Address(id.Node(), id.Instance())
 	for _, address := range m.checker.copies.Addresses(id, discovered) {
@@ -297,7 +299,7 @@ func (m *Mesh) OnPing(id member.ID, v *Status) {
 	m.contacts[id] = c
 }
 
-// Contact returns what this node knows of a member, whether or not it is linked.
+// Contact returns this node's information about a member, whether or not there is a link to it.
 func (m *Mesh) Contact(id member.ID) Contact {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -421,9 +423,9 @@ func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
 	}
 }
 
-// RefreshLagging pings the members that were lagging, and waits briefly for their new status. Otherwise a
-// member that has just restarted could still count as lagging although it already reports that it is
-// ready.
+// RefreshLagging pings the members whose last status showed them lagging, and waits briefly for their new
+// status. Without the refresh, this node could treat a restarted member as lagging although that member
+// has caught up and reports that it is ready.
 func (m *Mesh) RefreshLagging(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.PingInterval)
 	defer cancel()
@@ -460,8 +462,8 @@ func (m *Mesh) pingThen(l *peer.Link, done func()) {
 	})
 }
 
-// DialExtra opens another link to the process that the mesh has accepted as a member. The caller
-// must close it.
+// DialExtra opens an additional link to a member, at the address that the [Checker] has accepted for it.
+// The caller must close the link.
 func (m *Mesh) DialExtra(id member.ID) (*peer.Link, error) {
 	_, address, _ := m.checker.copies.Accepted(id)
 	conn, err := m.cfg.Dialer.DialAddress(address, peer.KindLink, id, DialTimeout)

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A member reports in its own ping that it is full, so the leader learns it without waiting for the
-// member's next pong.
+// A member reports in its own ping that it is out of memory. The leader therefore learns of the shortage
+// without waiting for the member's next pong.
 func TestAPingReportsCapacity(t *testing.T) {
 	m := &Mesh{contacts: make(map[member.ID]Contact)}
 	m.SetView("a", View{Status: Status{Applied: 7}})

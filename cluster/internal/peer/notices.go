@@ -14,8 +14,9 @@ import (
 // only if the leader and this follower form a quorum. The follower's Raft accepts the notice only if the
 // follower has stored that entry too. A quorum then has the entry, so the entry is committed.
 
-// notify sends a commit notice after the request a, if any entry of the request has extensions. An entry
-// with extensions holds forwarded commands, so a follower is waiting for its results.
+// notify sends a commit notice after the request a, if a notice is safe and an entry of the request has
+// extensions. An entry with extensions contains forwarded commands, so a follower is waiting for its
+// results.
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
@@ -83,9 +84,10 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 	}
 }
 
-// retract forgets the notices that were sent after a rejected request on the same pipeline, because the
-// follower discards them. The leader's reads wait until it has applied every noticed entry, so a follower
-// with a full disk would otherwise hold up those reads.
+// retract forgets the commit notices that were sent after a rejected request on the same pipeline, because
+// the follower discards them. A read at the leader waits until the leader has applied every entry that a
+// notice covers. Without retract, a follower that rejects entries because its disk is full would delay
+// those reads.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -38,7 +38,7 @@ type sentAppend struct {
 	request  raft.AppendEntriesRequest
 	response raft.AppendEntriesResponse
 	start    time.Time
-	timeout  time.Duration // counts from when all earlier requests have had their responses
+	timeout  time.Duration // the timeout for the response; it starts once all earlier requests have their responses
 }
 
 func (s *sentAppend) Error() error                          { return nil }
@@ -144,8 +144,8 @@ func (p *pipeline) awaitOldest() {
 	_ = p.conn.SetReadDeadline(deadline) // This fails only on a closed connection, where reads fail anyway.
 }
 
-// readResponses gives Raft the follower's responses. It does not pass on errors, because Raft
-// would count them as contact with the follower.
+// readResponses passes the follower's responses to Raft. It does not pass on errors, because Raft would
+// count them as contact with the follower.
 func (p *pipeline) readResponses() {
 	defer p.t.delays.forget(p)
 	defer p.conn.Close()

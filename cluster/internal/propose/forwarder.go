@@ -23,16 +23,16 @@ const (
 	shareTime = 500 * time.Microsecond
 )
 
-// Forwarder sends a follower's commands to the leader, many in each frame. It sends a frame
-// only once. If the connection breaks after the frame may have left, the outcome of its
-// commands is unknown.
+// Forwarder sends a follower's commands to the leader, many in each frame. It never resends a frame. If
+// the connection breaks when a frame may already have been sent, the outcome of the frame's commands is
+// unknown.
 type Forwarder struct {
 	leader      func() *peer.Link
 	sent        func(commands int)
 	mu          sync.Mutex
 	queue       commandQueue
 	out         int // the number of frames with unsettled commands
-	outBytes    int // the size of those frames, not counting frames sent above maxForwardedBytes
+	outBytes    int // the size of the unsettled frames, except those sent while maxForwardedBytes was exceeded
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
@@ -42,8 +42,8 @@ type Forwarder struct {
 	frames  map[uint64]*sentFrame // the unsettled frames, by request id
 }
 
-// NewForwarder returns a forwarder. The first function returns the link to the leader, or nil if the
-// leader is unknown or unreachable. The second is called for each frame, with the frame's number of
+// NewForwarder returns a forwarder. The function leader returns the link to the leader, or nil if the
+// leader is unknown or unreachable. The function sent is called for each frame, with the frame's number of
 // commands.
 func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder {
 	return &Forwarder{leader: leader, sent: sent, frames: make(map[uint64]*sentFrame)}
@@ -151,9 +151,9 @@ func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 	}
 }
 
-// OnApplied settles forwarded commands from this follower's own results of an applied entry. The entry's
-// tickets say which results belong to which frame (see [ticket]). OnApplied skips the commands that the
-// leader's response has already settled.
+// OnApplied delivers the results of forwarded commands as soon as this follower has applied their log
+// entry, without waiting for the leader's response. The entry's tickets say which results belong to which
+// frame (see [ticket]). OnApplied skips the commands whose results the leader has already sent.
 func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()

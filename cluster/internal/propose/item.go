@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Item is one command on its way to a log. Whatever code holds an item must submit it to the batcher or
-// forwarder, or call [Item.Resolve] or [Item.Refuse].
+// Item is a command that is waiting to be appended to the log. The code that owns an item must submit it
+// to the batcher or forwarder, or call [Item.Resolve] or [Item.Refuse].
 type Item struct {
 	cmd   *fsm.Command
 	to    sink
@@ -81,8 +81,9 @@ func (i *Item) encodedBytes() int {
 
 const itemOverheadBytes = 64
 
-// callID identifies a DoAll call, so that its commands can share a deduplication key without
-// rejecting each other. A single command has the zero value.
+// callID identifies the DoAll call that a command belongs to. Commands of the same call may share a
+// deduplication key without being rejected as concurrent duplicates. A command that is submitted alone has
+// the zero callID.
 type callID struct {
 	from   *Receiver // nil if the call was made on this node
 	number uint64
@@ -100,8 +101,9 @@ func RefuseAll(items []*Item, err error) {
 	}
 }
 
-// Truncate shortens the item's ordered send to its first n messages. If those messages are stored, the
-// caller gets a refusal that names the full node and also carries the results of the n messages.
+// Truncate shortens the item's command, which is a sequence of sends, to its first n messages. The
+// argument full describes the node that lacks the capacity for the rest. If the n messages are stored, the
+// caller gets a refusal that names that node and includes the results of those messages.
 func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	prefix := fsm.SendInOrder(i.cmd.Sends()[:n])
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}

@@ -8,9 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Configuration is Raft's list of servers as of one log entry.
+// Configuration is Raft's list of servers as of a particular log entry.
 type Configuration struct {
-	Index   uint64 // the index of that entry
+	Index   uint64 // the index of the log entry
 	Servers []raft.Server
 }
 

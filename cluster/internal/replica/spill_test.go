@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The test runs no background spilling, which simulates a disk that never catches up. Even the smallest
-// node must then have enough memory for its current payloads and for the payloads of a snapshot that began
-// at the worst time.
+// The test never spills payloads in the background, which simulates a disk that cannot keep up. Even then,
+// the smallest node must have enough memory for its current payloads plus the payloads that a snapshot in
+// progress still references, no matter when that snapshot began.
 func TestPayloadsAloneDoNotFillASmallNode(t *testing.T) {
 	t.Parallel()
 	const limit, payloadBytes = 64 << 20, 256 << 10

@@ -36,7 +36,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 // for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
-	synctest.Wait() // Wait until all nodes are idle, so that none is between checking its files and cutting its log.
+	synctest.Wait() // Wait until all nodes are idle, so that no node has checked its payload files but not yet truncated its log.
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()
@@ -59,9 +59,9 @@ func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at 
 	}
 }
 
-// pickVictim chooses the message to damage, and favors the cases in which the last copy is hardest to
-// keep. It prefers a message of which a stopped machine has a copy. Among such messages it often picks one
-// of the newest, which that machine has only in its log.
+// pickVictim chooses the message to damage. It favors the cases in which the cluster is most likely to
+// lose the last good copy. It therefore prefers a message of which a stopped machine has a copy. Among
+// such messages it often picks one of the newest, which that machine has only in its log.
 func (r *run) pickVictim(names []string) string {
 	for _, m := range r.where(func(m *machine) bool { return m.running() == nil }) {
 		if held := r.ledger.heldBy(m.name, names); len(held) > 0 && !r.dice.oneIn(4) {
@@ -94,8 +94,9 @@ func (r *run) deleteFile(s Step) {
 	})
 }
 
-// keepsLog reports false if the machine is replacing its log with a snapshot. Such a log cannot save a
-// payload that is damaged now, because the machine has already decided which copies to carry over from it.
+// keepsLog reports false if the machine is replacing its log with a snapshot. That log cannot be used to
+// repair a payload that is damaged from now on, because the machine has already chosen which payloads to
+// copy out of the log before discarding it.
 func (m *machine) keepsLog() bool {
 	snapshots, _ := os.ReadDir(filepath.Join(m.dir, storage.SnapshotsDir)) // A new machine has no such directory.
 	return !slices.ContainsFunc(snapshots, func(s fs.DirEntry) bool {
@@ -177,8 +178,8 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 		_, err := backup.WriteTo(&b)
 		written <- err
 	}()
-	// Stop waiting if the node crashes. Its goroutine would keep looking for payloads, whereas a real
-	// client would lose the connection.
+	// Stop waiting if the node crashes. In the simulation, the goroutine that writes the backup would keep
+	// looking for payloads, whereas a real client would lose its connection.
 	for done := false; !done; {
 		select {
 		case err = <-written:

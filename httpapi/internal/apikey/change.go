@@ -8,9 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PutCommand returns the command that creates or changes the key with the given id, and reports whether
-// the key is new. It sets the timestamps in d. Repeating the command cannot create a second key, because
-// the client chooses the key.
+// PutCommand returns the command that creates or changes the API key with the given id, and reports
+// whether the key is new. It sets the timestamps in d. The command is safe to repeat: the client chooses
+// the key and thus its id, so a repeat cannot create a second key.
 func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
 	k, err := s.read(id)
 	if err != nil {
@@ -57,7 +57,8 @@ func (s *Store) Evict() (found bool, err error) {
 	if oldest.Version == 0 {
 		return false, nil
 	}
-	// A version conflict is not an error, because the caller's next attempt can evict another key.
+	// Ignore the command's result. If the key has changed since the read, it is not deleted, and the caller's
+	// next attempt can evict another key.
 	_, err = s.cluster.Do(ctx, &fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.APIKeyDocument, Name: oldest.Name, Version: oldest.Version})
 	if err != nil {
 		return false, WriteError{err}
@@ -65,9 +66,9 @@ func (s *Store) Evict() (found bool, err error) {
 	return true, nil
 }
 
-// RemoveSpool removes a spool from the stored keys that name it, so that they do not apply to a
-// later spool of that name. It revokes the keys that name no other spool, and reports whether it
-// found any key to change. After an error, some keys may have been changed.
+// RemoveSpool removes a spool from every stored API key that lists it, so that those keys give no access
+// to a later spool with the same name. It revokes the keys that list no other spool, and reports whether
+// it found any key to change. After an error, some keys may have been changed.
 func (s *Store) RemoveSpool(spool string) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

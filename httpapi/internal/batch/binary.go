@@ -14,9 +14,9 @@ import (
 // binaryEncoding is the encoding for programs. A batch has a version, the kind of its items and
 // their count, followed by each item with a length prefix.
 type binaryEncoding struct {
-	traced   bool // Deliveries include trace contexts, which earlier clients cannot parse.
-	metadata bool // Deliveries include all metadata, and so also trace contexts.
-	routing  bool // The metadata includes tenants and topics, which earlier clients would read as payload.
+	traced   bool // If set, deliveries include trace contexts, which older clients cannot parse.
+	metadata bool // If set, deliveries include all metadata, including trace contexts.
+	routing  bool // If set, the metadata includes tenants and topics, which older clients would read as payload.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }

@@ -28,8 +28,8 @@ func checkMessages(x *index, r *report) {
 func checkIdentity(x *index, r *report, m *message) {
 	var first *history.Op
 	for _, o := range m.seen {
-		// Skip duplicate responses, which name the original message but belong to a different
-		// payload.
+		// Skip responses that report a duplicate send. They carry the id of the original message, but their
+		// request had a different payload.
 		if o.Status != 201 && o.Kind != history.Recv && o.Kind != history.Inspect {
 			continue
 		}

@@ -90,8 +90,8 @@ func (c *Compose) Digest(ctx context.Context, node string) (index uint64, hash s
 	return digestAt(ctx, c.node(node).url)
 }
 
-// DumpLogs implements Logged. It kills the nodes instead of stopping them, so that a graceful
-// shutdown cannot write entries that a node had acknowledged too early.
+// DumpLogs implements Logged. It kills the nodes instead of stopping them. A graceful shutdown could write
+// entries that a node had acknowledged before storing them, and would thereby hide that bug.
 func (p *Process) DumpLogs(ctx context.Context, file func(node string) string) error {
 	for _, n := range p.present() {
 		n.upkeep.Lock()
@@ -112,8 +112,8 @@ func (p *Process) DumpLogs(ctx context.Context, file func(node string) string) e
 	return errors.Join(errs...)
 }
 
-// dumpLog writes the node's log to a file, using the binary under test. The binary also prints
-// a damaged log, and then exits with code 1.
+// dumpLog writes the node's log to a file, using the binary under test. If the log is damaged, the binary
+// still prints it, but exits with code 1.
 func (n *process) dumpLog(ctx context.Context, file string) error {
 	dir := n.dataDir
 	if n.disk != nil { // Use a copy, because the simulated disk may still fail reads.

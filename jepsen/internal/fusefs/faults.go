@@ -52,7 +52,7 @@ func (d *Disk) AbandonSyncs() {
 	d.ResumeSyncs()
 }
 
-// BreakSyncs makes every fsync fail, or work again.
+// BreakSyncs makes every fsync fail if broken is true, and lets fsyncs succeed again if it is false.
 func (d *Disk) BreakSyncs(broken bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

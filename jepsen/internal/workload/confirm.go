@@ -26,7 +26,7 @@ func backOff(ctx context.Context, o *history.Op) bool {
 	return wait(ctx, backoff)
 }
 
-// keyed is a keyed send and the state of its retries.
+// keyed is a send with a deduplication key, and the state of its retries.
 type keyed struct {
 	queue, key   string
 	branch       string // distinguishes the payloads of senders that share a key
@@ -150,8 +150,8 @@ func (l *ledger) take() []*keyed {
 // finishers is the number of clients that confirm open sends at the end of a run.
 const finishers = 4
 
-// settleAll retries all open sends until they have a definite response. It also sends random confirmed
-// keys again; resend is the number of these keys.
+// settleAll retries each unconfirmed send until it gets a definite response. It also sends a random sample
+// of the confirmed keys again. The argument resend is the size of that sample.
 func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	work := make(chan *keyed)
 	var busy sync.WaitGroup

@@ -139,9 +139,9 @@ func isBackupName(name string) bool {
 	return err == nil && at.Format(backupName) == name
 }
 
-// prune removes the oldest backups in dir until the number given by keep remains. It never removes the
-// backup that was just made, even if the clock was set back. It ignores files whose names the backup
-// command did not generate.
+// prune removes the oldest backups in dir, so that at most keep backups remain. The argument made names
+// the backup that was just written, which prune never removes, even if the clock was set back. prune
+// ignores files whose names the backup command did not generate.
 func prune(dir, made string, keep int) error {
 	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {
@@ -236,8 +236,8 @@ func openPart(name string) (*os.File, error) {
 	locked := durable.Lock(file, false) // Errors other than ErrLocked are ignored, because some file systems have no locks.
 	ours, _ := file.Stat()
 	there, _ := os.Stat(name)
-	// Another command may have renamed the file to its final name since it was opened here. Truncating it
-	// would then destroy a finished backup, so check that name still refers to this file.
+	// Check that the path still refers to the open file. Another command may have renamed the file to its
+	// final name in the meantime, and truncating it would then destroy a finished backup.
 	if errors.Is(locked, durable.ErrLocked) || !os.SameFile(ours, there) {
 		err = fmt.Errorf("another backup is being written to %s", name)
 	} else {

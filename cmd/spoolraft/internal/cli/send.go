@@ -235,9 +235,9 @@ func keyHash(key string) string {
 	return hex.EncodeToString(id[:])
 }
 
-// mistakenForDedupKey reports whether the user probably meant the value of --key as a deduplication key.
-// That is the case if the value overrides a different API key in the environment, or if it looks like
-// "order-9".
+// mistakenForDedupKey reports whether the user probably meant the value of --key, which is the API key, as
+// a deduplication key. If SPOOLER_KEY is set, any other value is suspect. Otherwise a value is suspect if
+// it looks like "order-9".
 func mistakenForDedupKey(key string) bool {
 	usual := os.Getenv("SPOOLER_KEY")
 	return key != usual && (usual != "" || numbered.MatchString(key))

@@ -49,8 +49,8 @@ func (c *command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), "
 
 func (c *command) Path() string { return strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ") }
 
-// FirstExample returns the first example that passes a flag. An example without flags would add
-// nothing to the usage line.
+// FirstExample returns the command's first example that contains a flag. An example without flags would
+// add nothing to the usage line.
 func (c *command) FirstExample() string {
 	return regexp.MustCompile(`(?m)^  ` + c.CommandPath() + `.* --(.*\\\n)*.*`).FindString(c.Example)
 }

@@ -13,8 +13,8 @@ const MaxBatchEntries = 10
 // at most.
 const maxItems = 2000
 
-// Request holds the members of all actions. Its strings may share the memory of the body, and
-// need not be valid UTF-8.
+// Request has a field for each parameter of any action. The AWS protocols call these parameters members.
+// The strings may share memory with the request body, and need not be valid UTF-8.
 type Request struct {
 	Action  string
 	Service Service // selected by the Version parameter
@@ -59,7 +59,7 @@ type Entry struct {
 	MessageStructure        string
 }
 
-// Optional is a member whose absence differs from its zero value.
+// Optional is a request parameter for which being absent differs from having the zero value.
 type Optional[T any] struct {
 	Value T
 	Set   bool
@@ -117,8 +117,8 @@ type decoder struct {
 	err      *Error
 }
 
-// request decodes the named member of an SQS request into r. A list or map has two accepted names, because
-// the query protocol uses the singular.
+// request decodes the named parameter of an SQS request into r. Each list or map is accepted under two
+// names, because the JSON protocol uses the plural and the query protocol uses the singular.
 func (d *decoder) request(r *Request, name string, v value) {
 	switch name {
 	case "QueueUrl":
